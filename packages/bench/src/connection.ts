@@ -80,7 +80,12 @@ class FakeNode {
         if (this.#kind.deferred) this.#waiting.push(request);
         else this.#run(request);
       },
-      admission: { run: (_turn, work) => work(), replies: new ReplyMemory(), begin: () => true, end: () => {} },
+      admission: {
+        runIfAdmitted: (_turn, work) => work(),
+        replies: new ReplyMemory(),
+        beginWrite: () => true,
+        endWrite: () => {},
+      },
       coordinate: () => {
         throw new Error("a single shard refuses nothing");
       },

@@ -96,7 +96,7 @@ async function bare(path: string, zeroed: boolean): Promise<Result> {
 
 function open(directory: string, options: LogOptions): Promise<Log> {
   const disk = openPlatformDisk(directory, env);
-  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onPressure: () => {} };
+  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
   return new Promise((resolve) => openLog(env, disk, options, handler, resolve));
 }
 
@@ -126,7 +126,7 @@ async function batches(log: Log, batch: number): Promise<Result & { readonly cpu
       const beginMs = performance.now();
       await new Promise<void>((resolve) => {
         log.append(group, { term: term(1), vote: replicaId(1), commit: index(first - 1) }, entries, resolve);
-        log.flush();
+        log.startWrite();
       });
       latencies.push(performance.now() - beginMs);
       appended += batch;
@@ -157,7 +157,7 @@ async function recovery(directory: string, entryBytes: number): Promise<string> 
     entries += count;
     await new Promise<void>((resolve) => {
       log.append(groupId(1), { term: term(1), vote: replicaId(1), commit: index(0) }, batch, resolve);
-      log.flush();
+      log.startWrite();
     });
   }
   await closed(log);

@@ -136,7 +136,7 @@ async function receive(): Promise<void> {
       if (received < batch) return;
       received = 0;
       peers.send(SENDER, CONFIRMATION);
-      peers.flush();
+      peers.writeQueued();
     },
     () => undefined,
   );
@@ -261,7 +261,7 @@ async function send(): Promise<void> {
     flow = new Flow({
       sendBatch: () => {
         for (let i = 0; i < each.batch; i += 1) peers.send(RECEIVER, message);
-        peers.flush();
+        peers.writeQueued();
       },
     });
     const ours = await measure(child, flow, each);

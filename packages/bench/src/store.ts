@@ -221,7 +221,7 @@ async function entries(
         [...bySpace].map(async ([space, numbers]) => {
           const pins = await fetchRows(space, numbers.map(keyOf));
           for (const n of numbers) apply(space, n);
-          space.applied(index(space.appliedIndex + 1));
+          space.setAppliedIndex(index(space.appliedIndex + 1));
           pins.release();
         }),
       );
@@ -269,7 +269,7 @@ function resident(store: Store): void {
     const { slot } = keys[i] as RowKey;
     space.get(slot, names[i] as Uint8Array);
   });
-  space.applied(index(space.appliedIndex + 1));
+  space.setAppliedIndex(index(space.appliedIndex + 1));
 }
 
 const random = (): number => Math.floor(Math.random() * KEYS);
@@ -359,7 +359,7 @@ async function measureClear(engine: Engine, store: Store): Promise<void> {
   await phase("reclaim the space of all keys", KEYS, async () => {
     for (const space of store.keyspaces) {
       space.clear();
-      space.applied(index(space.appliedIndex + 1));
+      space.setAppliedIndex(index(space.appliedIndex + 1));
     }
     await flush(store);
     const records = (): Promise<number> =>

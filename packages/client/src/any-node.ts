@@ -1,11 +1,11 @@
-import { Indeterminate, refusal, Unsupported } from "./call-errors.ts";
+import { errorFromReply, Indeterminate, Unsupported } from "./call-errors.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
 import { RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
-import { type Args, closed, FORWARD } from "./routing/index.ts";
+import { type Args, closedError, FORWARD } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
 
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
@@ -29,10 +29,10 @@ export async function sendToAnyNode(
   try {
     for (let delayMs = RETRY_DELAY_MS_MIN; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
       const connection = requests.router.routes.viaOtherNode(undefined);
-      if (connection === undefined) throw closed();
+      if (connection === undefined) throw closedError();
       const result = await deadline.race(sendOnce(connection, request));
       const context = { node: addressName(connection) };
-      if (result instanceof RespError && !TRANSIENT_ERRORS.has(result.kind)) throw refusal(result, context);
+      if (result instanceof RespError && !TRANSIENT_ERRORS.has(result.kind)) throw errorFromReply(result, context);
       if (!(result instanceof ClientError || result instanceof RespError)) return result;
       if (result instanceof ClientError && result.outcome === "unknown" && !request.retrySafe) {
         throw new Indeterminate(result.message, { ...context, cause: result });

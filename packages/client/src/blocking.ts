@@ -1,5 +1,5 @@
 import { type Key, slotOf } from "./arguments.ts";
-import { Busy, Indeterminate, refusal, Unavailable } from "./call-errors.ts";
+import { Busy, errorFromReply, Indeterminate, Unavailable } from "./call-errors.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
@@ -52,5 +52,7 @@ function valueOf(result: CommandResult, node: string): RespValue {
     throw new Kind(result.message, { node, cause: result });
   }
   if (!(result instanceof RespError)) return result;
-  throw NOT_LEADER_ERRORS.has(result.kind) ? new Unavailable(result.message, { node }) : refusal(result, { node });
+  throw NOT_LEADER_ERRORS.has(result.kind)
+    ? new Unavailable(result.message, { node })
+    : errorFromReply(result, { node });
 }

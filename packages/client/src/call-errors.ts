@@ -133,7 +133,7 @@ const LIMITS =
   /too large|TOO_LARGE|TOO_COSTLY|exceeds maximum allowed|bytes long; at most|longer than the|^ERR at most/;
 
 /** Converts an error reply to the exception that the caller receives. */
-export function refusal(reply: RespError, context?: ErrorContext): Refused {
+export function errorFromReply(reply: RespError, context?: ErrorContext): Refused {
   if (DENIALS.has(reply.kind)) return new Denied(reply.message, context);
   return LIMITS.test(reply.message) ? new TooLarge(reply.message, context) : new Refused(reply.message, context);
 }

@@ -114,7 +114,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   getMany(keys: Iterable<Key>, options?: CallOptions): Promise<(V | null)[]> {
-    return this.#requests.each([...keys], (key) => this.get(key, options));
+    return this.#requests.runForEach([...keys], (key) => this.get(key, options));
   }
 
   /**
@@ -127,7 +127,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async putMany(entries: Iterable<readonly [Key, V]>, options?: PutOptions): Promise<void> {
-    await this.#requests.each([...entries], ([key, value]) => this.put(key, value, options));
+    await this.#requests.runForEach([...entries], ([key, value]) => this.put(key, value, options));
   }
 
   /**
@@ -136,7 +136,7 @@ export class Client<V = string> implements AsyncDisposable {
    * @throws `PartialFailure` if any deletion fails.
    */
   async deleteMany(keys: Iterable<Key>, options?: CallOptions): Promise<number> {
-    const deleted = await this.#requests.each([...keys], (key) => this.delete(key, options));
+    const deleted = await this.#requests.runForEach([...keys], (key) => this.delete(key, options));
     return deleted.filter(Boolean).length;
   }
 
@@ -236,7 +236,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   transaction<T>(body: (transaction: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return this.#requests.router.track(() => runTransaction(this.#requests, this.#codec, body, options));
+    return this.#requests.router.runMultiStep(() => runTransaction(this.#requests, this.#codec, body, options));
   }
 
   /**
@@ -264,7 +264,7 @@ export class Client<V = string> implements AsyncDisposable {
    */
   async getStale(key: Key, options?: StaleOptions): Promise<StaleValue<V>> {
     const read = () => this.#shared.stale.get(bytesOf(key), options ?? {});
-    const { value, ...rest } = await this.#requests.router.track(read);
+    const { value, ...rest } = await this.#requests.router.runMultiStep(read);
     return { value: value === null ? null : this.#codec.decode(value), ...rest };
   }
 

@@ -62,7 +62,7 @@ export class CommandTable {
     const alternative = CONNECTION_STATE_COMMANDS.get(name);
     if (alternative !== undefined)
       throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${alternative}.`);
-    const sent = await this.#requests.router.track(() => this.#send(name, args, options));
+    const sent = await this.#requests.router.runMultiStep(() => this.#send(name, args, options));
     // A blocking command runs outside `track`, so that `close` does not wait for it.
     const reply = typeof sent === "function" ? await sent() : sent;
     return options.bytes === true ? reply : decodeStrings(reply);

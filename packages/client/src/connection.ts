@@ -99,10 +99,10 @@ export class RespConnection {
   #closeReason: ClientError | undefined;
   #pending: ResultHandler[] = [];
   /** The next reply belongs to `#pending[#head]`. The entries before it have completed. */
-  #head = 0;
-  #unflushed: Uint8Array[] = [];
-  #unflushedBytes = 0;
-  #flushScheduled = false;
+  #firstPending = 0;
+  #unwritten: Uint8Array[] = [];
+  #unwrittenBytes = 0;
+  #isWriteScheduled = false;
   #lastReplyMs = 0;
   /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
   #largeWriteUntilMs = 0;
@@ -128,9 +128,9 @@ export class RespConnection {
     this.#socket.on(options.tls === undefined ? "connect" : "secureConnect", () => this.#connected());
     this.#socket.on("error", (cause: Error & { readonly reason?: unknown }) => {
       // For a TLS error, `reason` is a short description, whereas `message` is a raw OpenSSL error string.
-      this.#closeWith(this.#lost(typeof cause.reason === "string" ? cause.reason : cause.message, cause));
+      this.#closeWith(this.#socketError(typeof cause.reason === "string" ? cause.reason : cause.message, cause));
     });
-    this.#socket.on("close", () => this.#closeWith(this.#lost("the peer closed the connection")));
+    this.#socket.on("close", () => this.#closeWith(this.#socketError("the peer closed the connection")));
     const handshake = handshakeOf(options);
     this.#handshakeCommands = handshake.length;
     for (const command of handshake) this.send(command, (result) => this.#handleHandshakeReply(result));
@@ -160,7 +160,7 @@ export class RespConnection {
 
   /** The number of commands that have no reply yet. */
   get inflight(): number {
-    return this.#pending.length - this.#head;
+    return this.#pending.length - this.#firstPending;
   }
 
   /** Resolves when the connection is open. Rejects with a `ClientError` if it closes first. */
@@ -177,7 +177,7 @@ export class RespConnection {
 
   /** Like `send`, for a command that is already RESP-encoded. The bytes must not change until `done` is called. */
   sendEncoded(command: Uint8Array, done: ResultHandler): void {
-    const refusal = this.#refusal(1, command.length);
+    const refusal = this.#rejectionFor(1, command.length);
     if (refusal === undefined) this.#enqueue(command, done);
     else queueMicrotask(() => done(refusal));
   }
@@ -188,7 +188,7 @@ export class RespConnection {
    */
   sendEncodedTogether(commands: readonly Uint8Array[], done: ResultHandler): void {
     const bytes = commands.reduce((sum, command) => sum + command.length, 0);
-    const refusal = this.#refusal(commands.length, bytes);
+    const refusal = this.#rejectionFor(commands.length, bytes);
     for (const command of commands) {
       if (refusal === undefined) this.#enqueue(command, done);
       else queueMicrotask(() => done(refusal));
@@ -214,13 +214,13 @@ export class RespConnection {
   }
 
   /** Returns the error to fail with if the connection cannot accept this many more commands and bytes. */
-  #refusal(commands: number, bytes: number): ClientError | undefined {
+  #rejectionFor(commands: number, bytes: number): ClientError | undefined {
     if (this.#state === "closed" || this.#closeWhenIdle) {
       const reason =
         this.#closeReason ?? this.#error("SHERD_CLIENT_CLOSED", `The connection to ${this.#name} is closing.`);
       return reason.withOutcome("not-done");
     }
-    const unsent = this.#unflushedBytes + this.#socket.writableLength;
+    const unsent = this.#unwrittenBytes + this.#socket.writableLength;
     const { inflight } = this;
     // A command or a group that exceeds a limit by itself is accepted when there is room, or it could never be sent.
     const counted = commands > this.#inflightMax ? 1 : commands;
@@ -231,9 +231,9 @@ export class RespConnection {
   #enqueue(command: Uint8Array, done: ResultHandler): void {
     if (this.inflight === 0) this.#startReplyTimer();
     this.#pending.push(done);
-    this.#unflushed.push(command);
-    this.#unflushedBytes += command.length;
-    if (this.#state === "open") this.#scheduleFlush();
+    this.#unwritten.push(command);
+    this.#unwrittenBytes += command.length;
+    if (this.#state === "open") this.#scheduleWrite();
   }
 
   get #name(): string {
@@ -244,7 +244,7 @@ export class RespConnection {
     return new ClientError(code, outcome, detail, { cause });
   }
 
-  #lost(detail: string, cause?: unknown): ClientError {
+  #socketError(detail: string, cause?: unknown): ClientError {
     if (this.#state === "connecting")
       return this.#error("SHERD_CLIENT_CONNECT", `${this.#name}: ${detail}.`, "not-done", cause);
     return this.#error("SHERD_CLIENT_LOST", `${this.#name}: ${detail}.`, "unknown", cause);
@@ -271,7 +271,7 @@ export class RespConnection {
   #connected(): void {
     this.#state = "open";
     if (this.#handshakeCommands === 0) this.#opened();
-    this.#flush();
+    this.#writeBuffered();
   }
 
   #handleHandshakeReply(result: CommandResult): void {
@@ -289,19 +289,19 @@ export class RespConnection {
     for (const waiter of this.#openWaiters.splice(0)) waiter.resolve();
   }
 
-  #scheduleFlush(): void {
-    if (this.#flushScheduled) return;
-    this.#flushScheduled = true;
-    queueMicrotask(() => this.#flush());
+  #scheduleWrite(): void {
+    if (this.#isWriteScheduled) return;
+    this.#isWriteScheduled = true;
+    queueMicrotask(() => this.#writeBuffered());
   }
 
-  #flush(): void {
-    this.#flushScheduled = false;
-    const parts = this.#unflushed;
+  #writeBuffered(): void {
+    this.#isWriteScheduled = false;
+    const parts = this.#unwritten;
     if (parts.length === 0 || this.#state !== "open") return;
-    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, this.#unflushedBytes);
-    this.#unflushed = [];
-    this.#unflushedBytes = 0;
+    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, this.#unwrittenBytes);
+    this.#unwritten = [];
+    this.#unwrittenBytes = 0;
     this.#socket.write(bytes);
     if (bytes.length < LARGE_WRITE_BYTES) return;
     const extraMs = Math.min((bytes.length / LARGE_WRITE_BYTES) * LARGE_WRITE_EXTRA_MS, LARGE_WRITE_EXTRA_MS_MAX);
@@ -330,20 +330,20 @@ export class RespConnection {
 
   /** Passes a reply to the oldest pending command. Returns false if the connection is closed afterwards. */
   #completeNext(reply: RespValue): boolean {
-    if (this.#head >= this.#pending.length) {
+    if (this.#firstPending >= this.#pending.length) {
       this.#closeWith(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent an unsolicited reply.`, "unknown"));
       return false;
     }
-    const done = this.#pending[this.#head] as ResultHandler;
+    const done = this.#pending[this.#firstPending] as ResultHandler;
     // Drop the handler now, so that what it references (such as the command's bytes) is freed before the queue shrinks.
-    this.#pending[this.#head] = COMPLETED;
-    this.#head += 1;
-    if (this.#head === this.#pending.length) {
+    this.#pending[this.#firstPending] = COMPLETED;
+    this.#firstPending += 1;
+    if (this.#firstPending === this.#pending.length) {
       this.#pending.length = 0;
-      this.#head = 0;
-    } else if (this.#head >= this.#inflightMax) {
-      this.#pending = this.#pending.slice(this.#head);
-      this.#head = 0;
+      this.#firstPending = 0;
+    } else if (this.#firstPending >= this.#inflightMax) {
+      this.#pending = this.#pending.slice(this.#firstPending);
+      this.#firstPending = 0;
     }
     done(reply);
     return this.#state !== "closed";
@@ -376,12 +376,12 @@ export class RespConnection {
     clearTimeout(this.#replyTimer);
     this.#socket.destroy();
     // The commands at the tail of the queue were never written to the socket, so they certainly had no effect.
-    const pending = this.#pending.slice(this.#head);
-    const sent = pending.length - this.#unflushed.length;
+    const pending = this.#pending.slice(this.#firstPending);
+    const sent = pending.length - this.#unwritten.length;
     this.#pending = [];
-    this.#head = 0;
-    this.#unflushed = [];
-    this.#unflushedBytes = 0;
+    this.#firstPending = 0;
+    this.#unwritten = [];
+    this.#unwrittenBytes = 0;
     for (const waiter of this.#openWaiters.splice(0)) waiter.reject(reason);
     pending.forEach((done, at) => {
       done(reason.withOutcome(at < sent ? "unknown" : "not-done"));

@@ -1,4 +1,4 @@
-import { Aborted, PartialFailure, refusal } from "./call-errors.ts";
+import { Aborted, errorFromReply, PartialFailure } from "./call-errors.ts";
 import type { CommandResult } from "./connection.ts";
 import { ClientError, type Outcome } from "./errors.ts";
 import type { CallEnd, Hooks } from "./hooks.ts";
@@ -55,7 +55,7 @@ export class Requests {
   }
 
   /** Calls `call` for each item, in batches of bounded size. Rejects with `PartialFailure` if any call fails. */
-  async each<I, T>(items: readonly I[], call: (item: I) => Promise<T>): Promise<T[]> {
+  async runForEach<I, T>(items: readonly I[], call: (item: I) => Promise<T>): Promise<T[]> {
     const results: T[] = new Array(items.length);
     const errors = new Map<number, ClientError>();
     const one = async (at: number): Promise<void> => {
@@ -93,7 +93,7 @@ export class Requests {
 
 function errorOf(result: CommandResult, call: Call): ClientError | undefined {
   if (result instanceof ClientError) return result;
-  return result instanceof RespError ? refusal(result, call.context) : undefined;
+  return result instanceof RespError ? errorFromReply(result, call.context) : undefined;
 }
 
 function endOf({ node, attempt }: Call, error: ClientError | undefined): CallEnd {

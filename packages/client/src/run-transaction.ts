@@ -1,10 +1,10 @@
-import { Conflict, Refused, refusal, Unavailable } from "./call-errors.ts";
+import { Conflict, errorFromReply, Refused, Unavailable } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
 import { Deadline } from "./deadline.ts";
 import { CONFLICT_BACKOFF_MS_MAX } from "./limits.ts";
 import { keySlot, RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
-import { type Args, closed } from "./routing/index.ts";
+import { type Args, closedError } from "./routing/index.ts";
 import { Transaction } from "./transaction.ts";
 
 const UNWATCH: Args = ["UNWATCH"];
@@ -32,7 +32,7 @@ export async function runTransaction<V, T>(
       const transaction = new Transaction(requests.router, codec);
       const { result, status } = await attempt(requests, transaction, body, remaining);
       if (status === "done") return result as T;
-      if (requests.router.closed) throw closed();
+      if (requests.router.closed) throw closedError();
       // The conflict may have been with another transaction of this client, so further attempts hold the slot's lock.
       const heldLock = unlock !== undefined;
       unlock ??= await requests.transactionLock.acquire(keySlot(transaction.key as Uint8Array), leftMs());
@@ -112,7 +112,7 @@ function statusOf(reply: RespValue, commands: number): AttemptStatus {
   if (replies.length !== commands) return { interrupted: "The connection to the shard's leader was lost." };
   const failed = replies.find((one) => one instanceof RespError);
   if (!(failed instanceof RespError)) return "done";
-  if (replies.every((one) => one instanceof RespError)) throw refusal(failed);
+  if (replies.every((one) => one instanceof RespError)) throw errorFromReply(failed);
   const message = `${failed.message}; the transaction's other commands took effect`;
   throw new Refused(message, undefined, "SHERD_CLIENT_REFUSED", "unknown");
 }

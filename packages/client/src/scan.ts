@@ -33,21 +33,24 @@ export class Scan implements AsyncIterable<string> {
   readonly #requests: Requests;
   readonly #options: ScanOptions;
   /** The server's cursor for the page that contains `#last`. */
-  #page: string;
-  #last: Uint8Array | undefined;
+  #serverCursor: string;
+  #lastKey: Uint8Array | undefined;
 
   constructor(requests: Requests, options: ScanOptions) {
     this.#requests = requests;
     this.#options = options;
-    const [page = "0", last] = (options.cursor ?? "0").split(":");
-    if (!/^\d+$/.test(page)) throw new RangeError(`${JSON.stringify(options.cursor)} is not a valid scan cursor.`);
-    this.#page = page;
-    this.#last = last === undefined ? undefined : Buffer.from(last, "base64url");
+    const [serverCursor = "0", last] = (options.cursor ?? "0").split(":");
+    if (!/^\d+$/.test(serverCursor))
+      throw new RangeError(`${JSON.stringify(options.cursor)} is not a valid scan cursor.`);
+    this.#serverCursor = serverCursor;
+    this.#lastKey = last === undefined ? undefined : Buffer.from(last, "base64url");
   }
 
   /** The position after the last returned key. Another scan, even in another process, can resume from it. */
   get cursor(): string {
-    return this.#last === undefined ? this.#page : `${this.#page}:${Buffer.from(this.#last).toString("base64url")}`;
+    return this.#lastKey === undefined
+      ? this.#serverCursor
+      : `${this.#serverCursor}:${Buffer.from(this.#lastKey).toString("base64url")}`;
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<string, void, void> {
@@ -59,16 +62,16 @@ export class Scan implements AsyncIterable<string> {
     const { prefix, pageKeys = PAGE_KEYS } = this.#options;
     const match = prefix === undefined ? [] : ["MATCH", patternOf(bytesOf(prefix))];
     for (;;) {
-      const args = ["SCAN", this.#page, "COUNT", String(pageKeys), ...match];
+      const args = ["SCAN", this.#serverCursor, "COUNT", String(pageKeys), ...match];
       const request = { args, retrySafe: true, wholeCluster: true };
       const [next, keys] = (await sendToAnyNode(this.#requests, request, this.#options)) as readonly RespValue[];
       for (const key of keys as readonly Uint8Array[]) {
-        if (this.#last !== undefined && !isAfter(key, this.#last)) continue;
-        this.#last = key;
+        if (this.#lastKey !== undefined && !isAfter(key, this.#lastKey)) continue;
+        this.#lastKey = key;
         yield key;
       }
-      this.#page = decoder.decode(next as Uint8Array);
-      if (this.#page === "0") return;
+      this.#serverCursor = decoder.decode(next as Uint8Array);
+      if (this.#serverCursor === "0") return;
     }
   }
 }

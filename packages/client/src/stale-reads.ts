@@ -1,5 +1,5 @@
 import { textOf } from "./arguments.ts";
-import { refusal } from "./call-errors.ts";
+import { errorFromReply } from "./call-errors.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
@@ -92,7 +92,7 @@ export class StaleReads {
       if (options.ageMsMax !== undefined && !(performance.now() - (freshAtMs ?? 0) <= options.ageMsMax)) continue;
       const result = await send(replica.connection, ["GET", key]);
       if (result instanceof ClientError || (result instanceof RespError && result.kind !== "WRONGTYPE")) continue;
-      if (result instanceof RespError) throw refusal(result, { node: addressName(replica.address) });
+      if (result instanceof RespError) throw errorFromReply(result, { node: addressName(replica.address) });
       const ageMs = freshAtMs === undefined ? undefined : performance.now() - freshAtMs;
       if (options.ageMsMax !== undefined && !((ageMs ?? Number.POSITIVE_INFINITY) <= options.ageMsMax)) continue;
       return { value: result as Uint8Array | null, ageMs, node: addressName(replica.address) };

@@ -1,5 +1,5 @@
 import { textOf } from "./arguments.ts";
-import { Busy, refusal, Unavailable } from "./call-errors.ts";
+import { Busy, errorFromReply, Unavailable } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
@@ -72,7 +72,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     let last = "";
     for (const _ of router.nodes.all) {
       const result = await subscription.#subscribe();
-      if (result instanceof RespError) throw refusal(result);
+      if (result instanceof RespError) throw errorFromReply(result);
       if (!(result instanceof ClientError)) {
         subscription.#removeAbortListener = options.signal && onAbort(options.signal, subscription.#endWithClient);
         if (options.signal?.aborted) subscription.#end();
@@ -159,7 +159,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     this.#reconnectTimer = setTimeout(() => {
       void this.#subscribe().then((result) => {
         if (this.#ended) return;
-        if (result instanceof RespError) this.#end(refusal(result));
+        if (result instanceof RespError) this.#end(errorFromReply(result));
         else if (result instanceof ClientError) this.#reconnect();
         else this.#options.onGap?.();
       });

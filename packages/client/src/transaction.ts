@@ -1,5 +1,5 @@
 import { bytesOf, type Key, type TtlOptions, ttlArgs } from "./arguments.ts";
-import { refusal } from "./call-errors.ts";
+import { errorFromReply } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
@@ -54,9 +54,9 @@ export class Transaction<V> {
       if (result instanceof ClientError || (result instanceof RespError && NOT_LEADER_ERRORS.test(result.message))) {
         this.#interruption ??= result.message;
         this.#router.refresh();
-        throw result instanceof ClientError ? result : refusal(result);
+        throw result instanceof ClientError ? result : errorFromReply(result);
       }
-      if (result instanceof RespError) throw refusal(result);
+      if (result instanceof RespError) throw errorFromReply(result);
     }
     return value as Uint8Array | null;
   }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { latin1 } from "sherd/core/base";
-import { ScriptEngine } from "sherd/core/execution/scripting";
+import { LuaRuntimes } from "sherd/core/execution/scripting";
 import { KEY_WAIT } from "sherd/core/execution/state-machine";
 import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/replication/cluster";
 import { Agreement, type Handovers } from "./checkers/index.ts";
@@ -75,7 +75,7 @@ export class Cluster {
     this.handovers = agreement.handovers;
     // The nodes share one engine, because each engine reserves memory. Runs must not share it: compiling a script reads
     // the clock, so the scripts that an earlier run has left in the cache would change this one.
-    const scripts = new ScriptEngine((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
+    const scripts = new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
       instructionsMax: SCRIPT_INSTRUCTIONS_MAX,
     });
     const host = (info: NodeInfo, plan: ClusterMap): SimHost =>

@@ -1,5 +1,5 @@
 import { type Slot, slot } from "sherd/core/base";
-import { FLUSH } from "sherd/core/execution/state-machine";
+import { CLEAR_KEYS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import type { SimHost } from "./node/index.ts";
@@ -24,7 +24,7 @@ test.each(seedsFrom(11n, 1))(
       host.process?.run(() => {
         const complete = (): void => void (flushes += 1);
         host.node?.execute({
-          spec: FLUSH,
+          spec: CLEAR_KEYS,
           args: [],
           slot: slot(0) as Slot,
           redirect: false,

@@ -1,4 +1,4 @@
-import { latin1Bytes, type NodeId, observeMarks, slot } from "sherd/core/base";
+import { latin1Bytes, type NodeId, observeCoverage, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { replaceMethods, type SimHost } from "./node/index.ts";
@@ -72,7 +72,7 @@ test("a leader that does not know a forwarded command says so at once; the sessi
         links.send(to, message);
       },
       sendParts: (to, parts) => links.sendParts(to, parts),
-      flush: () => links.flush(),
+      writeQueued: () => links.writeQueued(),
       queuedBytes: (node) => links.queuedBytes(node),
       isUp: (node) => links.isUp(node),
     }),
@@ -112,13 +112,13 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
   expect(counted()).toEqual({ type: "integer", value: 2 });
   expect(counted()).toEqual({ type: "integer", value: 3 });
   const seen: string[] = [];
-  observeMarks((name) => seen.push(name));
+  observeCoverage((name) => seen.push(name));
   other.process?.run(() => {
     first?.send();
     other.node?.env.requestIteration();
   });
   scenario.runFor(100);
-  observeMarks(undefined);
+  observeCoverage(undefined);
   expect(seen).toContain("session: acknowledged command again");
   expect(counted()).toEqual({ type: "integer", value: 4 });
 });

@@ -1,6 +1,6 @@
 import { latin1, type Slot, slot } from "sherd/core/base";
 import type { CommandSpec, Reply } from "sherd/core/execution/commands";
-import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd/core/execution/state-machine";
+import { CLEAR_KEYS, decodeKeyScanReply, encodeKeyScanRequest, KEY_SCAN } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
@@ -74,7 +74,7 @@ test.each(seedsFrom(2n, 1))(
     let done = 0;
     const flush = (): void => {
       const operations = KEYS.map((key) => flushed(histories, key));
-      scenario.ask(FLUSH, 0, [], (reply) => {
+      scenario.ask(CLEAR_KEYS, 0, [], (reply) => {
         const outcome = judge(operations[0] as Operation, reply);
         if (outcome === "done") done += 1;
         for (const operation of operations) histories.end(operation, outcome);
@@ -127,14 +127,14 @@ test.each(seedsFrom(1n, 1))(
       const attempt = attempts.push(0);
       const keysMax = 1 + random.below(40);
       const request = { cursorId: from.cursorId, toSlot: LAST_SLOT, keysMax, pattern: undefined };
-      scenario.ask(KEY_PAGE, from.slot, encodeKeyPageRequest(request), (reply) => {
+      scenario.ask(KEY_SCAN, from.slot, encodeKeyScanRequest(request), (reply) => {
         // Each client has one SCAN in flight. If its node loses power, the SCAN is sent to another node.
         if (attempt !== attempts.length) return;
         if (reply.type === "error") {
           scenario.world.after(50, read);
           return;
         }
-        const page = decodeKeyPageReply(reply);
+        const page = decodeKeyScanReply(reply);
         if (page === undefined) throw new Error("no page");
         for (const key of page.keys) seen.add(latin1(key));
         at = page.next;

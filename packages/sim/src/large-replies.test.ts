@@ -1,4 +1,4 @@
-import { bytesEqual, latin1Bytes, observeMarks, slot } from "sherd/core/base";
+import { bytesEqual, latin1Bytes, observeCoverage, slot } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS } from "sherd/core/execution/admission";
 import { bulk, type CommandSpec, commandByName, OK, type Reply, replyMemoryBytes } from "sherd/core/execution/commands";
 import { expect, onTestFinished, test } from "vitest";
@@ -26,16 +26,16 @@ function ask(to: SimHost, name: string, ...more: Uint8Array[]): Answer {
   return answer;
 }
 
-function begin(seed: bigint): { scenario: Scenario; leader: SimHost; other: SimHost; marks: string[] } {
+function begin(seed: bigint): { scenario: Scenario; leader: SimHost; other: SimHost; probes: string[] } {
   const scenario = new Scenario(seed, undefined, {}, 0, undefined, { replies: LIMITS });
   const leader = scenario.leader();
   const [other] = scenario.others(leader) as [SimHost];
   const written = ask(other, "set", VALUE);
   scenario.waitUntil("the value is written", () => written.reply !== undefined);
-  const marks: string[] = [];
-  observeMarks((mark) => marks.push(mark));
-  onTestFinished(() => observeMarks(undefined));
-  return { scenario, leader, other, marks };
+  const probes: string[] = [];
+  observeCoverage((mark) => probes.push(mark));
+  onTestFinished(() => observeCoverage(undefined));
+  return { scenario, leader, other, probes };
 }
 
 const isValue = (reply: Reply | undefined): boolean => reply?.type === "bulk" && bytesEqual(reply.bytes, VALUE);
@@ -44,12 +44,12 @@ const heldBy = ({ node }: SimHost): number => node?.admission.replies.bytes ?? 0
 
 const keptRowsOf = ({ node }: SimHost, { group }: Scenario): string[] => {
   const replica = node?.replicaOf(group);
-  replica?.stateMachine.freeze();
+  replica?.stateMachine.saveSystemRows();
   return replica?.keyspace.systemNames("kept-") ?? [];
 };
 
 test("many large forwarded reads all arrive, while both nodes stay within their memory", () => {
-  const { scenario, leader, other, marks } = begin(1n);
+  const { scenario, leader, other, probes } = begin(1n);
   const answers = Array.from({ length: 8 }, () => ask(other, "get"));
   let peak = 0;
   scenario.waitUntil("all have replies", () => {
@@ -58,7 +58,7 @@ test("many large forwarded reads all arrive, while both nodes stay within their 
   });
   for (const { reply } of answers) expect(isValue(reply)).toBe(true);
   expect(peak).toBe(2 * replyMemoryBytes(bulk(VALUE)));
-  expect(marks).toContain("replica: read waits for reply memory");
+  expect(probes).toContain("replica: read waits for reply memory");
   scenario.runFor(100);
   expect([heldBy(leader), heldBy(other)]).toEqual([0, 0]);
 });
@@ -79,14 +79,14 @@ test("later writes do not wait for a large reply, and the shard drops it when it
 test.each(["get", "getdel"])(
   "the large reply of %s arrives although the leader is lost during the transfer",
   (name) => {
-    const { scenario, leader, other, marks } = begin(3n);
+    const { scenario, leader, other, probes } = begin(3n);
     const answer = ask(other, name);
     scenario.waitUntil("the transfer has begun", () => heldBy(other) > 0);
     scenario.runFor(5);
     leader.process?.crash("process");
     scenario.waitUntil("the reply has arrived", () => answer.reply !== undefined);
     expect(answer.reply).toSatisfy(isValue);
-    expect(marks).toContain("forward: large reply lost");
+    expect(probes).toContain("forward: large reply lost");
     scenario.runFor(500);
     expect([heldBy(other), keptRowsOf(other, scenario)]).toEqual([0, []]);
   },

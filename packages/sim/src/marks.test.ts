@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { MARKS, mark, observeMarks } from "sherd/core/base";
+import { COVERAGE_PROBES, coverageProbe, observeCoverage } from "sherd/core/base";
 import { expect, test } from "vitest";
 
 const core = fileURLToPath(new URL("../../server/src/core", import.meta.url));
@@ -15,14 +15,14 @@ function placed(): string[] {
 }
 
 test("every declared coverage probe is placed once, and every placed probe is declared", () => {
-  expect(placed().sort()).toEqual([...MARKS].sort());
+  expect(placed().sort()).toEqual([...COVERAGE_PROBES].sort());
 });
 
 test("coverage probes are reported only while an observer is set", () => {
   const seen: string[] = [];
-  observeMarks((name) => seen.push(name));
-  mark("session: gap");
-  observeMarks(undefined);
-  mark("session: unknown");
+  observeCoverage((name) => seen.push(name));
+  coverageProbe("session: gap");
+  observeCoverage(undefined);
+  coverageProbe("session: unknown");
   expect(seen).toEqual(["session: gap"]);
 });

@@ -282,7 +282,7 @@ function tighten(random: Random, profile: Profile): Profile {
         flushAgeMs: 200,
         fetchedBytesMax: KIB,
         engineReadBytes: KIB / 8,
-        headValueBytesMax: 0,
+        smallValueBytesMax: 0,
         keyIndexBytesMax: 0,
         blockWords: 1_024,
         snapshotChunkBytes: KIB,

@@ -219,7 +219,7 @@ export class Recovery {
   awaitUnlocked(): void {
     this.#until("no shard keeps locks", this.#world.nowMs, "the end of the last batch", () =>
       this.#intactHosts().every(({ node }) =>
-        [...(node?.replicas() ?? [])].every((one) => !one.stateMachine.heldBatch),
+        [...(node?.replicas() ?? [])].every((one) => !one.stateMachine.lockingBatch),
       ),
     );
   }

@@ -1,7 +1,7 @@
-import { MARKS } from "sherd/core/base";
+import { COVERAGE_PROBES } from "sherd/core/base";
 import { describe, type Operation } from "./checkers/index.ts";
 import type { Outcome } from "./jobs.ts";
-import { MARK, type RunResult } from "./run.ts";
+import { PROBE_PREFIX, type RunResult } from "./run.ts";
 import { Coverage } from "./world/index.ts";
 
 const EVENTS_SHOWN = 60;
@@ -81,8 +81,10 @@ export class Summary {
   print(): void {
     console.log("\nEvent counts:");
     for (const [what, count] of this.#coverage.entries()) console.log(`  ${String(count).padStart(9)}  ${what}`);
-    const never = MARKS.filter((name) => this.#coverage.of(MARK + name) === 0);
-    console.log(`\nCoverage probes reached: ${MARKS.length - never.length} of ${MARKS.length}. Not reached:`);
+    const never = COVERAGE_PROBES.filter((name) => this.#coverage.of(PROBE_PREFIX + name) === 0);
+    console.log(
+      `\nCoverage probes reached: ${COVERAGE_PROBES.length - never.length} of ${COVERAGE_PROBES.length}. Not reached:`,
+    );
     for (const name of never) console.log(`             ${name}`);
     console.log(`\nsim: ${this.line()}, no violations.`);
     console.log(`Undecided: ${this.#undecided} histories were too complex for the checker.`);

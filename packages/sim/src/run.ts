@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST, observeMarks } from "sherd/core/base";
+import { LEVEL_NEWEST, observeCoverage } from "sherd/core/base";
 import { type ClusterMap, NEW_MARKS } from "sherd/core/replication/cluster";
 import {
   checkAborts,
@@ -96,7 +96,7 @@ const EARLY_MS_MAX = 25_000;
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
 /** The prefix of the coverage counters that count coverage probes. */
-export const MARK = "mark: ";
+export const PROBE_PREFIX = "mark: ";
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
@@ -106,14 +106,14 @@ export function runSeed(options: RunOptions): RunResult {
     return options.profile === LOST_QUORUM ? runLostQuorum(options) : new Run(options).result();
   } finally {
     restore?.();
-    observeMarks(undefined);
+    observeCoverage(undefined);
   }
 }
 
 /** Such a run draws its numbers of nodes and shards from the seed, and has its own faults. */
 function runLostQuorum(options: RunOptions): RunResult {
   const world = new World(options.seed, options.print);
-  observeMarks((name) => world.coverage.count(`${MARK}${name}`));
+  observeCoverage((name) => world.coverage.count(`${PROBE_PREFIX}${name}`));
   let [operations, violation]: [number, Violation | undefined] = [0, undefined];
   try {
     operations = playLostQuorum(world, options);
@@ -201,7 +201,7 @@ class Run {
       untilMs: FAULTS_MS_MAX,
       only: options.onlyFaults,
     });
-    observeMarks((name) => this.#world.coverage.count(`${MARK}${name}`));
+    observeCoverage((name) => this.#world.coverage.count(`${PROBE_PREFIX}${name}`));
   }
 
   /** A run with a fixed command list has the workloads over several shards if the list includes MULTI. */

@@ -81,7 +81,7 @@ test("a later process of a node reuses no request id of a forwarded command", ()
         links.send(to, message);
       },
       sendParts: (to, parts) => links.sendParts(to, parts),
-      flush: () => links.flush(),
+      writeQueued: () => links.writeQueued(),
       queuedBytes: (node) => links.queuedBytes(node),
       isUp: (node) => links.isUp(node),
     }),

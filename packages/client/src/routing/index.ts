@@ -12,4 +12,4 @@
  */
 export { type Args, Call, type Request } from "./call.ts";
 export { FORWARD } from "./leader-routes.ts";
-export { closed, Router } from "./router.ts";
+export { closedError, Router } from "./router.ts";

@@ -17,7 +17,7 @@ export class LeaderRoutes {
   /** Names of the nodes whose last connection failed. */
   readonly #failed = new Set<string>();
   #forwarding: RespConnection | undefined;
-  /** The connections that `forwardingTo` has opened, by the name of their node. */
+  /** The connections that `forwardingRouteTo` has opened, by the name of their node. */
   readonly #forwardingByNode = new Map<string, RespConnection>();
   /** Selects the forwarding node among the candidates. It advances when that node fails. */
   #forwarderIndex = 0;
@@ -28,7 +28,7 @@ export class LeaderRoutes {
     this.#options = options;
   }
 
-  to(leader: Address): RespConnection {
+  routeTo(leader: Address): RespConnection {
     const direct = this.#nodes.connection(leader);
     if (direct.open) this.#failed.delete(addressName(leader));
     else if (this.#failed.has(addressName(leader))) return this.viaOtherNode(leader) ?? direct;
@@ -36,8 +36,8 @@ export class LeaderRoutes {
   }
 
   /** Like `to`, but the connection always forwards, and so takes commands whose keys are in several slots. */
-  forwardingTo(leader: Address): RespConnection {
-    const route = this.to(leader);
+  forwardingRouteTo(leader: Address): RespConnection {
+    const route = this.routeTo(leader);
     if (this.isForwarding(route)) return route;
     const name = addressName(leader);
     const existing = this.#forwardingByNode.get(name);

@@ -8,7 +8,8 @@ import { ConnectionPool } from "./connection-pool.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { Shard, type ShardRouter } from "./shard.ts";
 
-export const closed = (): ClientError => new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
+export const closedError = (): ClientError =>
+  new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
 
 const spanningName = (name: string): string => `${name} spanning`;
 
@@ -23,7 +24,7 @@ export class Router implements ShardRouter {
   #shardOfSlot: Shard[] = new Array(SLOT_COUNT);
   /** The current shards by name. `#former` holds shards that left the slot map and may still have calls in flight. */
   #shards = new Map<string, Shard>();
-  #former: Shard[] = [];
+  #removedShards: Shard[] = [];
   #calls = 0;
   /** The number of multi-step operations in progress. See `track`. */
   #multiStepCalls = 0;
@@ -61,8 +62,8 @@ export class Router implements ShardRouter {
    * Runs a multi-step operation, such as a transaction. `close` waits for the operation, and the router keeps accepting
    * its steps until then.
    */
-  async track<T>(steps: () => Promise<T>): Promise<T> {
-    if (this.#closing) throw closed();
+  async runMultiStep<T>(steps: () => Promise<T>): Promise<T> {
+    if (this.#closing) throw closedError();
     if (this.#multiStepCalls >= CALLS_MAX)
       throw new Busy(`${this.#multiStepCalls} multi-step calls are already pending.`);
     this.#multiStepCalls += 1;
@@ -77,7 +78,7 @@ export class Router implements ShardRouter {
   submit(call: Call): void {
     const isClosed = this.#closed || (this.#closing && this.#multiStepCalls === 0);
     if (isClosed || this.#calls >= CALLS_MAX) {
-      const error = isClosed ? closed() : new Busy(`${this.#calls} calls are already pending.`);
+      const error = isClosed ? closedError() : new Busy(`${this.#calls} calls are already pending.`);
       queueMicrotask(() => call.done(error));
       return;
     }
@@ -124,8 +125,8 @@ export class Router implements ShardRouter {
     this.routes.destroy();
     this.pool.destroy();
     for (const callback of this.#destroyCallbacks) callback();
-    const error = closed();
-    for (const shard of [...this.#shards.values(), ...this.#former]) shard.failQueued(error);
+    const error = closedError();
+    for (const shard of [...this.#shards.values(), ...this.#removedShards]) shard.failQueued(error);
   }
 
   /** Callbacks that `destroy` runs. Components that own connections register here to close them. */
@@ -191,7 +192,7 @@ export class Router implements ShardRouter {
       this.#shardOfSlot.fill(shard, range.from, range.to + 1);
     }
     for (const shard of before.values()) {
-      this.#former.push(shard);
+      this.#removedShards.push(shard);
       for (const call of shard.takeQueued()) this.requeue(call);
     }
     for (const { from, leader } of ranges) {
@@ -208,8 +209,9 @@ export class Router implements ShardRouter {
   #checkDeadlines(): void {
     const nowMs = performance.now();
     let slow = false;
-    for (const shard of [...this.#shards.values(), ...this.#former]) if (shard.checkDeadlines(nowMs)) slow = true;
-    this.#former = this.#former.filter((shard) => !shard.idle);
+    for (const shard of [...this.#shards.values(), ...this.#removedShards])
+      if (shard.checkDeadlines(nowMs)) slow = true;
+    this.#removedShards = this.#removedShards.filter((shard) => !shard.idle);
     if (slow && nowMs - this.#refreshedAtMs > SLOW_CALL_MS) {
       this.#refreshedAtMs = nowMs;
       this.refresh();

@@ -35,7 +35,7 @@ export class SessionTracker {
    * Assigns a sequence number to a write. Returns false if the write must wait, either for the session to open
    * (`changed`) or for another write to complete and free the window.
    */
-  admit(call: Call): boolean {
+  assignSequence(call: Call): boolean {
     if (!call.writes || call.session !== undefined) return true;
     const session = this.#session;
     if (session !== undefined) {

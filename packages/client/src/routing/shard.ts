@@ -1,4 +1,4 @@
-import { Denied, Indeterminate, refusal, Timeout, Unavailable } from "../call-errors.ts";
+import { Denied, errorFromReply, Indeterminate, Timeout, Unavailable } from "../call-errors.ts";
 import type { CommandResult, RespConnection } from "../connection.ts";
 import { ClientError, type Outcome } from "../errors.ts";
 import { REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, SHARD_INFLIGHT_MAX, SLOW_CALL_MS } from "../limits.ts";
@@ -92,7 +92,7 @@ export class Shard implements CallOwner {
   submit(call: Call): void {
     call.owner = this;
     const free = this.#queue.length === 0 && this.#delayMs === 0 && this.#inflight.size < SHARD_INFLIGHT_MAX;
-    if (free && this.#sessions.admit(call)) {
+    if (free && this.#sessions.assignSequence(call)) {
       this.#send(call);
       return;
     }
@@ -164,7 +164,7 @@ export class Shard implements CallOwner {
     if (!newest && call.rebuildArgs !== undefined) return;
     this.#delayMs = 0;
     // An ACL denial of a retry does not reveal whether an earlier attempt took effect, so the outcome is unknown.
-    const deniedInDoubt = call.inDoubt && result instanceof RespError && refusal(result) instanceof Denied;
+    const deniedInDoubt = call.inDoubt && result instanceof RespError && errorFromReply(result) instanceof Denied;
     this.#finish(call, deniedInDoubt ? new Indeterminate(result.message, call.context) : result);
   }
 
@@ -198,7 +198,7 @@ export class Shard implements CallOwner {
     for (let call = this.#queue.first; call !== undefined; call = this.#queue.first) {
       if (!call.finished) {
         if (this.#timer !== undefined || this.#probe !== undefined || this.#inflight.size >= SHARD_INFLIGHT_MAX) return;
-        if (!this.#sessions.admit(call)) return;
+        if (!this.#sessions.assignSequence(call)) return;
         if (this.#delayMs > 0) this.#probe = call;
       }
       this.#queue.removeFirst();
@@ -221,7 +221,7 @@ export class Shard implements CallOwner {
 
   #route(): RespConnection {
     const { routes } = this.#router;
-    return this.#spansSlots ? routes.forwardingTo(this.#leader) : routes.to(this.#leader);
+    return this.#spansSlots ? routes.forwardingRouteTo(this.#leader) : routes.routeTo(this.#leader);
   }
 
   #sendOn(call: Call, connection: RespConnection, asking: boolean): void {
@@ -244,8 +244,8 @@ export class Shard implements CallOwner {
   #handleConnectionError(call: Call, error: ClientError): void {
     const { cause } = error;
     if (this.#router.closed) this.#finish(call, error);
-    else if (cause instanceof RespError && !call.inDoubt && refusal(cause) instanceof Denied) {
-      this.#finish(call, refusal(cause, call.context));
+    else if (cause instanceof RespError && !call.inDoubt && errorFromReply(cause) instanceof Denied) {
+      this.#finish(call, errorFromReply(cause, call.context));
     } else if (call.inDoubt && !call.retrySafe) {
       this.#finish(call, new Indeterminate(error.message, { ...call.context, cause: error }));
     } else this.#retry(call, error.message);

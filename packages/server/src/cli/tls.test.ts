@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SherdError } from "../core/base/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
-import { processFacts, startGrpc, startHttp, startResp } from "../front/index.ts";
+import { processServerInfo, startGrpc, startHttp, startResp } from "../front/index.ts";
 import type { Front } from "../front/listen.ts";
 import { TlsIdentity, type TlsPort } from "../platform/tls/index.ts";
 import { type IssuedFiles, TestAuthority } from "../platform/tls/testing/authority.ts";
@@ -29,7 +29,7 @@ async function serve({
   const tls: TlsPort = { identity, clientAuth: "require" };
   const node = new FakeNode();
   const where = { host: HOST, port: 0, ...(!plain && { tls }) };
-  const resp = await startResp(new Connections(node, processFacts("0.1.0")), { ...where, redirect: false });
+  const resp = await startResp(new Connections(node, processServerInfo("0.1.0")), { ...where, redirect: false });
   const fronts: Front[] = [resp, await startGrpc(node, where), await startHttp(node, where)];
   const [grpc, http] = [fronts[1]?.port as number, fronts[2]?.port as number];
   const { map } = new FakeNode({ nodes: [{ clusterPort: resp.port }] });

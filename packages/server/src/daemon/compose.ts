@@ -13,7 +13,7 @@ import type { Disk, Engine, Env } from "../core/env/index.ts";
 import { hasPasswords } from "../core/execution/acl/index.ts";
 import { replyLimitsFor } from "../core/execution/admission/index.ts";
 import { commandByOpcode } from "../core/execution/commands/index.ts";
-import { ScriptEngine } from "../core/execution/scripting/index.ts";
+import { LuaRuntimes } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
 import { type ClusterMap, type NodeInfo, SavedMap } from "../core/replication/cluster/index.ts";
@@ -188,7 +188,7 @@ async function openStoreOn(
   budget: MemoryBudget,
   scheduler: IterationScheduler,
 ): Promise<Store> {
-  const options = { ...storeLimits(budget), scanAfterMs: SCAN_AFTER_MS };
+  const options = { ...storeLimits(budget), keyIndexLoadAfterMs: SCAN_AFTER_MS };
   const store = await new Promise<Store>((resolve) => openStore(env, engine, options, resolve));
   scheduler.start(() => store.runIteration());
   scheduler.request();
@@ -236,7 +236,7 @@ async function openNodeOn(
         commandOf: commandByOpcode,
         shardLimits: { replies: replyLimitsFor(config.budget) },
         batchBytesMax: config.budget.inputBytes + config.budget.outputBytes,
-        scripts: new ScriptEngine(
+        scripts: new LuaRuntimes(
           (file) => readFileSync(new URL(file, WASM_FOLDER)),
           (bytes) => env.latin1(bytes),
         ),
@@ -286,7 +286,7 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onTruncated: LogHandler["onTruncated"] = (group, index) =>
     this.#components?.logEvents.onTruncated(group, index);
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#components?.logEvents.onSlowWrite(runningMs);
-  readonly onPressure: LogHandler["onPressure"] = (groups) => this.#components?.logEvents.onPressure(groups);
+  readonly onFlushNeeded: LogHandler["onFlushNeeded"] = (groups) => this.#components?.logEvents.onFlushNeeded(groups);
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
   readonly onUp: PeersHandler["onUp"] = (peer) => this.#components?.peerEvents.onUp(peer);
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#components?.peerEvents.onDown(peer, gone);

@@ -6,10 +6,10 @@ import {
   type FinishedCall,
   type Front,
   GrpcStatistics,
-  type Listen,
-  MetricsPage,
+  type ListenOptions,
+  MetricsEndpoint,
   nodeTransfers,
-  processFacts,
+  processServerInfo,
   startGrpc,
   startHttp,
   startResp,
@@ -46,8 +46,11 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
   const { addresses, logger, budget } = config;
   const onError = (error: Error): void =>
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
-  const at = (port: number): Listen => ({ host: config.listenHost, port, onError, tls: tls.clients });
-  const facts = processFacts(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" });
+  const at = (port: number): ListenOptions => ({ host: config.listenHost, port, onError, tls: tls.clients });
+  const facts = processServerInfo(VERSION, {
+    directory: config.dataDirectory,
+    debugCommand: config.debugCommand ?? "no",
+  });
   const transfers = nodeTransfers({
     connections: () => connections,
     tls: tls.clients,
@@ -62,7 +65,7 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
   });
   const { access } = connections;
   const grpc = new GrpcStatistics();
-  const metrics = new MetricsPage({
+  const metrics = new MetricsEndpoint({
     version: VERSION,
     connections,
     grpc,

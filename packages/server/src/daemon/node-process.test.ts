@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
-import { LEVEL_NEWEST, NODES_MAX, nodeId, ROOMY_MEMORY_BUDGET, SEEDS_MAX, SherdError } from "../core/base/index.ts";
+import { LARGE_MEMORY_BUDGET, LEVEL_NEWEST, NODES_MAX, nodeId, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
 import { NEW_MARKS } from "../core/replication/cluster/index.ts";
 import { checkClusterFile, formatClusterFile } from "./cluster-file.ts";
@@ -111,7 +111,7 @@ const options = (given: Partial<NodeOptions> = {}): NodeOptions => ({
   addresses: {},
   listenHost: undefined,
   seeds: [],
-  budget: ROOMY_MEMORY_BUDGET,
+  budget: LARGE_MEMORY_BUDGET,
   logLevel: "info",
   supervised: true,
   ...given,

@@ -28,7 +28,7 @@ test("a cluster whose members never changed has no moves, nor has one that only 
 test("moves are pending before the first of them has begun, while every node is ready", () => {
   const plan = bootstrapPlan(fileWith([1, 2, 3, 4]));
   const node = plan.metaReplicas[0]?.node as NodeId;
-  const map = changed(plan, (draft) => draft.leave(node, { why: "drained" }));
+  const map = changed(plan, (draft) => draft.setLeaving(node, { why: "drained" }));
   const status = summarize(map, new Map([...map.nodes.keys()].map((id) => [id, statusOf(map, id)])));
   expect(status.nodes.map(({ state }) => state)).toEqual(Array(4).fill("ready"));
   expect(status.nodes.find(({ id }) => id === node)?.leaving).toBe("draining");

@@ -5,7 +5,7 @@ import {
   DEFAULT_USER,
   DEFAULT_USER_RULES,
   hashPasswordModifier,
-  readUser,
+  parseUser,
 } from "../core/execution/acl/index.ts";
 import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../core/replication/cluster/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
@@ -49,9 +49,9 @@ export function usersOfSettings(
  */
 export function ignoredUsers(given: readonly UserInfo[], inForce: readonly UserInfo[]): string[] {
   const differs = ({ name, rules }: UserInfo): boolean => {
-    const [wanted, found] = [readUser({ name, rules }), inForce.find((user) => user.name === name)];
+    const [wanted, found] = [parseUser({ name, rules }), inForce.find((user) => user.name === name)];
     if (found === undefined) return true;
-    const { passwords } = readUser(found);
+    const { passwords } = parseUser(found);
     return (
       withoutPasswords(rules) !== withoutPasswords(found.rules) ||
       !wanted.passwords.every((one) => passwords.includes(one))

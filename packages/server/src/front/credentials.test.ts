@@ -10,7 +10,7 @@ import { Connections } from "../core/service/connection/index.ts";
 import { FakeClient, testServerInfo } from "../core/service/connection/testing/fake-client.ts";
 import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "./grpc/index.ts";
-import { OPEN_MESSAGE_BYTES_MAX } from "./grpc/limits.ts";
+import { UNAUTHENTICATED_MESSAGE_BYTES_MAX } from "./grpc/limits.ts";
 import { startHttp } from "./http/index.ts";
 
 const HOST = "127.0.0.1";
@@ -133,7 +133,7 @@ test("gRPC: health and reflection accept only small messages", async () => {
       te: "trailers",
     });
     const prefix = Buffer.alloc(5);
-    prefix.writeUInt32BE(OPEN_MESSAGE_BYTES_MAX + 1, 1);
+    prefix.writeUInt32BE(UNAUTHENTICATED_MESSAGE_BYTES_MAX + 1, 1);
     // The message itself never comes.
     stream.write(prefix);
     const [headers] = (await once(stream, "response")) as [Record<string, unknown>];
@@ -148,7 +148,7 @@ test("gRPC: health and reflection accept only small messages", async () => {
     "grpc-encoding": "gzip",
     te: "trailers",
   });
-  const compressed = gzipSync(Buffer.alloc(OPEN_MESSAGE_BYTES_MAX + 1));
+  const compressed = gzipSync(Buffer.alloc(UNAUTHENTICATED_MESSAGE_BYTES_MAX + 1));
   const prefix = Buffer.from([1, 0, 0, 0, 0]);
   prefix.writeUInt32BE(compressed.length, 1);
   stream.end(Buffer.concat([prefix, compressed]));

@@ -62,9 +62,9 @@ function knownUser(node: NodeApi, access: Access, requester: Requester): User | 
   const { authorization, address, protocol } = requester;
   const user = userOf(access, requester);
   if (user !== undefined) return user;
-  if (authorization === undefined) return access.mayBeOpen ? "loading" : "unauthenticated";
+  if (authorization === undefined) return access.isAnonymousAccessUnknown ? "loading" : "unauthenticated";
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
-  if (!access.current) return "loading";
+  if (!access.areUsersLoaded) return "loading";
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
   logDenial(access, requester, "auth", protocol, name);
@@ -88,7 +88,7 @@ function logDenial(
 /** Returns undefined if authentication fails. */
 function userOf(access: Access, { authorization, protocol }: Requester): User | undefined {
   // HTTP uses the last known default user, because a node's status is needed most when the node cannot reach its peers.
-  if (authorization === undefined) return protocol === "HTTP" ? access.lastInitial : access.initial;
+  if (authorization === undefined) return protocol === "HTTP" ? access.lastKnownAnonymousUser : access.anonymousUser;
   const encoded = BASIC.exec(authorization)?.[1];
   const decoded = encoded === undefined ? undefined : Buffer.from(encoded, "base64");
   const colon = decoded?.indexOf(":") ?? -1;

@@ -8,7 +8,7 @@
  */
 export { type Admitted, type ConsoleRequest, type ConsoleService, consoleRoutes, Refused } from "./console/index.ts";
 export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "./grpc/index.ts";
-export { type FurtherRoutes, openHttp, startHttp } from "./http/index.ts";
-export type { Front, Listen } from "./listen.ts";
-export { MetricsPage } from "./metrics/index.ts";
-export { nodeTransfers, processFacts, startResp } from "./resp/index.ts";
+export { type ExtraRoutes, openHttp, startHttp } from "./http/index.ts";
+export type { Front, ListenOptions } from "./listen.ts";
+export { MetricsEndpoint } from "./metrics/index.ts";
+export { nodeTransfers, processServerInfo, startResp } from "./resp/index.ts";

@@ -3,7 +3,7 @@ import { LEADERLESS_HOLD_MS, SherdError } from "../core/base/index.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
 
 /** The address that a front listens on. Port 0 picks a free port, which `Front.port` reports. */
-export interface Listen {
+export interface ListenOptions {
   readonly host: string;
   readonly port: number;
   /**
@@ -44,7 +44,7 @@ export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADERLESS_HOLD_MS + 1_00
 
 /** Creates a server that calls `onSocket` for every connection, after the TLS handshake if there is one. */
 export function socketServer(
-  { tls }: Listen,
+  { tls }: ListenOptions,
   what: string,
   options: ServerOpts & { readonly ALPNProtocols?: string[] },
   onSocket: (socket: Socket) => void,
@@ -54,7 +54,7 @@ export function socketServer(
 }
 
 /** Throws SHERD_ADDRESS_IN_USE, or SHERD_CONFIG_INVALID for an address that this host does not have. */
-export function listen(server: Server, what: string, { host, port, onError }: Listen): Promise<number> {
+export function listen(server: Server, what: string, { host, port, onError }: ListenOptions): Promise<number> {
   return new Promise((resolve, reject) => {
     server.on("error", (error: NodeJS.ErrnoException) => {
       if (server.listening) onError?.(error);

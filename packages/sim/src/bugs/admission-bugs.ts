@@ -4,8 +4,8 @@ import type { Sabotage } from "../node/index.ts";
 export const slicedReadNotRestarted: Sabotage = {
   node(node) {
     const { admission } = node;
-    const wait = admission.wait.bind(admission);
-    admission.wait = (turn, ...rest) => {
+    const wait = admission.enqueue.bind(admission);
+    admission.enqueue = (turn, ...rest) => {
       const runTimeSlice = turn.runTimeSlice.bind(turn);
       turn.runTimeSlice = (workMax) => {
         if ("partsLsn" in turn) turn.partsLsn = Number.MAX_SAFE_INTEGER;
@@ -21,8 +21,8 @@ export const slicedReadNotRestarted: Sabotage = {
 export const readQueuedTwice: Sabotage = {
   node(node) {
     const { admission } = node;
-    const wait = admission.wait.bind(admission);
-    admission.wait = (...waiting) => {
+    const wait = admission.enqueue.bind(admission);
+    admission.enqueue = (...waiting) => {
       wait(...waiting);
       wait(...waiting);
     };

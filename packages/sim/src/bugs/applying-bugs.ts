@@ -1,4 +1,4 @@
-import { CACHE_MISS, type CommandSpec, errorReply } from "sherd/core/execution/commands";
+import { ABORTED, type CommandSpec, errorReply } from "sherd/core/execution/commands";
 import { LSNS_PER_ENTRY, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
@@ -45,7 +45,7 @@ export const rejectedOnCacheMiss: Sabotage = {
     return changed((run) => (context, slot, args) => {
       if (missed === context.version) return errorReply("ERR", "too many rows");
       const reply = run(context, slot, args);
-      missed = reply === CACHE_MISS ? context.version : 0;
+      missed = reply === ABORTED ? context.version : 0;
       return reply;
     })(commandOf, wallMs);
   },

@@ -3,13 +3,13 @@ import { observing, type Reply } from "sherd/core/execution/commands";
 import { BatchRows } from "sherd/core/execution/cross-shard";
 import {
   DecisionFeature,
-  HeldBatch,
+  LockingBatch,
   NO_PIPELINE,
   ParticipantFeature,
   RowContext,
   ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
-import { PinnedSnapshots } from "sherd/core/replication/replica";
+import { ClusterSnapshotPins } from "sherd/core/replication/replica";
 import type { RowMetadata } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -74,7 +74,7 @@ const FLUSH_DELAY_MS = 150;
 /** The replica goes on applying entries until the flush that captures its rows begins. */
 function pinnedLate(): Sabotage {
   return {
-    ...patched(PinnedSnapshots, ({ follow }) => ({
+    ...patched(ClusterSnapshotPins, ({ follow }) => ({
       follow(step, stateMachine) {
         follow.call(this, step, stateMachine);
         this.awaitsFlush = false;
@@ -136,7 +136,7 @@ export const crossShardBugs: readonly Bug[] = [
     make: () =>
       patched(RowContext, ({ escalate }) => ({
         escalate() {
-          this.missing.length = 0;
+          this.missingRows.length = 0;
           return escalate.call(this);
         },
       })),
@@ -179,14 +179,17 @@ export const crossShardBugs: readonly Bug[] = [
     what: "the coordinator runs a forwarded write again although a commit record has stored its reply",
     make: () =>
       patched(DecisionFeature, ({ replyWithoutRunning, decide }) => ({
-        replyWithoutRunning(origin, pending) {
-          const reply = replyWithoutRunning.call(this, origin, pending);
+        replyWithoutRunning(sessionHeader, pending) {
+          const reply = replyWithoutRunning.call(this, sessionHeader, pending);
           return reply?.type === "error" ? reply : undefined;
         },
         decide(decision) {
-          const isNew = (origin: Parameters<typeof replyWithoutRunning>[0]): boolean =>
-            (replyWithoutRunning.call(this, origin, 0)?.type ?? "error") === "error";
-          return decide.call(this, { ...decision, replies: decision.replies.filter(({ origin }) => isNew(origin)) });
+          const isNew = (sessionHeader: Parameters<typeof replyWithoutRunning>[0]): boolean =>
+            (replyWithoutRunning.call(this, sessionHeader, 0)?.type ?? "error") === "error";
+          return decide.call(this, {
+            ...decision,
+            replies: decision.replies.filter(({ sessionHeader }) => isNew(sessionHeader)),
+          });
         },
       })),
     ...MIXED,
@@ -211,7 +214,7 @@ export const crossShardBugs: readonly Bug[] = [
     name: "finish-has-limit",
     what: "a limit ends a shard's part of a committed batch after two rows",
     make: () =>
-      patched(HeldBatch, ({ prepare }) => ({
+      patched(LockingBatch, ({ prepare }) => ({
         prepare({ changes, ...rest }, bytes) {
           prepare.call(this, { ...rest, changes: { ...changes, rows: changes.rows.slice(0, 2) } }, bytes);
         },
@@ -244,7 +247,7 @@ export const crossShardBugs: readonly Bug[] = [
     name: "read-ignores-prepared",
     what: "a read does not wait for a prepared batch, so it misses an acknowledged write",
     make: () =>
-      patched(HeldBatch, ({ lockOf }) => ({
+      patched(LockingBatch, ({ lockOf }) => ({
         lockOf(slot, key) {
           return lockOf.call(this, slot, key) && "read";
         },

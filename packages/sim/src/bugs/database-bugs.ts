@@ -1,4 +1,4 @@
-import { databaseOf, hashSlotOf, inDatabase } from "sherd/core/base";
+import { databaseOf, hashSlotOf, withDatabaseNumber } from "sherd/core/base";
 import type { Sabotage } from "../node/index.ts";
 import { inSpaces } from "./store-bugs.ts";
 
@@ -12,7 +12,7 @@ export const slotOfFirstKey: Sabotage = {
       if (spec === undefined || run === undefined) return spec;
       return {
         ...spec,
-        run: (context, slot, args) => run(context, inDatabase(databaseOf(slot), hashSlotOf(slot)), args),
+        run: (context, slot, args) => run(context, withDatabaseNumber(databaseOf(slot), hashSlotOf(slot)), args),
       };
     };
   },

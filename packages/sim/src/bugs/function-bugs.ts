@@ -1,5 +1,5 @@
 import { StoredLibraries } from "sherd/core/execution/scripting";
-import { FINISH, HeldBatch, ParticipantFeature } from "sherd/core/execution/state-machine";
+import { FINISH, LockingBatch, ParticipantFeature } from "sherd/core/execution/state-machine";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -11,7 +11,7 @@ const DEPLOYMENTS = { commandNames: ["multi"], startsNew: true } as const;
 const FINISH_DELAY_MS = 50;
 
 const preparedIgnored: Sabotage = {
-  ...patched(HeldBatch, () => ({ blocksLibraries: () => false })),
+  ...patched(LockingBatch, () => ({ blocksLibraries: () => false })),
   node(node, { world, process }) {
     const { requests } = node.components;
     const route = requests.route.bind(requests);

@@ -1,6 +1,6 @@
 import { latin1 } from "sherd/core/base";
 import type { EngineBatch } from "sherd/core/env";
-import { KEY_PAGE } from "sherd/core/execution/state-machine";
+import { KEY_SCAN } from "sherd/core/execution/state-machine";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
@@ -31,7 +31,7 @@ export const scanSkips: Sabotage = {
   node: (node) =>
     replaceMethods(node, {
       execute(request) {
-        if (request.spec !== KEY_PAGE) return node.execute(request);
+        if (request.spec !== KEY_SCAN) return node.execute(request);
         return node.execute(
           replaceMethods(request, {
             complete(reply) {

@@ -26,8 +26,8 @@ export const level3Bugs: readonly Bug[] = [
       node: (node) =>
         replaceMethods(node, {
           execute(request) {
-            const origin = request.origin && { ...request.origin, isFromClient: false };
-            node.execute(replaceMethods(request, { origin }));
+            const sessionHeader = request.sessionHeader && { ...request.sessionHeader, isFromClient: false };
+            node.execute(replaceMethods(request, { sessionHeader }));
           },
         }),
     }),

@@ -1,5 +1,5 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { CACHE_MISS, type CollectionPages, type CommandSpec, NIL_ARRAY } from "sherd/core/execution/commands";
+import { ABORTED, type CollectionPages, type CommandSpec, NIL_ARRAY } from "sherd/core/execution/commands";
 import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
 import { idOf } from "sherd/core/storage/btree";
@@ -42,14 +42,14 @@ const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot
   });
   const deferring = replaceMethods(context, { pages, change: (rows) => void writes.push(() => context.change(rows)) });
   const reply = run(deferring, slot, args);
-  if (reply !== CACHE_MISS && reply.type !== "error") for (const write of writes) write();
+  if (reply !== ABORTED && reply.type !== "error") for (const write of writes) write();
   return reply;
 });
 
 /** Versions are log positions, so every replica drops the same replies. */
 const poppedElementLost = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
   const reply = run(context, slot, args);
-  return reply !== CACHE_MISS && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
+  return reply !== ABORTED && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
 });
 
 /** The first argument starts with a u8 kind and the u32 number of milliseconds waited. */

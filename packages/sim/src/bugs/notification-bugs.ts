@@ -1,4 +1,4 @@
-import { KeyReports, NO_WRITER } from "sherd/core/execution/state-machine";
+import { KeyNotifier, NO_WRITER } from "sherd/core/execution/state-machine";
 import { ChangeReceiver } from "sherd/core/node";
 import { Tracker, Tracking } from "sherd/core/service/tracking";
 import { replaceMethods } from "../node/index.ts";
@@ -46,7 +46,7 @@ export const notificationBugs: readonly Bug[] = [
   {
     name: "batch-not-invalidated",
     what: "keys that the coordinator changes are not invalidated",
-    make: () => patched(KeyReports, () => ({ prepared() {} })),
+    make: () => patched(KeyNotifier, () => ({ prepared() {} })),
     ...CACHES,
     profile: "calm",
     foundBySeed: 1n,
@@ -68,7 +68,7 @@ export const notificationBugs: readonly Bug[] = [
     name: "every-replica-notifies",
     what: "every replica sends the keyspace events of a write",
     make: () =>
-      patched(KeyReports, ({ beginWrite }) => ({
+      patched(KeyNotifier, ({ beginWrite }) => ({
         beginWrite(context) {
           this.isProposer = true;
           beginWrite.call(this, context);
@@ -81,7 +81,7 @@ export const notificationBugs: readonly Bug[] = [
   {
     name: "batch-not-notified",
     what: "keys that the coordinator changes get no keyspace events",
-    make: () => patched(KeyReports, () => ({ committed() {} })),
+    make: () => patched(KeyNotifier, () => ({ committed() {} })),
     ...CACHES,
     profile: "calm",
     foundBySeed: 1n,

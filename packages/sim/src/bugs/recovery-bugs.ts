@@ -1,7 +1,7 @@
 import { OK } from "sherd/core/execution/commands";
 import { DecisionFeature, RecoveryFeature } from "sherd/core/execution/state-machine";
 import { MembershipDraft } from "sherd/core/replication/cluster";
-import { Repair } from "sherd/core/replication/coordinator";
+import { RecoveryRepair } from "sherd/core/replication/coordinator";
 import { LOST_QUORUM } from "../lost-quorum/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -17,7 +17,7 @@ export const recoveryBugs: readonly Bug[] = [
   {
     name: "recovery-discards-batches",
     what: "a recovery discards a prepared batch although it was committed",
-    make: () => patched(Repair, () => ({ shardsThatCommit: () => [] })),
+    make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
     foundBySeed: 19n,
   },

@@ -11,12 +11,12 @@ const retriesRenumbered: Sabotage = {
       send(to, bytes, ...rest) {
         const message = bytes[0] === MessageTag.forward ? decodeMessage(bytes) : undefined;
         const forward = message?.tag === MessageTag.forward ? message.forward : undefined;
-        const origin = forward?.origin;
-        if (forward === undefined || origin === undefined) return links.send(to, bytes, ...rest);
-        const name = `${forward.group} ${origin.session} ${origin.sequence}`;
-        const sequence = sent.has(name) ? origin.ackedBelow : origin.sequence;
+        const sessionHeader = forward?.sessionHeader;
+        if (forward === undefined || sessionHeader === undefined) return links.send(to, bytes, ...rest);
+        const name = `${forward.group} ${sessionHeader.session} ${sessionHeader.sequence}`;
+        const sequence = sent.has(name) ? sessionHeader.ackedBelow : sessionHeader.sequence;
         sent.add(name);
-        links.send(to, encodeForward({ ...forward, origin: { ...origin, sequence } }), ...rest);
+        links.send(to, encodeForward({ ...forward, sessionHeader: { ...sessionHeader, sequence } }), ...rest);
       },
     });
   },
@@ -29,11 +29,11 @@ function oldestRetryOnly(): Sabotage {
     node: (node) =>
       replaceMethods(node, {
         execute(request) {
-          const { origin, slot } = request;
-          if (origin === undefined) return node.execute(request);
-          const name = `${slot} ${origin.session} ${origin.sequence}`;
-          if (executed.has(name) && origin.sequence > origin.ackedBelow) {
-            return node.execute(replaceMethods(request, { origin: undefined }));
+          const { sessionHeader, slot } = request;
+          if (sessionHeader === undefined) return node.execute(request);
+          const name = `${slot} ${sessionHeader.session} ${sessionHeader.sequence}`;
+          if (executed.has(name) && sessionHeader.sequence > sessionHeader.ackedBelow) {
+            return node.execute(replaceMethods(request, { sessionHeader: undefined }));
           }
           node.execute(
             replaceMethods(request, {

@@ -1,6 +1,6 @@
-import { databaseOf, inDatabase, latin1, latin1Bytes } from "sherd/core/base";
+import { databaseOf, latin1, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
 import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
-import type { FoundKey } from "sherd/core/storage/store";
+import type { ScannedKey } from "sherd/core/storage/store";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 import { scriptName } from "../workload/scripts.ts";
 
@@ -27,8 +27,8 @@ export const scriptsByLocalClock: Sabotage = {
 export const keysInMemory: Sabotage = {
   commands: (commandOf) =>
     scripts(commandOf, (run) => (context, slot, args) => {
-      const isInMemory = ({ slot: at, key }: FoundKey): boolean =>
-        context.metadata(inDatabase(databaseOf(slot), at), latin1Bytes(key)) !== undefined;
+      const isInMemory = ({ slot: at, key }: ScannedKey): boolean =>
+        context.metadata(withDatabaseNumber(databaseOf(slot), at), latin1Bytes(key)) !== undefined;
       const keysOf: CommandContext["keysOf"] = (at) => context.keysOf(at)?.filter(isInMemory);
       return run(replaceMethods(context, { keysOf }), slot, args);
     }),

@@ -102,6 +102,6 @@ export const repliesLost: Sabotage = {
 export const clientSequenceDropped: Sabotage = {
   node: (node) =>
     replaceMethods(node, {
-      execute: (request) => node.execute(replaceMethods(request, { origin: undefined })),
+      execute: (request) => node.execute(replaceMethods(request, { sessionHeader: undefined })),
     }),
 };

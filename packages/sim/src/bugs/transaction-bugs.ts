@@ -79,7 +79,7 @@ export const transactionSeenEarly: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
     const reply = run(context, slot, args);
     const { slices } = context;
-    if (slices?.isStopped === true && slices.progress?.isComplete === true) slices.progress.rows.commit();
+    if (slices?.isSuspended === true && slices.progress?.isComplete === true) slices.progress.rows.commit();
     return reply;
   }),
 };
@@ -91,9 +91,9 @@ export const transactionLimitsReset: Sabotage = {
     return execs((run) => (context, slot, args) => {
       const reply = run(context, slot, args);
       const { slices } = context;
-      if (!(slices instanceof SlicedTransaction) || !slices.isStopped) return reply;
-      const begin = SlicedTransaction.prototype.begin.bind(slices);
-      slices.begin = (rows, scripts) => {
+      if (!(slices instanceof SlicedTransaction) || !slices.isSuspended) return reply;
+      const begin = SlicedTransaction.prototype.beginSlice.bind(slices);
+      slices.beginSlice = (rows, scripts) => {
         const { rowsLeft, valuesLeft, workLeft } = rows;
         begin(rows, scripts);
         Object.assign(rows, { rowsLeft, valuesLeft, workLeft });

@@ -123,9 +123,9 @@ export const lastIdForgotten: Sabotage = {
     const forgetful = (edit: RowEdit): RowEdit =>
       replaceMethods(edit, {
         applyInPlace(room) {
-          const added = room.slice(edit.before - STREAM_ADDED_BYTES, edit.before);
+          const added = room.slice(edit.lengthBefore - STREAM_ADDED_BYTES, edit.lengthBefore);
           edit.applyInPlace(room);
-          room.set(added, edit.after - STREAM_ADDED_BYTES);
+          room.set(added, edit.lengthAfter - STREAM_ADDED_BYTES);
         },
       });
     return {

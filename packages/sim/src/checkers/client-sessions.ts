@@ -1,5 +1,5 @@
 import { SESSION_STEP_MS_MAX } from "sherd/core/base";
-import { type ClientSessionLimits, FAR_AHEAD } from "sherd/core/execution/state-machine";
+import { type ClientSessionLimits, SEQUENCE_AHEAD_MAX } from "sherd/core/execution/state-machine";
 
 interface ClientSession {
   readonly base: number;
@@ -52,7 +52,7 @@ export class ClientSessionModel {
 
   isDue(id: number, number: number, ackedBelow: number): boolean {
     const session = this.#sessions.get(id);
-    if (session === undefined || number <= session.base || number > session.ackedBelow + FAR_AHEAD) {
+    if (session === undefined || number <= session.base || number > session.ackedBelow + SEQUENCE_AHEAD_MAX) {
       return false;
     }
     session.usedMs = this.#nowMs;

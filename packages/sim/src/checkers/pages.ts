@@ -1,5 +1,5 @@
 import { ByteReader } from "sherd/core/base";
-import { FIRST_COORDINATOR_VALUE_ID, idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/storage/btree";
+import { FIRST_COORDINATOR_VALUE_ID, idOf, pagesBelow, topPagesOf, type UnlinkedPage } from "sherd/core/storage/btree";
 import { Violation } from "../world/index.ts";
 import type { StoredSlots } from "./stored-slots.ts";
 
@@ -29,7 +29,7 @@ export class StoredPages {
   addHeadRow(slot: number, key: string, payload: Uint8Array): void {
     const id = idOf(payload);
     if (id === 0) return;
-    this.#owners.push({ name: `key ${key}`, slot, id, roots: valuePages(payload) });
+    this.#owners.push({ name: `key ${key}`, slot, id, roots: topPagesOf(payload) });
     const hasUnsharedId = ((payload[0] as number) & HAS_UNSHARED_ID) !== 0;
     if (hasUnsharedId) this.#keysById.set(id, [...(this.#keysById.get(id) ?? []), { slot, key }]);
   }
@@ -45,7 +45,7 @@ export class StoredPages {
     const roots: UnlinkedPage[] = [];
     while (item.remaining > 0) {
       const [page, flags] = [item.u32(), item.u8()];
-      roots.push({ page, hasMore: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
+      roots.push({ page, mayHaveLinks: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
     }
     this.#owners.push({ name: GARBAGE, slot, id, roots });
   }
@@ -77,7 +77,7 @@ export class StoredPages {
         if (bytes === undefined) throw broken(`${name} names the page ${page}, which does not exist`);
         if (reached.has(page)) throw broken(`the page ${page} belongs to ${reached.get(page)} and to ${name}`);
         reached.set(page, name);
-        if (next.hasMore) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
+        if (next.mayHaveLinks) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
       }
     }
     for (const page of this.#pages.keys()) {

@@ -2,11 +2,11 @@ import {
   databaseOf,
   type GroupId,
   hashSlotOf,
-  inDatabase,
   isInRange,
   latin1Bytes,
   SLOT_COUNT,
   type Slot,
+  withDatabaseNumber,
 } from "sherd/core/base";
 import { LSNS_PER_ENTRY, type Lsn, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
@@ -163,7 +163,7 @@ export class AppliedRows {
       const kept = writtenAt < flushOf(true) ? UNCERTAIN_ROW : row && { ...row, version: IMPORTED };
       const database = databasesOf(destination)[databasesOf(source).indexOf(databaseOf(slotOfName(name)))] as number;
       return {
-        slot: inDatabase(database, hashSlotOf(slotOfName(name))),
+        slot: withDatabaseNumber(database, hashSlotOf(slotOfName(name))),
         key: keyOfName(name),
         row: isAtFlush ? UNCERTAIN_ROW : writtenAt < flushOf(false) ? undefined : kept,
       };
@@ -317,7 +317,7 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
         const version = Number(view.getBigUint64(2, true));
         const expiresAtMs = isIndexed ? Number(view.getBigUint64(HEADER_BYTES, true)) : 0;
         const expires = isIndexed && expiresAtMs !== NEVER_MS;
-        const slot = inDatabase(database, keyView.getUint16(4) as Slot);
+        const slot = withDatabaseNumber(database, keyView.getUint16(4) as Slot);
         const key_ = `${slot} ${name.slice(PREFIX_BYTES)}`;
         const nextExpiryMs = nextFieldExpiryOf(value[0] as number, payload);
         spaceAt(keyspace).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextExpiryMs });
@@ -325,7 +325,7 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
         break;
       }
       case PAGE: {
-        const slot = inDatabase(database, (keyView.getUint16(4) - SLOT_COUNT) as Slot);
+        const slot = withDatabaseNumber(database, (keyView.getUint16(4) - SLOT_COUNT) as Slot);
         spaceAt(keyspace).pages.addPageRow(slot, key.subarray(PREFIX_BYTES), value.subarray(HEADER_BYTES, -CRC_BYTES));
         break;
       }
@@ -334,7 +334,7 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
         break;
       case EXPIRY_INDEX:
       case FIELD_EXPIRY_INDEX: {
-        const slot = inDatabase(database, keyView.getUint16(PREFIX_BYTES + 8) as Slot);
+        const slot = withDatabaseNumber(database, keyView.getUint16(PREFIX_BYTES + 8) as Slot);
         const rowName = `${slot} ${name.slice(PREFIX_BYTES + 10)}`;
         const { expiryIndex, fieldExpiryIndex } = spaceAt(keyspace);
         const index = key[PREFIX_BYTES - 1] === EXPIRY_INDEX ? expiryIndex : fieldExpiryIndex;
@@ -382,7 +382,7 @@ function databaseOwners(image: ReadonlyMap<string, Uint8Array>): Map<number, { k
 
 /** Key counts are numbered consecutively across all databases. */
 const slotOfCount = (number: number): number =>
-  inDatabase(Math.floor(number / SLOT_COUNT), (number % SLOT_COUNT) as Slot);
+  withDatabaseNumber(Math.floor(number / SLOT_COUNT), (number % SLOT_COUNT) as Slot);
 
 function readCounts(name: string, bytes: DataView, counts: Map<number, number>): void {
   const part = COUNTS.exec(name)?.[1];

@@ -8,7 +8,7 @@ import {
   type Term,
 } from "sherd/core/base";
 import { commandByName } from "sherd/core/execution/commands";
-import { type CommandOrigin, EntryEncoder, Opcode, SESSION_LIMITS } from "sherd/core/execution/state-machine";
+import { EntryEncoder, Opcode, SESSION_LIMITS, type SessionHeader } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { beforeEach, expect, test } from "vitest";
 import { LSNS_PER_ENTRY } from "../node/index.ts";
@@ -22,11 +22,11 @@ let last: Index;
 /** Opened at the first position of the first entry. */
 const SESSION = (BOOTSTRAP.index + 1) * LSNS_PER_ENTRY;
 
-type Written = readonly [opcode: number, origin?: CommandOrigin];
+type Written = readonly [opcode: number, sessionHeader?: SessionHeader];
 
 function commit(commands: readonly Written[], logTimeMs = 0): Index {
   const encoder = new EntryEncoder();
-  for (const [opcode, origin] of commands) encoder.add(opcode, slot(0), origin, []);
+  for (const [opcode, sessionHeader] of commands) encoder.add(opcode, slot(0), sessionHeader, []);
   last = (last + 1) as Index;
   const entry: Entry = { index: last, term: 1 as Term, kind: EntryKind.normal, data: encoder.finish(logTimeMs) };
   table.committed(GROUP, entry);

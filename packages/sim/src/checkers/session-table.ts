@@ -1,11 +1,10 @@
 import type { GroupId } from "sherd/core/base";
-import { concatBytes, DATABASES, databaseOf, isInAnySlots, latin1 } from "sherd/core/base";
+import { concatBytes, DATABASES, databaseOf, hasMultiSlotFlag, latin1 } from "sherd/core/base";
 import { commandByOpcode } from "sherd/core/execution/commands";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
-  type CommandOrigin,
-  type CommandView,
+  type DecodedCommand,
   decodeAssembledCommand,
   decodeCommandPart,
   decodeSessionNumber,
@@ -16,6 +15,7 @@ import {
   Opcode,
   PREPARE_CODEC,
   SESSION_LIMITS,
+  type SessionHeader,
   type SessionLimits,
   type ShardChanges,
 } from "sherd/core/execution/state-machine";
@@ -140,7 +140,7 @@ export class SessionTable {
       state.sharesSessions ||= state.movesSlots;
       const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
-      for (const database of batch.flushes) changes.flushes.push({ lsn, database: state.databases[database] });
+      for (const database of batch.clearedDatabases) changes.flushes.push({ lsn, database: state.databases[database] });
       changes.batches.push({ lsn, rows: rowsOf(batch, lsn, state.databases), changes: batch });
       for (const pair of batch.swaps) swap(state.databases, ...pair);
     });
@@ -252,10 +252,10 @@ function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: 
   return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? lsn) >= lsn;
 }
 
-const mayBeDropped = ({ sessions }: Group, { session }: CommandOrigin): boolean =>
+const mayBeDropped = ({ sessions }: Group, { session }: SessionHeader): boolean =>
   sessions.get(session)?.mayBeDropped === true;
 
-function notePrepare(group: Group, { opcode, args }: CommandView): void {
+function notePrepare(group: Group, { opcode, args }: DecodedCommand): void {
   if (opcode !== Opcode.prepare && opcode !== Opcode.prepareGrowing) return;
   const { timeMs, changes } = PREPARE_CODEC.decode(args[0] as Uint8Array);
   group.sharesSessions ||= changes.replies.length > 0;
@@ -275,7 +275,7 @@ function beginEntry(group: Group, entryMs: number): void {
   if (!group.clients.begin(logTimeMs, group.uncertaintyMs)) group.sharesSessions = true;
 }
 
-const isPartOfMove = ({ opcode, args }: CommandView): boolean =>
+const isPartOfMove = ({ opcode, args }: DecodedCommand): boolean =>
   opcode === Opcode.importRows ||
   opcode === Opcode.importRowsGrowing ||
   (opcode === Opcode.lock && LOCK_CODEC.decode(args[0] as Uint8Array).range !== undefined);
@@ -294,7 +294,7 @@ export interface Flush {
 }
 
 /** Returns the entry's client commands, and passes every command that its session lets run to `onDue`. */
-function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, lsn: Lsn) => void): Logged[] {
+function commandsOf(group: Group, entry: Entry, onDue: (command: DecodedCommand, lsn: Lsn) => void): Logged[] {
   const decoder = new EntryDecoder();
   decoder.open(entry.data, `index ${entry.index}`);
   beginEntry(group, decoder.logTimeMs);
@@ -313,7 +313,7 @@ function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, ls
   return commands;
 }
 
-function admit(group: Group, index: number, command: CommandView): boolean {
+function admit(group: Group, index: number, command: DecodedCommand): boolean {
   const { session, sequence, ackedBelow } = command;
   // A session id that comes from a client never refers to a node's session.
   if (command.isFromClient && !group.clients.has(session)) return false;
@@ -326,7 +326,7 @@ function admit(group: Group, index: number, command: CommandView): boolean {
 /** A shard that holds locks refuses to flush or swap on its own. */
 function runOperation(
   group: Group,
-  { opcode, slot, args }: CommandView,
+  { opcode, slot, args }: DecodedCommand,
   lsn: Lsn,
   changes: EntryChanges,
   mayBeRefused: boolean,
@@ -337,7 +337,7 @@ function runOperation(
     const [id, base] = args.map(decodeSessionNumber);
     group.clients.close(id as number, base as number);
   } else if (opcode === Opcode.flush) {
-    const database = isInAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined;
+    const database = hasMultiSlotFlag(slot) ? group.databases[databaseOf(slot)] : undefined;
     changes.flushes.push({ lsn, database, mayBeRefused });
   } else if (opcode === Opcode.swap) {
     swap(group.databases, ...(args[0] as unknown as [number, number]));
@@ -346,7 +346,7 @@ function runOperation(
 }
 
 /** Collects parts, and replaces the operation that runs them by their command. A leader never omits a part. */
-function assemble({ parts }: Group, command: CommandView): void {
+function assemble({ parts }: Group, command: DecodedCommand): void {
   if (command.opcode === Opcode.stagePart) {
     const { id, bytes } = decodeCommandPart(command.args);
     parts.set(latin1(id), [...(parts.get(latin1(id)) ?? []), bytes]);
@@ -357,7 +357,7 @@ function assemble({ parts }: Group, command: CommandView): void {
   }
 }
 
-function noteRetry(group: Group, index: number, { session, sequence, ackedBelow }: CommandOrigin): void {
+function noteRetry(group: Group, index: number, { session, sequence, ackedBelow }: SessionHeader): void {
   const firstIndex = group.firstIndexes.get(`${session} ${sequence}`);
   const isClient = group.clients.has(session);
   if (firstIndex === undefined || !(isClient || group.sessions.has(session))) return;

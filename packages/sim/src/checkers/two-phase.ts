@@ -1,9 +1,9 @@
-import { databaseOf, type GroupId, hashSlotOf, inDatabase, latin1 } from "sherd/core/base";
+import { databaseOf, type GroupId, hashSlotOf, latin1, withDatabaseNumber } from "sherd/core/base";
 import {
   type BatchId,
-  type CommandView,
   compareBatchIds,
   DECISION_CODEC,
+  type DecodedCommand,
   FINISH_CODEC,
   LOCK_CODEC,
   Opcode,
@@ -43,7 +43,7 @@ export class TwoPhaseModel {
    * Takes each committed command once, in log order. `term` is that of its entry. For a `finish` that applies a batch,
    * it returns that batch's changes.
    */
-  committed(group: GroupId, term: number, { opcode, args }: CommandView): ShardChanges | undefined {
+  committed(group: GroupId, term: number, { opcode, args }: DecodedCommand): ShardChanges | undefined {
     const bytes = args[0] as Uint8Array;
     if (opcode === Opcode.finish) return this.#finish(group, bytes);
     if (opcode === Opcode.decide) this.#decide(term, bytes);
@@ -112,7 +112,7 @@ export class TwoPhaseModel {
  */
 export const rowsOf = ({ rows }: ShardChanges, lsn: Lsn, databases: readonly number[]): RowChange[] =>
   rows.map(({ slot, key, row }) => ({
-    slot: inDatabase(databases[databaseOf(slot)] as number, hashSlotOf(slot)),
+    slot: withDatabaseNumber(databases[databaseOf(slot)] as number, hashSlotOf(slot)),
     key: latin1(key),
     row: row === null ? undefined : storedRow(row, lsn),
   }));

@@ -1,9 +1,9 @@
-import { type GroupId, inAnySlots, inDatabase, type Slot, slot } from "sherd/core/base";
+import { type GroupId, type Slot, slot, withDatabaseNumber, withMultiSlotFlag } from "sherd/core/base";
 import type { CommandSpec } from "sherd/core/execution/commands";
 import {
+  CLEAR_KEYS,
   EXPORT_ROWS,
   FINISH,
-  FLUSH,
   IMPORT_ROWS,
   IMPORT_ROWS_GROWING,
   LOCK,
@@ -80,7 +80,9 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
         context.world.coverage.count(`${swaps ? "swap" : "flush"} during a move: ${role}`);
         process?.run(() => {
           if (swaps) send(SWAP, slot(0), [Uint8Array.of(1, 2)]);
-          else for (const database of FLUSHED_DATABASES) send(FLUSH, inAnySlots(inDatabase(database, slot(0))), []);
+          else
+            for (const database of FLUSHED_DATABASES)
+              send(CLEAR_KEYS, withMultiSlotFlag(withDatabaseNumber(database, slot(0))), []);
           node?.requestIteration();
         });
       });

@@ -39,9 +39,9 @@ type Moment = (machine: StateMachine) => boolean;
 
 /** The nodes are lost while a replica on one of them is in such a state. */
 const MOMENTS: Readonly<Record<string, Moment>> = {
-  "a prepared transaction": ({ heldBatch }) => (heldBatch?.prepared?.changes.rows.length ?? 0) > 0,
+  "a prepared transaction": ({ lockingBatch }) => (lockingBatch?.prepared?.changes.rows.length ?? 0) > 0,
   "a copy of slots": ({ slotSource }) => (slotSource?.ownership.import?.chunks ?? 0) > 0,
-  "a prepared handover": ({ heldBatch }) => heldBatch?.prepared?.changes.acquisition !== undefined,
+  "a prepared handover": ({ lockingBatch }) => lockingBatch?.prepared?.changes.acquisition !== undefined,
   "a finished handover": ({ slotSource }) => (slotSource?.ownership.released.length ?? 0) > 0,
 };
 

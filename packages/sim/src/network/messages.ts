@@ -35,7 +35,7 @@ export function faultyLinks(
     world.after(random.between(0, REORDER_MS_MAX), () =>
       run(() => {
         links.send(to, copy);
-        links.flush();
+        links.writeQueued();
       }),
     );
   };
@@ -64,7 +64,7 @@ export function faultyLinks(
       if (isPiece && random.chance(network.options.lossProbability)) world.coverage.count("message lost");
       else links.sendParts(to, parts);
     },
-    flush: () => links.flush(),
+    writeQueued: () => links.writeQueued(),
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),
   };

@@ -327,9 +327,9 @@ class LateEvents implements LogHandler, PeersHandler {
     this.#components?.logEvents.onSlowWrite(runningMs);
   };
 
-  readonly onPressure: LogHandler["onPressure"] = (groups) => {
+  readonly onFlushNeeded: LogHandler["onFlushNeeded"] = (groups) => {
     this.#options.world.coverage.count("log under pressure");
-    this.#components?.logEvents.onPressure(groups);
+    this.#components?.logEvents.onFlushNeeded(groups);
   };
 
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);

@@ -189,9 +189,9 @@ export class ObservedEngine implements Engine {
     this.#engine.watch(...args);
   }
 
-  flushMemtable(...args: Parameters<Engine["flushMemtable"]>): void {
+  writeMemtable(...args: Parameters<Engine["writeMemtable"]>): void {
     this.#process.request("engine settle");
-    this.#engine.flushMemtable(...args);
+    this.#engine.writeMemtable(...args);
   }
 
   rangeSizes(...args: Parameters<Engine["rangeSizes"]>): void {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
-import type { ScriptEngine } from "sherd/core/execution/scripting";
+import type { LuaRuntimes } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
@@ -57,7 +57,7 @@ export interface SimHostOptions {
   readonly newMarks: LevelMarks;
   readonly info: NodeInfo;
   readonly wasm: Uint8Array;
-  readonly scripts: ScriptEngine;
+  readonly scripts: LuaRuntimes;
   readonly sizes: Sizes;
   readonly diskWriteMs: readonly [number, number];
   readonly diskReadMs?: readonly [number, number] | undefined;

@@ -1,7 +1,7 @@
 import { assert, crc32, type GroupId, LEVEL_1, latin1, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
@@ -63,7 +63,7 @@ interface Wanting {
 }
 
 /**
- * Whether a CACHE_MISS result means that the command exceeded its limits, since no rows or keys are missing. The
+ * Whether a ABORTED result means that the command exceeded its limits, since no rows or keys are missing. The
  * state machine then replies with an error.
  */
 const isRefused = ({ missing, keysNeeded }: CommandContext & Wanting): boolean =>
@@ -95,13 +95,13 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
     const known = slices?.progress === undefined ? undefined : begun.get(slices);
     const seen = known ?? watched(context);
     const reply = run(seen.context, slot, args);
-    if (slices?.isStopped === true) {
+    if (slices?.isSuspended === true) {
       begun.set(slices, seen);
       return reply;
     }
     const { rows, changes } = seen;
-    if (reply !== CACHE_MISS || isRefused(context)) {
-      const isReferred = reply === CACHE_MISS && isReferredBy(context);
+    if (reply !== ABORTED || isRefused(context)) {
+      const isReferred = reply === ABORTED && isReferredBy(context);
       const effect = isReferred ? REFERRED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const lsn = context.level === LEVEL_1 ? context.version * LSNS_PER_ENTRY : context.version;
       watcher.onEffect(lsn, context.level, groupOf(context, componentsOf), name, effect, changes);
@@ -122,10 +122,10 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
       values.putPage(slot, value, page, bytes);
     },
     editPage(slot, value, edit) {
-      const { number, at, after, counts, child } = edit;
-      const parts = child === undefined ? [edit.key, edit.suffix, edit.value] : [child.key, child.body];
+      const { number, at, lengthAfter, counts, child } = edit;
+      const parts = child === undefined ? [edit.key, edit.name, edit.value] : [child.key, child.body];
       const entry = [...parts.map((bytes) => crc32(bytes)), child?.child, child?.subtreeCount].join();
-      rows.push(`edit ${slot} ${value} ${number} ${at} ${after} ${entry} ${counts?.join()}`);
+      rows.push(`edit ${slot} ${value} ${number} ${at} ${lengthAfter} ${entry} ${counts?.join()}`);
       values.editPage(slot, value, edit);
     },
     unlink(slot, value, pages) {
@@ -171,13 +171,13 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
   /** The row that was read last, which is the one that `editRow` changes. */
   let found: Row | null | undefined;
   const editRow = (slot: Slot, keyBytes: Uint8Array, edit: RowEdit): void => {
-    const { before, after, bytes } = edit;
+    const { lengthBefore, lengthAfter, chargedBytes } = edit;
     const applyInPlace = (room: Uint8Array): void => {
       edit.applyInPlace(room);
-      const row = { ...(found as Row), version: context.version, payload: room.slice(0, after) };
+      const row = { ...(found as Row), version: context.version, payload: room.slice(0, lengthAfter) };
       notePut(slotFor(slot, keyBytes), context.latin1(keyBytes), row);
     };
-    context.editRow?.(slot, keyBytes, { before, after, bytes, applyInPlace });
+    context.editRow?.(slot, keyBytes, { lengthBefore, lengthAfter, chargedBytes, applyInPlace });
   };
   return {
     nowMs: context.nowMs,
@@ -268,9 +268,9 @@ export function observeLinks(
       links.send(to, message);
     },
     sendParts: (to, parts) => links.sendParts(to, parts),
-    flush: () => {
+    writeQueued: () => {
       process.request("links flush");
-      links.flush();
+      links.writeQueued();
     },
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),

@@ -1,6 +1,6 @@
 import { latin1, latin1Bytes, SLOT_COUNT } from "sherd/core/base";
 import { SNAPSHOT_LOST, SNAPSHOT_PAGES_CODEC, SNAPSHOT_ROWS_CODEC } from "sherd/core/execution/state-machine";
-import { idOf, valuePages } from "sherd/core/storage/btree";
+import { idOf, topPagesOf } from "sherd/core/storage/btree";
 import { type KeyedRow, RowKind } from "sherd/core/storage/store";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
@@ -96,7 +96,7 @@ export class Exports {
 
   /** Also asks for pages that do not exist. Returns false if the snapshot cannot be read. */
   *#checkPages(subject: readonly string[], { slot, row }: KeyedRow): Program<boolean> {
-    const used = valuePages(row.payload).map(({ page }) => page);
+    const used = topPagesOf(row.payload).map(({ page }) => page);
     const highest = Math.max(...used);
     for (let wanted = [highest - 1, highest, highest + 1]; wanted.length > 0; ) {
       const names = wanted.map((page) => hex(slot, 2) + hex(idOf(row.payload), 6) + hex(page, 4)).join("");

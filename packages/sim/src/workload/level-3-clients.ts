@@ -1,7 +1,7 @@
 import { keySlot } from "@sherd/client/protocol";
 import { LEVEL_3, latin1, latin1Bytes, slot } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
-import { Sessions } from "sherd/core/execution/state-machine";
+import { NodeSessions } from "sherd/core/execution/state-machine";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
@@ -31,9 +31,10 @@ abstract class Level3Client extends Caller {
       const group = node?.shardOf(keysSlot);
       const replica = group === undefined ? undefined : node?.replicaOf(group);
       if (replica?.leads !== true || replica.stateMachine.level < LEVEL_3) continue;
-      const rows = store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(Sessions.rowPrefix) ?? [];
+      const rows =
+        store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(NodeSessions.rowPrefix) ?? [];
       this.#isJudged = true;
-      return this.commands(rows.map((name) => name.slice(Sessions.rowPrefix.length)));
+      return this.commands(rows.map((name) => name.slice(NodeSessions.rowPrefix.length)));
     }
     this.#isJudged = false;
     return [["ping"]];

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { latin1Bytes, slot } from "../../core/base/index.ts";
-import type { StoredKeyspace } from "../../core/storage/store/index.ts";
+import type { StoredDatabase } from "../../core/storage/store/index.ts";
 import { Findings } from "./findings.ts";
 import type { ValueProblem } from "./stored-values.ts";
 
@@ -8,7 +8,7 @@ function report(...problems: readonly (readonly [key: string | undefined, severi
   const lines: string[] = [];
   const findings = new Findings((line) => lines.push(line));
   for (const [key, severity] of problems) {
-    const space = { group: 1, database: 0 } as StoredKeyspace;
+    const space = { group: 1, database: 0 } as StoredDatabase;
     const problem: ValueProblem = { space, slot: slot(5), key: key === undefined ? key : latin1Bytes(key), what: "x" };
     findings.add(severity === undefined ? problem : { ...problem, severity });
   }

@@ -1,12 +1,12 @@
 import { ByteReader, LEVEL_1, LEVEL_3, type Slot } from "../../core/base/index.ts";
-import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/storage/btree/index.ts";
-import { RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
+import { hasLegacyId, idOf, pagesBelow, topPagesOf } from "../../core/storage/btree/index.ts";
+import { RowKind, type StoredDatabase, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
 import { describeBytes } from "../target/types.ts";
 import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 import { pageName, type ValueProblem } from "./stored-values.ts";
 
 interface Holder {
-  readonly space: StoredKeyspace;
+  readonly space: StoredDatabase;
   readonly slot: Slot;
   readonly key: Uint8Array;
   readonly payload: Uint8Array;
@@ -36,10 +36,10 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
  * below format level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {
-  const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => rows.keyspaces(resolve));
+  const spaces = await new Promise<readonly StoredDatabase[]>((resolve) => rows.databases(resolve));
   for (const first of spaces.filter(({ database }) => database === 0)) {
     const system = (name: string): Promise<Uint8Array | undefined> =>
-      new Promise((resolve) => rows.system(first.keyspace, name, resolve));
+      new Promise((resolve) => rows.system(first.prefix, name, resolve));
     const [levelRow, valuesRow] = [await system("level"), await system("values")];
     const isHarmless = (levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()) >= LEVEL_3;
     const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
@@ -74,7 +74,7 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
  */
 async function suspects(
   rows: StoredRows,
-  databases: readonly StoredKeyspace[],
+  databases: readonly StoredDatabase[],
   nextId: number,
   ownership: StoredOwnership,
 ): Promise<Map<number, Holder[]>> {
@@ -97,13 +97,13 @@ async function suspects(
 /** Rows that cannot be read are skipped here, because `StoredValues` reports them. */
 async function* holdersIn(
   rows: StoredRows,
-  databases: readonly StoredKeyspace[],
+  databases: readonly StoredDatabase[],
   ownership: StoredOwnership,
 ): AsyncGenerator<Holder> {
   for (const space of databases) {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) => rows.part(space.keyspace, "keys", from, resolve));
+      const part = await new Promise<StoredPart>((resolve) => rows.part(space.prefix, "keys", from, resolve));
       for (const { slot, name, row } of part.rows) {
         if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0 && !ownership.excludes(slot)) {
           yield { space, slot, key: name, payload: row.payload };
@@ -120,17 +120,17 @@ async function withCommonPages(rows: StoredRows, id: number, holders: readonly H
   const overlapping = new Map<Holder, Holder>();
   for (const holder of holders) {
     const { space, slot, payload } = holder;
-    const unread = valuePages(payload);
+    const unread = topPagesOf(payload);
     for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
       const name = `${space.database} ${slot} ${next.page}`;
       const owner = owners.get(name);
       if (owner !== undefined && owner !== holder) overlapping.set(holder, owner).set(owner, holder);
       if (owner !== undefined) continue;
       owners.set(name, holder);
-      if (!next.hasMore) continue;
+      if (!next.mayHaveLinks) continue;
       const names = [pageName(id, next.page)];
       const [bytes] = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        rows.pages(space.keyspace, slot, names, resolve),
+        rows.pages(space.prefix, slot, names, resolve),
       );
       if (bytes !== undefined) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
     }

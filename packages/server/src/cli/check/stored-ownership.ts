@@ -1,5 +1,5 @@
 import { SLOTS_ROW, SlotOwnership } from "../../core/execution/state-machine/index.ts";
-import type { StoredKeyspace, StoredRows } from "../../core/storage/store/index.ts";
+import type { StoredDatabase, StoredRows } from "../../core/storage/store/index.ts";
 
 /** During a move, a shard has incomplete values in the slots that it does not own. They are not part of the data. */
 export type StoredOwnership = Pick<SlotOwnership, "hasMoved" | "excludes">;
@@ -7,12 +7,12 @@ export type StoredOwnership = Pick<SlotOwnership, "hasMoved" | "excludes">;
 /** `spaces` must include database 0 of the group, which has its system rows. */
 export async function ownershipOf(
   rows: StoredRows,
-  spaces: readonly StoredKeyspace[],
-  group: StoredKeyspace["group"],
+  spaces: readonly StoredDatabase[],
+  group: StoredDatabase["group"],
 ): Promise<StoredOwnership> {
   const first = spaces.find((space) => space.group === group && space.database === 0);
   const row =
-    first && (await new Promise<Uint8Array | undefined>((resolve) => rows.system(first.keyspace, SLOTS_ROW, resolve)));
+    first && (await new Promise<Uint8Array | undefined>((resolve) => rows.system(first.prefix, SLOTS_ROW, resolve)));
   return new SlotOwnership(
     () => row,
     () => true,

@@ -7,13 +7,13 @@ import {
   mayFollow,
   pagesBelow,
   rootsOf,
+  topPagesOf,
   type UnlinkedPage,
-  valuePages,
 } from "../../core/storage/btree/index.ts";
 import {
   type Row,
   RowKind,
-  type StoredKeyspace,
+  type StoredDatabase,
   type StoredPart,
   type StoredRows,
 } from "../../core/storage/store/index.ts";
@@ -28,7 +28,7 @@ const ITEM_NAME_BYTES = 8;
 
 /** A problem found in the stored data, with its location. */
 export interface ValueProblem {
-  readonly space: StoredKeyspace;
+  readonly space: StoredDatabase;
   readonly slot: Slot;
   /** Undefined if the problem does not belong to a key. */
   readonly key: Uint8Array | undefined;
@@ -73,7 +73,7 @@ export class StoredValues {
   }
 
   async run(onProgress: (keys: number) => void = () => undefined): Promise<void> {
-    const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => this.#rows.keyspaces(resolve));
+    const spaces = await new Promise<readonly StoredDatabase[]>((resolve) => this.#rows.databases(resolve));
     for (const space of spaces) {
       const ownership = await ownershipOf(this.#rows, spaces, space.group);
       await new KeyspaceCheck(this.#rows, { ...space, ownership }, this.checked, this.#report, onProgress).run();
@@ -86,7 +86,7 @@ type Pages = Map<number, number>;
 
 class KeyspaceCheck {
   readonly #rows: StoredRows;
-  readonly #space: StoredKeyspace;
+  readonly #space: StoredDatabase;
   readonly #ownership: StoredOwnership;
   readonly #checked: ValuesChecked;
   readonly #report: (problem: ValueProblem) => void;
@@ -96,7 +96,7 @@ class KeyspaceCheck {
 
   constructor(
     rows: StoredRows,
-    { ownership, ...space }: StoredKeyspace & { readonly ownership: StoredOwnership },
+    { ownership, ...space }: StoredDatabase & { readonly ownership: StoredOwnership },
     checked: ValuesChecked,
     report: (problem: ValueProblem) => void,
     onProgress: (keys: number) => void,
@@ -138,9 +138,7 @@ class KeyspaceCheck {
   async *#parts(what: "keys" | "pages"): AsyncGenerator<StoredPart["rows"]> {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) =>
-        this.#rows.part(this.#space.keyspace, what, from, resolve),
-      );
+      const part = await new Promise<StoredPart>((resolve) => this.#rows.part(this.#space.prefix, what, from, resolve));
       if (part.corruption !== undefined) {
         this.#report({
           space: this.#space,
@@ -215,7 +213,7 @@ class KeyspaceCheck {
 
   #read(slot: Slot, id: number, pages: readonly number[]): Promise<readonly (Uint8Array | undefined)[]> {
     const names = pages.map((page) => pageName(id, page));
-    return new Promise((resolve) => this.#rows.pages(this.#space.keyspace, slot, names, resolve));
+    return new Promise((resolve) => this.#rows.pages(this.#space.prefix, slot, names, resolve));
   }
 
   /** Counts the pages in the garbage collection queue, including their descendants. */
@@ -224,7 +222,7 @@ class KeyspaceCheck {
       const items = rows.filter(({ name }) => name.length === ITEM_NAME_BYTES);
       const names = items.map(({ name }) => Buffer.from(name).toString("latin1"));
       const found = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        this.#rows.pages(this.#space.keyspace, 0 as Slot, names, resolve),
+        this.#rows.pages(this.#space.prefix, 0 as Slot, names, resolve),
       );
       for (const item of found) if (item !== undefined) await this.#countUnlinked(Buffer.from(item));
       // The queue's items are stored in slot 0, among the pages of collections.
@@ -238,14 +236,14 @@ class KeyspaceCheck {
     let pages: UnlinkedPage[] = [];
     for (let at = 12; at < item.length; at += 5) {
       const flags = item[at + 4] as number;
-      pages.push({ page: item.readUInt32LE(at), hasMore: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
+      pages.push({ page: item.readUInt32LE(at), mayHaveLinks: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
     }
     const counts = this.#unlinked.get(slot) ?? new Map<number, number>();
     this.#unlinked.set(slot, counts);
     while (pages.length > 0) {
       counts.set(id, (counts.get(id) ?? 0) + pages.length);
       const more: UnlinkedPage[] = [];
-      const inner = pages.filter(({ hasMore }) => hasMore);
+      const inner = pages.filter(({ mayHaveLinks }) => mayHaveLinks);
       for (let at = 0; at < inner.length; at += PAGES_AT_ONCE) {
         const some = inner.slice(at, at + PAGES_AT_ONCE);
         const read = await this.#read(
@@ -284,7 +282,7 @@ class TreeCheck {
 
   /** Verifies that a string has every page that its page maps list. */
   async string(head: Uint8Array): Promise<void> {
-    for (const map of await this.#pagesOf(valuePages(head).map(({ page }) => page)))
+    for (const map of await this.#pagesOf(topPagesOf(head).map(({ page }) => page)))
       await this.#visit(
         pagesBelow(map, false).map(({ page }) => page),
         PAGES_AT_ONCE,

@@ -39,19 +39,19 @@ interface Collection {
 
 const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
 
-function fieldOf({ suffix, value }: Element, timeMs: number): Item | undefined {
+function fieldOf({ name, value }: Element, timeMs: number): Item | undefined {
   const expiresAtMs = stored.expiryOfField(value);
   if (expiresAtMs !== 0 && expiresAtMs <= timeMs) return undefined;
-  return withFieldExpiry([suffix, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
+  return withFieldExpiry([name, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
 }
 
 const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
   [RowKind.hash]: { type: "hash", itemOf: fieldOf },
   [RowKind.list]: { type: "list", itemOf: ({ value }) => [value] },
-  [RowKind.set]: { type: "set", itemOf: ({ suffix }) => [suffix] },
+  [RowKind.set]: { type: "set", itemOf: ({ name }) => [name] },
   [RowKind.sortedSet]: {
     type: "zset",
-    itemOf: ({ key, suffix }) => [suffix, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
+    itemOf: ({ key, name }) => [name, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
   },
 };
 

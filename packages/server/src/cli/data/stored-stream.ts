@@ -24,7 +24,7 @@ export async function readStoredStream(walk: ValueWalk, stream: ChunkedValue): P
   const groups = new Map<number, StoredGroup>();
   try {
     for await (const elements of walk.elements(1, true))
-      for (const { suffix, value } of elements) addRecord(groups, stored.decodeGroupRecord(suffix, value));
+      for (const { name, value } of elements) addRecord(groups, stored.decodeGroupRecord(name, value));
     const { lastId, maxDeletedId, added } = stored.streamCountersOf(walk.head);
     const all = [...groups.values()];
     const byInfo = new Map(all.map((group) => [group.info, group]));

@@ -14,7 +14,7 @@ import {
 } from "../../core/execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../core/raft/index.ts";
 import { readAllKeys } from "../../core/replication/replica/index.ts";
-import type { FoundKey, Pins } from "../../core/storage/store/index.ts";
+import type { Pins, ScannedKey } from "../../core/storage/store/index.ts";
 import type { StoppedReplica } from "./stopped-node.ts";
 
 /** The entries that are read from the log at once. An entry can have megabytes. */
@@ -37,7 +37,7 @@ export class ReplayedShard {
     keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: true,
-      onFreeze: () => this.machine.freeze(),
+      onFreeze: () => this.machine.saveSystemRows(),
       onDurable: () => {},
       onFlushedToTables: () => {},
       onCorruption: (error) => this.#onCorruption(error),
@@ -102,14 +102,14 @@ export class ReplayedShard {
     if (node.store.full) await new Promise<void>((done) => node.store.flush(done));
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) {
       applied.advance(entry.index, entry.term);
-      return keyspace.applied(entry.index);
+      return keyspace.setAppliedIndex(entry.index);
     }
     // The rows of a command stay pinned until it is done, or they could evict each other for ever.
     const pinned: Pins[] = [];
     for (;;) {
       const { lsn } = applied;
       const missing = this.machine.apply(entry, replies);
-      keyspace.applied(applied.index);
+      keyspace.setAppliedIndex(applied.index);
       if (applied.lsn > lsn) for (const pins of pinned.splice(0)) pins.release();
       if (missing === undefined) return;
       await this.#readKeys();
@@ -119,11 +119,11 @@ export class ReplayedShard {
 
   async #readKeys(): Promise<void> {
     const { node, keyspace } = this.replica;
-    const database = this.machine.keysNeeded;
+    const database = this.machine.missingKeyList;
     if (database === undefined) return;
     const wanted = { database, withExpiries: this.machine.keyspace.expiringKeys > 0, isOver: () => false };
-    const keys = await this.#await<readonly FoundKey[]>((done) => readAllKeys(node.store, keyspace, wanted, done));
-    this.machine.takeKeys(database, keys);
+    const keys = await this.#await<readonly ScannedKey[]>((done) => readAllKeys(node.store, keyspace, wanted, done));
+    this.machine.provideKeyList(database, keys);
   }
 
   #await<Result>(start: (done: (result: Result) => void) => void): Promise<Result> {

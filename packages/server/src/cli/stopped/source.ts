@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { DATABASES, type GroupId, isInRange, latin1, SherdError } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import {
+  LuaRuntimes,
   type ScriptDependencies,
-  ScriptEngine,
   ScriptTexts,
   StoredLibraries,
 } from "../../core/execution/scripting/index.ts";
@@ -107,7 +107,7 @@ async function sourceOf(nodes: readonly StoppedNode[], options: StoppedOptions):
 function bestReplicas(nodes: readonly StoppedNode[], map: ClusterMap): Shards {
   const firstLayout = firstLayoutOf(map);
   const scripts: ScriptDependencies = {
-    engine: new ScriptEngine((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1),
+    engine: new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1),
     shardOf: (slot) => firstLayout.find((range) => isInRange(range, slot))?.group,
     onEffect: () => {},
   };

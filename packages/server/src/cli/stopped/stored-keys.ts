@@ -15,7 +15,7 @@ export async function readStoredKeys(
   sink: Sink,
 ): Promise<void> {
   const { rows } = replica.node;
-  const id = replica.keyspace.database(machine.slotSource.databaseNumbers[database] as number)?.id;
+  const id = replica.keyspace.database(machine.slotSource.databaseNumbers[database] as number)?.prefix;
   if (id === undefined) return;
   const pages = new PageLoader((refs) => {
     const { slot } = refs[0] as PageRef;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { appended, hasOwnBuffer, markImmutable } from "./append-buffer.ts";
+import { appended, canRetainWithoutCopy, markImmutable } from "./append-buffer.ts";
 import { concatBytes } from "./bytes.ts";
 
 test("a large value grows in place without changing views of the shorter value", () => {
@@ -12,16 +12,16 @@ test("a large value grows in place without changing views of the shorter value",
   const other = appended(first, Uint8Array.of(5));
   expect(other.buffer).not.toBe(first.buffer);
   expect([second[100_001], other[100_001]]).toEqual([3, 5]);
-  expect([first, second, other].every(hasOwnBuffer)).toBe(true);
-  expect(hasOwnBuffer(second.subarray(1))).toBe(false);
+  expect([first, second, other].every(canRetainWithoutCopy)).toBe(true);
+  expect(canRetainWithoutCopy(second.subarray(1))).toBe(false);
 });
 
 test("a value that fills most of its entry is retained without a copy", () => {
   const entry = new Uint8Array(100_000);
   const [large, small] = [entry.subarray(60, 99_000), entry.subarray(60, 50_000)];
-  expect(hasOwnBuffer(large)).toBe(false);
+  expect(canRetainWithoutCopy(large)).toBe(false);
   markImmutable(entry);
-  expect([large, small].map(hasOwnBuffer)).toEqual([true, false]);
+  expect([large, small].map(canRetainWithoutCopy)).toEqual([true, false]);
   // The entry's buffer has no spare capacity.
   expect(appended(large, Uint8Array.of(1)).buffer).not.toBe(entry.buffer);
 });

@@ -48,7 +48,7 @@ export const isImmutable = (bytes: Uint8Array): boolean => immutableBuffers.has(
 /**
  * Returns true if the value is immutable and fills most of its buffer, so that the caller can retain it without a copy.
  */
-export function hasOwnBuffer(value: Uint8Array): boolean {
+export function canRetainWithoutCopy(value: Uint8Array): boolean {
   const { buffer, byteOffset, length } = value;
   if (length === buffer.byteLength) return true;
   if (length >= RETAINED_FRACTION_MIN * buffer.byteLength && immutableBuffers.has(buffer)) return true;

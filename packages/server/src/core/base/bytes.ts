@@ -206,7 +206,7 @@ export class ByteReader {
     return this.bytes.length - this.at;
   }
 
-  #take(count: number): number {
+  #advance(count: number): number {
     const at = this.at;
     if (at + count > this.bytes.length) throw new ShortInput(`expected ${count} bytes, found ${this.remaining}`);
     this.at = at + count;
@@ -214,19 +214,19 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.bytes[this.#take(1)] as number;
+    return this.bytes[this.#advance(1)] as number;
   }
 
   u16(): number {
-    return u16At(this.bytes, this.#take(2));
+    return u16At(this.bytes, this.#advance(2));
   }
 
   u32(): number {
-    return u32At(this.bytes, this.#take(4));
+    return u32At(this.bytes, this.#advance(4));
   }
 
   u64(): number {
-    const at = this.#take(8);
+    const at = this.#advance(8);
     const value = u64At(this.bytes, at);
     // External input can contain any value, but a ByteWriter only writes safe integers.
     if (!Number.isSafeInteger(value)) throw new ShortInput(`The u64 at byte ${at} is not a safe integer.`);
@@ -234,19 +234,19 @@ export class ByteReader {
   }
 
   f64(): number {
-    copyPart(doubleBytes, 0, this.bytes, this.#take(8), this.at);
+    copyPart(doubleBytes, 0, this.bytes, this.#advance(8), this.at);
     return double.getFloat64(0, true);
   }
 
   /** Returns the next `count` bytes as a view, which is valid as long as the input is. */
   take(count: number): Uint8Array {
-    const at = this.#take(count);
+    const at = this.#advance(count);
     this.#buffer ??= this.bytes.buffer;
     return new Uint8Array(this.#buffer, this.bytes.byteOffset + at, count);
   }
 
   skip(count: number): void {
-    this.#take(count);
+    this.#advance(count);
   }
 
   /** Reads a u32 length and returns a view of that many bytes. */

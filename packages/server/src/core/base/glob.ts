@@ -11,8 +11,8 @@ const DASH = 0x2d;
 const BACKSLASH = 0x5c;
 
 /** A longer part is searched for in a longer text with `ShiftAnd`. Keys below format level 3 are never that long. */
-const DIRECT_PART_TOKENS_MAX = 32;
-const DIRECT_TEXT_LENGTH_MAX = 1_024;
+const NAIVE_PART_TOKENS_MAX = 32;
+const NAIVE_TEXT_LENGTH_MAX = 1_024;
 
 /**
  * A Redis glob pattern, as used by KEYS, SCAN MATCH, PSUBSCRIBE and ACL rules. It supports `*`, `?`, `[a-z]`, `[^a]`,
@@ -27,25 +27,25 @@ export class Glob {
   steps = 0;
   /** The total length of the parts between stars, which determines the worst-case cost of a match. */
   readonly searchBytes: number;
-  readonly #head: readonly Token[];
+  readonly #prefix: readonly Token[];
   /** The part after the last star, or undefined if the pattern has no star. */
-  readonly #tail: readonly Token[] | undefined;
+  readonly #suffix: readonly Token[] | undefined;
   readonly #parts: readonly (readonly Token[])[];
   readonly #lengthMin: number;
   readonly #matchesEmpty: boolean;
-  readonly #isDirect: boolean;
+  readonly #usesNaiveSearch: boolean;
   readonly #searches: Map<readonly Token[], ShiftAnd> = new Map();
 
   /**
    * The pattern and all texts to match must be latin1 strings, with one character per byte. With `isDirect`, `steps`
    * has the values that format level 2 fixes also for long texts.
    */
-  constructor(pattern: string, isDirect = false) {
-    this.#isDirect = isDirect;
+  constructor(pattern: string, usesNaiveSearch = false) {
+    this.#usesNaiveSearch = usesNaiveSearch;
     const parts = partsOf(pattern);
     this.#lengthMin = parts.reduce((sum, part) => sum + part.length, 0);
-    this.#head = parts.shift() as Token[];
-    this.#tail = parts.pop();
+    this.#prefix = parts.shift() as Token[];
+    this.#suffix = parts.pop();
     this.#parts = parts.filter((part) => part.length > 0);
     this.searchBytes = this.#parts.reduce((sum, part) => sum + part.length, 0);
     // This follows Redis, where even `**` does not match the empty string.
@@ -56,17 +56,17 @@ export class Glob {
     const { length } = text;
     if (length === 0) return this.#matchesEmpty;
     if (length < this.#lengthMin) return false;
-    const tail = this.#tail;
-    if (tail === undefined) return length === this.#lengthMin && this.#isAt(this.#head, text, 0);
-    if (!this.#isAt(this.#head, text, 0)) return false;
-    const end = length - tail.length;
-    if (!this.#isAt(tail, text, end)) return false;
-    let at = this.#head.length;
+    const suffix = this.#suffix;
+    if (suffix === undefined) return length === this.#lengthMin && this.#matchesAt(this.#prefix, text, 0);
+    if (!this.#matchesAt(this.#prefix, text, 0)) return false;
+    const end = length - suffix.length;
+    if (!this.#matchesAt(suffix, text, end)) return false;
+    let at = this.#prefix.length;
     for (const part of this.#parts) {
       const last = end - part.length;
-      if (part.length > DIRECT_PART_TOKENS_MAX && length > DIRECT_TEXT_LENGTH_MAX && !this.#isDirect) {
+      if (part.length > NAIVE_PART_TOKENS_MAX && length > NAIVE_TEXT_LENGTH_MAX && !this.#usesNaiveSearch) {
         at = this.#search(part, text, at, end);
-      } else while (at <= last && !this.#isAt(part, text, at)) at += 1;
+      } else while (at <= last && !this.#matchesAt(part, text, at)) at += 1;
       if (at > last) return false;
       at += part.length;
     }
@@ -81,7 +81,7 @@ export class Glob {
     return at;
   }
 
-  #isAt(part: readonly Token[], text: string, from: number): boolean {
+  #matchesAt(part: readonly Token[], text: string, from: number): boolean {
     for (let i = 0; i < part.length; i += 1) {
       this.steps += 1;
       const token = part[i] as Token;

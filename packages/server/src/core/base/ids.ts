@@ -29,7 +29,7 @@ export type Term = Brand<number, "Term">;
 /**
  * The u32 id of one generation of a replica's keyspace in the storage engine. It is local to a node and never reused.
  */
-export type KeyspaceId = Brand<number, "SpaceId">;
+export type PrefixId = Brand<number, "SpaceId">;
 /**
  * The number of times a node has started on its data directory. It is made durable before the node sends any message.
  */
@@ -46,7 +46,7 @@ export const replicaId = (value: number): ReplicaId => value as ReplicaId;
 export const slot = (value: number): Slot => value as Slot;
 export const index = (value: number): Index => value as Index;
 export const term = (value: number): Term => value as Term;
-export const keyspaceId = (value: number): KeyspaceId => value as KeyspaceId;
+export const prefixId = (value: number): PrefixId => value as PrefixId;
 export const bootCounter = (value: number): BootCounter => value as BootCounter;
 
 /** The group that holds the cluster map. */

@@ -13,7 +13,7 @@
  * This folder does no I/O, reads no clock, and knows nothing about shards.
  */
 
-export { appended, hasOwnBuffer, markImmutable } from "./append-buffer.ts";
+export { appended, canRetainWithoutCopy, markImmutable } from "./append-buffer.ts";
 export { assert, InvariantViolation, unreachable } from "./assert.ts";
 export { BatchSize } from "./batch-size.ts";
 export {
@@ -41,7 +41,7 @@ export * from "./ids.ts";
 export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
-export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
+export { COVERAGE_PROBES, type CoverageProbe, coverageProbe, observeCoverage } from "./marks.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
@@ -49,11 +49,11 @@ export {
   DATABASES,
   databaseOf,
   hashSlotOf,
-  inAnySlots,
-  inDatabase,
-  isInAnySlots,
+  hasMultiSlotFlag,
   isInRange,
   type SlotRange,
+  withDatabaseNumber,
+  withMultiSlotFlag,
 } from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export * from "./string-limits.ts";

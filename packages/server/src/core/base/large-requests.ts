@@ -23,7 +23,7 @@ export const LARGE_REQUEST_LIMITS: LargeRequestLimits = {
 };
 
 /** A request with more arguments is large, because an entry counts the arguments of a command in 16 bits. */
-const WHOLE_ARGUMENTS_MAX = 32_768;
+const UNSPLIT_ARGUMENTS_MAX = 32_768;
 
 /** The maximum size of a command or a message that is assembled from parts. Internal commands may reach it. */
 export const ASSEMBLED_BYTES_MAX: number = 320 * MIB;
@@ -36,7 +36,7 @@ export function encodedBytesOf(args: readonly Uint8Array[]): number {
 }
 
 export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: LargeRequestLimits): boolean =>
-  args.length > WHOLE_ARGUMENTS_MAX || encodedBytesOf(args) > wholeBytesMax;
+  args.length > UNSPLIT_ARGUMENTS_MAX || encodedBytesOf(args) > wholeBytesMax;
 
 /**
  * Estimates the work of decoding, validating or encoding a request of this size, for `WorkMeter`. A request may consist
@@ -45,4 +45,4 @@ export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: L
 export const handlingWorkOf = (requestBytes: number): number => 32 * requestBytes;
 
 /** Estimates the work of one step of two-phase commit on this many keys, for `WorkMeter`. */
-export const batchWorkOf = (keys: number): number => 4_096 * keys;
+export const twoPhaseCommitWorkOf = (keys: number): number => 4_096 * keys;

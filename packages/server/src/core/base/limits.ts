@@ -61,10 +61,10 @@ export const INPUT_ITERATION_SOCKETS_MAX = 32;
 // --- Client connections
 /**
  * When connections or input memory run short, a connection is closed if its partially received command has grown by
- * less than UNFINISHED_BYTES_MIN within this time. A working client sends faster than that.
+ * less than PARTIAL_COMMAND_GROWTH_BYTES_MIN within this time. A working client sends faster than that.
  */
-export const UNFINISHED_CHECK_MS = 10_000;
-export const UNFINISHED_BYTES_MIN: number = 10 * KIB;
+export const PARTIAL_COMMAND_CHECK_MS = 10_000;
+export const PARTIAL_COMMAND_GROWTH_BYTES_MIN: number = 10 * KIB;
 
 // --- Users and passwords
 /** All users are stored in the cluster map, which every node holds in memory and fetches in one message. */
@@ -94,9 +94,9 @@ export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
 
 // --- Key scans
 /** The maximum number of keys in one page of a scan. Reading and converting their rows takes the leader about 4 ms. */
-export const KEY_PAGE_KEYS_MAX = 1_000;
+export const SCAN_STEP_KEYS_MAX = 1_000;
 /** The size limit for the rows of one page, if the scan has to read them. */
-export const KEY_PAGE_BYTES: number = 1 * MIB;
+export const SCAN_STEP_BYTES: number = 1 * MIB;
 /** A slot with at most this many keys is returned whole, so that the next cursor needs no state on the server. */
 export const SMALL_SLOT_KEYS = 128;
 /** The maximum length of a pattern for the elements of a collection, and for keys below format level 3. */
@@ -153,11 +153,11 @@ export const FLUSH_AGE_MS = 60_000;
  */
 export const FLUSH_EXPIRED_AGE_MS = 5_000;
 /** Replaces FLUSH_EXPIRED_AGE_MS while clients wait to hear of expired keys. */
-export const FLUSH_REPORTED_AGE_MS = 1_000;
+export const FLUSH_EXPIRY_EVENTS_AGE_MS = 1_000;
 /** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 /** When only the header of a row is needed, a value up to this size stays in memory, and a larger one is dropped. */
-export const HEAD_VALUE_BYTES_MAX: number = 4 * KIB;
+export const SMALL_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
  * The maximum size of the rows held beyond the cache's limit, because they are in use or cannot be evicted yet. Above
  * it, only the most urgent fetch proceeds (see `Fetches`), which adds at most COMMAND_VALUES_BYTES_MAX for a command or

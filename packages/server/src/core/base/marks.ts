@@ -5,7 +5,7 @@
  *
  * Each name is declared here and used in exactly one place, which a test of the simulator checks.
  */
-export const MARKS = [
+export const COVERAGE_PROBES = [
   "admission: work waits for a time slice",
   "atomic read: a key has changed",
   "atomic read: goes to the coordinator",
@@ -155,15 +155,15 @@ export const MARKS = [
   "tracking: too many changes",
   "upgrade: a level is raised",
 ] as const;
-export type Mark = (typeof MARKS)[number];
+export type CoverageProbe = (typeof COVERAGE_PROBES)[number];
 
-let observer: ((name: Mark) => void) | undefined;
+let observer: ((name: CoverageProbe) => void) | undefined;
 
-export function mark(name: Mark): void {
+export function coverageProbe(name: CoverageProbe): void {
   if (observer !== undefined) observer(name);
 }
 
 /** Sets the observer, or removes it if `next` is undefined. One is enough: the simulator runs one cluster at a time. */
-export function observeMarks(next: ((name: Mark) => void) | undefined): void {
+export function observeCoverage(next: ((name: CoverageProbe) => void) | undefined): void {
   observer = next;
 }

@@ -79,7 +79,7 @@ export function memoryBudget(totalBytes: number, rowCacheBytes: number = ROW_CAC
 }
 
 /** The budget of simulated nodes and of tests, which reaches the upper bound of most limits. */
-export const ROOMY_MEMORY_BUDGET: MemoryBudget = memoryBudget(8192 * MIB);
+export const LARGE_MEMORY_BUDGET: MemoryBudget = memoryBudget(8192 * MIB);
 
 /** The error text for a command that does not fit into `MemoryBudget.inputBytes`. */
 export const INPUT_MEMORY_FULL_TEXT =

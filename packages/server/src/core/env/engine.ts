@@ -38,7 +38,7 @@ export interface Engine {
    * Each call creates an SSTable, however small, so use it only for data that the node's write-ahead log cannot replay,
    * or when that log grows too long.
    */
-  flushMemtable(done: () => void): void;
+  writeMemtable(done: () => void): void;
   /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
   /**

@@ -25,7 +25,7 @@ export interface PeerLinks {
   /** Bytes queued for the node that the network has not yet accepted, including those sent since the last flush. */
   queuedBytes(to: NodeId): number;
   /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */
-  flush(): void;
+  writeQueued(): void;
   /** True if the link is usable in both directions. */
   isUp(node: NodeId): boolean;
 }

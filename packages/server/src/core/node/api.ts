@@ -62,7 +62,7 @@ export interface NodeApi {
    */
   coordinate(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
-  readonly admission: Pick<AdmissionControl, "run" | "begin" | "end" | "replies">;
+  readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
   costOf(request: Request): number;
   /**

@@ -1,6 +1,6 @@
 import type { NodeId } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { type CurrentMap, contactsNeeded } from "../replication/cluster/index.ts";
+import { type CurrentMap, handshakesNeeded } from "../replication/cluster/index.ts";
 
 /**
  * How long the barrier waits for the remaining nodes once enough have connected. A reachable node connects in this
@@ -16,7 +16,7 @@ export const GRACE_PERIOD_MS = 5_000;
  * The barrier exists because a wiped directory looks like a new one. Its node could vote twice in a term, and would be
  * counted as holding entries that it has lost. Several such nodes could even bootstrap a second cluster beside the one
  * that continued without them. A node that knew the old directory rejects the new one (`transport/`), but some nodes
- * may be down, and others may never have seen the old directory. `contactsNeeded` is the number of handshakes that
+ * may be down, and others may never have seen the old directory. `handshakesNeeded` is the number of handshakes that
  * covers both cases.
  */
 export class BootstrapBarrier {
@@ -84,7 +84,7 @@ export class BootstrapBarrier {
     const { missingNodes } = this;
     if (missingNodes.length === 0) return true;
     const { nodes } = this.#map.current;
-    if ([...nodes.keys()].filter((node) => this.#handshaken.has(node)).length < contactsNeeded(nodes.size))
+    if ([...nodes.keys()].filter((node) => this.#handshaken.has(node)).length < handshakesNeeded(nodes.size))
       return false;
     const nowMs = this.#env.monotonicMs();
     this.#enoughSinceMs ??= nowMs;

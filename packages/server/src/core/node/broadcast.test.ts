@@ -19,7 +19,7 @@ function broadcastOf(nodes: readonly NodeId[]): { broadcast: Broadcast; sent: Se
   const links: PeerLinks = {
     send: (to, message, queuedBytesMax) => void sent.push({ to, message: message.slice(), queuedBytesMax }),
     sendParts: () => undefined,
-    flush: () => void (counts.flushes += 1),
+    writeQueued: () => void (counts.flushes += 1),
     queuedBytes: () => 0,
     isUp: () => true,
   };

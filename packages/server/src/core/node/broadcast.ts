@@ -51,7 +51,7 @@ export class Broadcast {
     this.#unflushedBytes += message.length;
     if (this.#unflushedBytes >= PEER_FRAME_BYTES_TARGET) {
       // Flush early, so that a link that keeps up does not appear full merely because one iteration publishes a lot.
-      links.flush();
+      links.writeQueued();
       this.#unflushedBytes = 0;
     }
     env.requestIteration();

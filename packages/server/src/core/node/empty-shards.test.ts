@@ -5,7 +5,7 @@ import { SEAL, SEAL_CODEC } from "../execution/state-machine/index.ts";
 import { editMap, isRemoved, type MapEdit } from "../replication/cluster/index.ts";
 import { TestCluster } from "../replication/coordinator/testing/cluster.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
-import { EmptyShards } from "./empty-shards.ts";
+import { EmptyShardRemover } from "./empty-shards.ts";
 
 const SLOT_OF_A = 15_495;
 const KEEP_MS = 10_000;
@@ -32,7 +32,7 @@ function merged() {
     },
   };
   const edits: MapEdit[] = [];
-  const emptyShards = new EmptyShards(
+  const emptyShards = new EmptyShardRemover(
     {
       map: {
         get current() {
@@ -68,7 +68,7 @@ test("a sealed shard takes no slots until its leader has seen the order, which a
   const { cluster, shard, emptyShards, removal } = merged();
   shard.restart();
   cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: SECOND }]);
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(shard.machine.slotSource.isEmpty).toBe(true);
   expect(editMap(cluster.map, removal, 1_000)).toBe(cluster.map);
   emptyShards.tick(2 * KEEP_MS);

@@ -1,4 +1,4 @@
-import { type GroupId, mark, SESSION_IDLE_MS, type Slot } from "../base/index.ts";
+import { coverageProbe, type GroupId, SESSION_IDLE_MS, type Slot } from "../base/index.ts";
 import { SEAL, SEAL_CODEC } from "../execution/state-machine/index.ts";
 import type { ClusterMap, CurrentMap } from "../replication/cluster/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
@@ -6,7 +6,7 @@ import type { MapChanges } from "./map-changes.ts";
 
 const CHECK_INTERVAL_MS = 500;
 
-interface EmptyShardsDependencies {
+interface EmptyShardRemoverDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly mapChanges: Pick<MapChanges, "proposeEdit">;
@@ -16,15 +16,15 @@ interface EmptyShardsDependencies {
  * Removes the shards that this node leads and that have been without slots and rows for `keepMs`. Until then a shard
  * answers retries from its sessions, and a plan may use it again. The leader first seals the shard (see `Seal`).
  */
-export class EmptyShards {
-  readonly #deps: EmptyShardsDependencies;
+export class EmptyShardRemover {
+  readonly #deps: EmptyShardRemoverDependencies;
   readonly #keepMs: number;
   /** Followers measure the time too, so that a change of leader does not start it again. */
   #emptySinceMs: Map<GroupId, number> = new Map();
   readonly #inFlight: Set<GroupId> = new Set();
   #nextCheckMs = 0;
 
-  constructor(deps: EmptyShardsDependencies, keepMs: number = SESSION_IDLE_MS) {
+  constructor(deps: EmptyShardRemoverDependencies, keepMs: number = SESSION_IDLE_MS) {
     this.#deps = deps;
     this.#keepMs = keepMs;
   }
@@ -62,7 +62,7 @@ export class EmptyShards {
         ...request,
         complete: (reply) => {
           if (reply.type === "error" || !isSealed) return end();
-          mark("move: empty shard sealed");
+          coverageProbe("move: empty shard sealed");
           this.#deps.mapChanges.proposeEdit({ expected: version, removeShard: group }, end);
         },
       },

@@ -5,13 +5,13 @@ import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { Requests } from "../replication/routing/index.ts";
+import type { Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { CoordinatorSetup } from "./coordinator-setup.ts";
-import type { EmptyShards } from "./empty-shards.ts";
+import type { EmptyShardRemover } from "./empty-shards.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
@@ -19,17 +19,17 @@ import type { RecoveryAgent } from "./recovery-agent.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
-import { type SlotFollower } from "./slot-follower.ts";
+import { type MovedSlotRouter } from "./slot-follower.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
 /** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */
 const HINT_TICKS = 10;
 /** The maximum number of calls into the Raft core in one iteration. Further work waits, so that sockets are served. */
-const EXEC_ROUNDS_MAX = 64;
+const RAFT_CALLS_PER_ITERATION_MAX = 64;
 
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
-  readonly emptyShards: EmptyShards;
+  readonly emptyShards: EmptyShardRemover;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -41,9 +41,9 @@ interface EventLoopDependencies {
   readonly scheduler: ReplicaScheduler;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
-  readonly requests: Requests;
+  readonly requests: Routing;
   readonly coordinator: Coordinator;
-  readonly slotFollower: SlotFollower;
+  readonly slotFollower: MovedSlotRouter;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
@@ -83,7 +83,7 @@ export class EventLoop {
    * sees its peers' heartbeats before its election timers advance.
    */
   tick(elapsedTicks: number): void {
-    this.#ticks.next(elapsedTicks);
+    this.#ticks.advance(elapsedTicks);
     this.#deps.env.requestIteration();
   }
 
@@ -92,26 +92,26 @@ export class EventLoop {
    * ticks.
    */
   get ticksAhead(): number {
-    return this.#ticks.ahead;
+    return this.#ticks.ticksAhead;
   }
 
   /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
-    if (this.#deps.recovery.isFrozen) return this.#runFrozenIteration();
+    if (this.#deps.recovery.isFrozen) return this.#runRecoveryIteration();
     const { env, raft, raftEvents, log, store, links, admission, scheduler, host, requests, hints } = this.#deps;
     const startedMs = env.monotonicMs();
-    if (this.#ticks.take()) this.#processTick();
+    if (this.#ticks.beginIteration()) this.#processTick();
     requests.beginIteration();
     this.#deps.coordinator.runIteration();
     scheduler.submitToRaft();
     let more = true;
-    for (let round = 0; more && round < EXEC_ROUNDS_MAX; round += 1) more = raft.exec(raftEvents);
+    for (let round = 0; more && round < RAFT_CALLS_PER_ITERATION_MAX; round += 1) more = raft.exec(raftEvents);
     if (more) env.requestIteration();
-    log.flush();
-    links.flush();
+    log.startWrite();
+    links.writeQueued();
     const executingSinceMs = env.monotonicMs();
     scheduler.applyAndServe();
-    this.#deps.slotFollower.followReplicas();
+    this.#deps.slotFollower.learnAcquiredSlots();
     this.#deps.coordinatorSetup.check();
     this.#deps.reconciler.checkMap();
     admission.runIteration();
@@ -122,30 +122,30 @@ export class EventLoop {
     this.#deps.keyChanges.endIteration();
     for (const listener of this.#endListeners) listener();
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
-    links.flush();
+    links.writeQueued();
     requests.endIteration();
     this.#deps.busy.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 
   /** A frozen node only completes its writes to the disk and answers its connections. */
-  #runFrozenIteration(): void {
+  #runRecoveryIteration(): void {
     const { env, log, store, links, admission } = this.#deps;
-    if (this.#ticks.take()) {
+    if (this.#ticks.beginIteration()) {
       log.tick();
       this.#ticks.notifyListeners(env.monotonicMs());
     }
-    log.flush();
+    log.startWrite();
     admission.runIteration();
     store.runIteration();
     for (const listener of this.#endListeners) listener();
-    links.flush();
+    links.writeQueued();
   }
 
   #processTick(): void {
     const { env, log, store, admission, requests, hints, leadership, mapChanges } = this.#deps;
-    const { count } = this.#ticks;
-    if (this.#ticks.taken === 1) leadership.campaignWherePreferred();
+    const { elapsed } = this.#ticks;
+    if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
     this.#deps.busy.tick(nowMs);
     hints.tick(nowMs);
@@ -153,7 +153,7 @@ export class EventLoop {
     // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
     if (hints.clock.changed(env)) hints.send();
     if (hints.clock.reportedSkewed) leadership.transferAll();
-    leadership.tick(count, nowMs);
+    leadership.tick(elapsed, nowMs);
     log.setDiskNearlyFull(hints.eligibility.diskFull);
     log.tick();
     store.tick();
@@ -170,7 +170,7 @@ export class EventLoop {
     admission.replies.tick(nowMs);
     this.#deps.keyChanges.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);
-    if (count % HINT_TICKS === 0) {
+    if (elapsed % HINT_TICKS === 0) {
       hints.send();
       this.#deps.members.tick();
       if (hints.eligibility.diskFull) leadership.transferAll();
@@ -186,7 +186,7 @@ export class EventLoop {
       const isActive = raft.tick(replica.group, hints.quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // Quiescent replicas are ticked less often, and staggered by group.
-      const isDue = (this.#ticks.count + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
+      const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busy.graceMs);
     }
     if (isQuiescent) this.#ticks.quiesce();

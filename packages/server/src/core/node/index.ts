@@ -39,4 +39,4 @@ export { type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-stat
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";
 export type { ChangeUsers } from "./user-changes.ts";
-export { WriteCosts } from "./write-costs.ts";
+export { WriteCostEstimator } from "./write-costs.ts";

@@ -20,8 +20,8 @@ export class LocalMap implements CurrentMap {
   readonly #self: NodeInfo;
   readonly #links: Pick<PeerLinks, "send">;
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
-  readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
-  readonly #firstGroups: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #owners: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #firstOwners: Uint32Array = new Uint32Array(SLOT_COUNT);
   readonly #epochs: Uint32Array = new Uint32Array(SLOT_COUNT);
   /** Counts the changes of what `shardOf` returns. */
   ownerChanges = 0;
@@ -33,7 +33,7 @@ export class LocalMap implements CurrentMap {
     this.#self = self;
     this.#links = links;
     this.#current = map;
-    this.#index();
+    this.#indexSlots();
   }
 
   get current(): ClusterMap {
@@ -55,13 +55,13 @@ export class LocalMap implements CurrentMap {
   }
 
   shardOf(slot: Slot): GroupId | undefined {
-    const group = this.#groups[hashSlotOf(slot)] as GroupId;
+    const group = this.#owners[hashSlotOf(slot)] as GroupId;
     return group === META_GROUP ? undefined : group;
   }
 
   /** The owner in the cluster's first assignment of slots, which is the same in every version of the map. */
   firstShardOf(slot: Slot): GroupId | undefined {
-    const group = this.#firstGroups[hashSlotOf(slot)] as GroupId;
+    const group = this.#firstOwners[hashSlotOf(slot)] as GroupId;
     return group === META_GROUP ? undefined : group;
   }
 
@@ -75,7 +75,7 @@ export class LocalMap implements CurrentMap {
       if ((this.#epochs[slot] as number) >= epoch) continue;
       isChanged ||= epoch > 1;
       this.#epochs[slot] = epoch;
-      this.#groups[slot] = group;
+      this.#owners[slot] = group;
     }
     if (isChanged) this.ownerChanges += 1;
   }
@@ -87,9 +87,9 @@ export class LocalMap implements CurrentMap {
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
-    this.#index();
+    this.#indexSlots();
     for (const listener of this.#listeners) listener(map);
-    for (const info of this.#handshakeInfo.values()) this.#overlay(info);
+    for (const info of this.#handshakeInfo.values()) this.#useHandshakeAddresses(info);
   }
 
   /** Records the addresses that a node reported in a handshake. */
@@ -97,10 +97,10 @@ export class LocalMap implements CurrentMap {
     const before = this.#handshakeInfo.get(info.id);
     if (before !== undefined && before.bootCounter >= info.bootCounter) return;
     this.#handshakeInfo.set(info.id, info);
-    this.#overlay(info);
+    this.#useHandshakeAddresses(info);
   }
 
-  peerHas(node: NodeId, version: number): void {
+  fetchIfNewer(node: NodeId, version: number): void {
     if (version > this.#current.version) this.#links.send(node, encodeMapRequest());
   }
 
@@ -112,7 +112,7 @@ export class LocalMap implements CurrentMap {
     if (isSuccessorOf(map, this.#current)) this.update(map);
   }
 
-  #overlay(info: NodeInfo): void {
+  #useHandshakeAddresses(info: NodeInfo): void {
     const known = this.#current.nodes.get(info.id);
     if (known === undefined || known.bootCounter >= info.bootCounter) return;
     const nodes = new Map(this.#current.nodes);
@@ -121,8 +121,8 @@ export class LocalMap implements CurrentMap {
     this.#current = { ...this.#current, nodes };
   }
 
-  #index(): void {
-    for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstGroups.fill(group, from, to + 1);
+  #indexSlots(): void {
+    for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstOwners.fill(group, from, to + 1);
     for (const range of layoutOf(this.#current)) this.learnOwner(range);
   }
 }

@@ -37,7 +37,7 @@ export class LogEvents implements LogHandler {
   }
 
   /** Flushes the store to SSTables, after which the replicas can release the entries that they have applied. */
-  onPressure(groups: readonly GroupId[]): void {
+  onFlushNeeded(groups: readonly GroupId[]): void {
     const { store, replicas } = this.#deps;
     if (!groups.some((group) => replicas.get(group)?.serves)) return;
     store.flushToTables(() => {

@@ -20,9 +20,9 @@ import {
 } from "../replication/cluster/index.ts";
 import type { LeaderHints } from "../replication/leadership/index.ts";
 import type { Request } from "../replication/replica/index.ts";
-import type { Requests } from "../replication/routing/index.ts";
+import type { Routing } from "../replication/routing/index.ts";
 import type { LocalMap } from "./local-map.ts";
-import { type ChangeMembers, MemberChanges, type ReshardCompletion, type ReshardRequest } from "./member-changes.ts";
+import { type ChangeMembers, OperatorChanges, type ReshardCompletion, type ReshardRequest } from "./member-changes.ts";
 import type { RecoveryAgent } from "./recovery-agent.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
@@ -30,7 +30,7 @@ interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
-  readonly requests: Pick<Requests, "route">;
+  readonly requests: Pick<Routing, "route">;
   readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
 }
 
@@ -39,20 +39,20 @@ export class MapChanges {
   readonly #self: NodeInfo;
   readonly #deps: MapChangesDependencies;
   readonly #userChanges: UserChanges;
-  readonly #memberChanges: MemberChanges;
+  readonly #operatorChanges: OperatorChanges;
 
   constructor(self: NodeInfo, deps: MapChangesDependencies) {
     this.#self = self;
     this.#deps = deps;
     const wantMap = (version: number): void => {
       const leader = deps.hints.reachableLeader(META_GROUP);
-      if (leader !== undefined && leader !== self.id) deps.map.peerHas(leader, version);
+      if (leader !== undefined && leader !== self.id) deps.map.fetchIfNewer(leader, version);
     };
     this.#userChanges = new UserChanges(deps.env, deps.map, {
       propose: (argument, { complete, retried }) => this.#submit(USERS, [argument], complete, retried),
       wantMap,
     });
-    this.#memberChanges = new MemberChanges(deps.env, deps.map, {
+    this.#operatorChanges = new OperatorChanges(deps.env, deps.map, {
       askVersion: (complete) => this.#submit(MAP_VERSION, [], complete),
       propose: (change, complete) => this.proposeMembers(change, complete),
       proposeEdit: (edit, complete) => this.proposeEdit(edit, complete),
@@ -61,23 +61,23 @@ export class MapChanges {
   }
 
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
-    this.#memberChanges.change(make, complete);
+    this.#operatorChanges.change(make, complete);
   }
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
-    this.#memberChanges.changeSettings(settings, complete);
+    this.#operatorChanges.changeSettings(settings, complete);
   }
 
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {
-    this.#memberChanges.recordBackup(atMs, complete);
+    this.#operatorChanges.recordBackup(atMs, complete);
   }
 
   reshard(request: ReshardRequest, complete: ReshardCompletion): void {
-    this.#memberChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
+    this.#operatorChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {
-    this.#memberChanges.cancelReshard(complete);
+    this.#operatorChanges.cancelReshard(complete);
   }
 
   /**
@@ -85,21 +85,21 @@ export class MapChanges {
    * bootstrapped.
    */
   onJoinRequest(
-    knock: JoinRequest,
-    claim: JoinCredentials,
-    begun: boolean,
+    request: JoinRequest,
+    credentials: JoinCredentials,
+    isBootstrapped: boolean,
     answer: (verdict: JoinReply) => void,
   ): void {
     const { map } = this.#deps;
     const reply = (verdict: Omit<JoinReply, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
-    const { info, plan } = knock;
+    const { info, plan } = request;
     if (plan !== undefined && plan.cluster !== originalIdOf(map.current)) {
       // If neither node is bootstrapped, the handshake that follows reports the mismatch.
-      return reply(begun ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
+      return reply(isBootstrapped ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
     }
-    if (mayTakePlannedId(map.current, knock)) return reply({ kind: begun ? "free" : "begin" });
+    if (mayTakePlannedId(map.current, request)) return reply({ kind: isBootstrapped ? "free" : "begin" });
     this.changeMembers(
-      (draft) => admitNode(draft, info, { ...claim, founder: plan !== undefined }),
+      (draft) => admitNode(draft, info, { ...credentials, founder: plan !== undefined }),
       (result) => {
         // Only ERR is a definite rejection. After any other error the joining node must retry.
         if (result.type === "error")
@@ -132,7 +132,7 @@ export class MapChanges {
 
   onMap(): void {
     this.#userChanges.onMap();
-    this.#memberChanges.retry();
+    this.#operatorChanges.retry();
   }
 
   tick(): void {
@@ -141,7 +141,7 @@ export class MapChanges {
 
   /** Resubmits what the map should contain and does not. Failures are ignored, because this is called periodically. */
   retry(): void {
-    this.#memberChanges.retry();
+    this.#operatorChanges.retry();
     const self = this.#self;
     const { nodes, users } = this.#deps.map.current;
     if (this.#deps.hints.reachableLeader(META_GROUP) === undefined) return;

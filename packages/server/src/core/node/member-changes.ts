@@ -17,7 +17,7 @@ import {
 } from "../replication/cluster/index.ts";
 
 /** The maximum number of changes that can be pending on one node. */
-const MEMBER_CHANGES_WAITING_MAX = 64;
+const PENDING_CHANGES_MAX = 64;
 
 /**
  * Applies a change to the draft, or returns the reason why it is not possible. The function is called again after a
@@ -37,7 +37,7 @@ export interface ReshardRequest {
 export type ReshardCompletion = (reply: Reply, moves: readonly SlotMove[]) => void;
 
 /** The connection to the meta group. */
-export interface MembersProposer {
+export interface MetaGroupClient {
   /** Reads the version of the map. The read is linearizable. */
   askVersion(complete: (reply: Reply) => void): void;
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
@@ -56,11 +56,11 @@ interface PendingChange {
   readonly complete: (reply: Reply) => void;
   readonly untilMs: number;
   /** The map version that must be available locally before the next attempt. Undefined while a reply is outstanding. */
-  awaited: number | undefined;
+  awaitedVersion: number | undefined;
 }
 
 const TOO_MANY: ErrorReply = err(
-  `${MEMBER_CHANGES_WAITING_MAX} changes of the cluster map are already pending on this node; try again later`,
+  `${PENDING_CHANGES_MAX} changes of the cluster map are already pending on this node; try again later`,
 );
 const UNKNOWN: ErrorReply = errorReply(
   "INDETERMINATE",
@@ -82,16 +82,16 @@ const CANNOT_MOVE: ErrorReply = err(
  * unnecessary or impossible. The change takes effect only if what it is based on is still the same; otherwise it is
  * computed again.
  */
-export class MemberChanges {
+export class OperatorChanges {
   readonly #env: Pick<Env, "monotonicMs">;
   readonly #map: CurrentMap;
-  readonly #proposer: MembersProposer;
-  #waiting: readonly PendingChange[] = [];
+  readonly #metaGroup: MetaGroupClient;
+  #pending: readonly PendingChange[] = [];
 
-  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, proposer: MembersProposer) {
+  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, metaGroup: MetaGroupClient) {
     this.#env = env;
     this.#map = map;
-    this.#proposer = proposer;
+    this.#metaGroup = metaGroup;
   }
 
   /** Completes with OK or an error, within REQUEST_MS_MAX. */
@@ -101,9 +101,9 @@ export class MemberChanges {
       const problem = make(draft);
       const { change } = draft;
       if (problem !== undefined) return err(problem);
-      return change === undefined ? OK : (done) => this.#proposer.propose(change, done);
+      return change === undefined ? OK : (done) => this.#metaGroup.propose(change, done);
     };
-    this.#begin(plan, false, complete);
+    this.#start(plan, false, complete);
   }
 
   /** Completes with OK once this node's map has the settings, or with an error, within REQUEST_MS_MAX. */
@@ -113,9 +113,9 @@ export class MemberChanges {
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
       if (fields.every((field) => settings[field] === current[field])) return OK;
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
-      return (done) => this.#proposer.proposeEdit({ expected: map.version, settings }, done);
+      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, done);
     };
-    this.#begin(plan, true, complete);
+    this.#start(plan, true, complete);
   }
 
   /** Completes like `changeSettings`. A backup that is older than the recorded one changes nothing. */
@@ -123,9 +123,9 @@ export class MemberChanges {
     const plan: Plan = (map) => {
       if (coordinatorOf(map) === undefined) return CANNOT_RECORD;
       if (atMs <= (map.lastBackupAtMs ?? 0)) return OK;
-      return (done) => this.#proposer.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, done);
+      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, done);
     };
-    this.#begin(plan, true, complete);
+    this.#start(plan, true, complete);
   }
 
   /** Completes with OK once this node's map has the order, or with an error, within REQUEST_MS_MAX. */
@@ -137,59 +137,60 @@ export class MemberChanges {
       if (typeof proposal === "string") return err(proposal);
       const { edit } = proposal;
       moves = proposal.moves;
-      return edit === undefined || request.isDryRun === true ? OK : (done) => this.#proposer.proposeEdit(edit, done);
+      return edit === undefined || request.isDryRun === true ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
     };
-    this.#begin(plan, true, (reply) => complete(reply, moves));
+    this.#start(plan, true, (reply) => complete(reply, moves));
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {
     const plan: Plan = ({ reshard, version }) =>
-      reshard === undefined ? OK : (done) => this.#proposer.proposeEdit({ expected: version, reshard: null }, done);
-    this.#begin(plan, true, complete);
+      reshard === undefined ? OK : (done) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, done);
+    this.#start(plan, true, complete);
   }
 
-  #begin(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {
-    if (this.#waiting.length >= MEMBER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
+  #start(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {
+    if (this.#pending.length >= PENDING_CHANGES_MAX) return complete(TOO_MANY);
     const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
-    const waiting: PendingChange = { plan, awaitsResult, complete, untilMs, awaited: undefined };
-    this.#waiting = [...this.#waiting, waiting];
-    this.#proposer.askVersion((reply) => {
-      if (reply.type === "integer") this.#await(waiting, Number(reply.value));
-      else this.#finish(waiting, reply);
+    const pending: PendingChange = { plan, awaitsResult, complete, untilMs, awaitedVersion: undefined };
+    this.#pending = [...this.#pending, pending];
+    this.#metaGroup.askVersion((reply) => {
+      if (reply.type === "integer") this.#waitForVersion(pending, Number(reply.value));
+      else this.#finish(pending, reply);
     });
   }
 
   /** Times out overdue changes, and attempts those whose awaited map version has arrived. */
   retry(): void {
     const nowMs = this.#env.monotonicMs();
-    for (const waiting of this.#waiting) {
-      if (nowMs >= waiting.untilMs) this.#finish(waiting, UNKNOWN);
-      else if (waiting.awaited !== undefined && this.#map.current.version >= waiting.awaited) this.#attempt(waiting);
+    for (const pending of this.#pending) {
+      if (nowMs >= pending.untilMs) this.#finish(pending, UNKNOWN);
+      else if (pending.awaitedVersion !== undefined && this.#map.current.version >= pending.awaitedVersion)
+        this.#attempt(pending);
     }
   }
 
-  #await(waiting: PendingChange, version: number): void {
-    waiting.awaited = version;
-    this.#proposer.wantMap(version);
+  #waitForVersion(pending: PendingChange, version: number): void {
+    pending.awaitedVersion = version;
+    this.#metaGroup.wantMap(version);
     this.retry();
   }
 
-  #attempt(waiting: PendingChange): void {
-    waiting.awaited = undefined;
-    const plan = waiting.plan(this.#map.current);
-    if (typeof plan !== "function") return this.#finish(waiting, plan);
+  #attempt(pending: PendingChange): void {
+    pending.awaitedVersion = undefined;
+    const plan = pending.plan(this.#map.current);
+    if (typeof plan !== "function") return this.#finish(pending, plan);
     plan((reply) => {
-      if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#await(waiting, Number(reply.text));
-      else if (reply.type === "integer" && waiting.awaitsResult) {
-        waiting.plan = () => OK;
-        this.#await(waiting, Number(reply.value));
-      } else this.#finish(waiting, reply.type === "error" ? reply : OK);
+      if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#waitForVersion(pending, Number(reply.text));
+      else if (reply.type === "integer" && pending.awaitsResult) {
+        pending.plan = () => OK;
+        this.#waitForVersion(pending, Number(reply.value));
+      } else this.#finish(pending, reply.type === "error" ? reply : OK);
     });
   }
 
-  #finish(waiting: PendingChange, reply: Reply): void {
-    if (!this.#waiting.includes(waiting)) return;
-    this.#waiting = this.#waiting.filter((other) => other !== waiting);
-    waiting.complete(reply);
+  #finish(pending: PendingChange, reply: Reply): void {
+    if (!this.#pending.includes(pending)) return;
+    this.#pending = this.#pending.filter((other) => other !== pending);
+    pending.complete(reply);
   }
 }

@@ -81,7 +81,7 @@ class World {
         if (message.tag === MessageTag.members) this.sent.push(message.members);
       },
       sendParts: () => undefined,
-      flush: () => undefined,
+      writeQueued: () => undefined,
       queuedBytes: () => 0,
       isUp: () => true,
     };

@@ -54,7 +54,7 @@ export class MembershipController {
   readonly #deps: ControllerDependencies;
   readonly #reports: Map<GroupId, { readonly report: GroupReport; readonly atMs: number }> = new Map();
   /** The corrupt replicas of all nodes, with the time at which each was last reported. */
-  readonly #damaged: Map<ReplicaId, number> = new Map();
+  readonly #corruptReportedAtMs: Map<ReplicaId, number> = new Map();
   /**
    * For each group that this node leads, the last log index at the previous report. A follower that has reached it
    * counts as caught up.
@@ -89,7 +89,7 @@ export class MembershipController {
     const meta = this.#deps.replicas.get(META_GROUP);
     if (meta === undefined || !isEstablishedLeader(meta)) {
       this.#leadsSinceMs = undefined;
-      this.#damaged.clear();
+      this.#corruptReportedAtMs.clear();
       return this.#reports.clear();
     }
     this.receive({ reports, damaged });
@@ -98,7 +98,7 @@ export class MembershipController {
     // of the map is in flight, because an order could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
     // Release 0.1.0 cannot apply a change of the membership.
-    if (this.#deps.upgrade.levels.least > LEVEL_1) this.#control(map.current);
+    if (this.#deps.upgrade.levels.least > LEVEL_1) this.#takeNextSteps(map.current);
   }
 
   #trackUnreachable({ nodes }: ClusterMap): void {
@@ -113,7 +113,7 @@ export class MembershipController {
 
   receive({ reports, step, damaged }: MembersMessage): void {
     for (const report of reports ?? []) this.#onReport(report);
-    for (const replica of damaged ?? []) this.#damaged.set(replica, this.#deps.env.monotonicMs());
+    for (const replica of damaged ?? []) this.#corruptReportedAtMs.set(replica, this.#deps.env.monotonicMs());
     if (step !== undefined) this.#execute(step);
   }
 
@@ -126,14 +126,15 @@ export class MembershipController {
     this.#reports.set(report.group, { report, atMs: this.#deps.env.monotonicMs() });
   }
 
-  #control(map: ClusterMap): void {
+  #takeNextSteps(map: ClusterMap): void {
     const { self, env, hints, links } = this.#deps;
     const since = env.monotonicMs() - REPORT_MS_MAX;
     // Stale reports stay in `#reports`, because `#onReport` compares new ones with them.
     const fresh = [...this.#reports.values()].filter(({ atMs }) => atMs >= since);
     const reports = new Map(fresh.map(({ report }) => [report.group, report]));
-    for (const [replica, atMs] of this.#damaged) if (atMs < since) this.#damaged.delete(replica);
-    const damaged = new Set(this.#damaged.keys());
+    for (const [replica, atMs] of this.#corruptReportedAtMs)
+      if (atMs < since) this.#corruptReportedAtMs.delete(replica);
+    const damaged = new Set(this.#corruptReportedAtMs.keys());
     const awayMs = (node: NodeId): number =>
       env.monotonicMs() - (this.#unreachableSinceMs.get(node) ?? env.monotonicMs());
     const steps = nextSteps(map, { reports, damaged, isUp: (node) => hints.isUp(node), awayMs });

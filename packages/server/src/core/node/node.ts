@@ -130,7 +130,7 @@ export class Node implements NodeApi {
   }
 
   costOf(request: Request): number {
-    return this.components.writeCosts.of(request);
+    return this.components.writeCosts.estimate(request);
   }
 
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {

@@ -28,7 +28,7 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
     },
     flushToTables: (done: () => void) => done(),
   };
-  const log = { recovered: new Map(), flush: () => {} };
+  const log = { recovered: new Map(), startWrite: () => {} };
   const given = {
     self: { id: SELF },
     map: MAP,

@@ -1,5 +1,5 @@
 import { type GroupId, type Index, index, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
-import { AppliedState, initialSystemRows, keptAfter, putVoteOnlyRows } from "../execution/state-machine/index.ts";
+import { AppliedState, initialSystemRows, putVoteOnlyRows, walKeptAfter } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
 import { allShardsOf, type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../replication/cluster/index.ts";
 import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
@@ -45,10 +45,10 @@ export function openNode(
   const { map, self, store } = options;
   const removed = store.keyspaces.filter(({ group, replica }) => isRemoved(map, self.id, group, replica));
   const open = (logs: Logs): void => {
-    const missing = missingHere(options, new Set(removed.map(({ group }) => group)));
+    const missing = replicasToCreate(options, new Set(removed.map(({ group }) => group)));
     const start = (): void => {
       try {
-        recover(new Node(options), options, logs, ready);
+        startReplicas(new Node(options), options, logs, ready);
       } catch (error) {
         failed(error);
       }
@@ -57,14 +57,14 @@ export function openNode(
     // The write-ahead log does not record the creation of a replica, so the store must be flushed to SSTables first.
     createMissing(options, missing, () => store.flushToTables(start));
   };
-  dropRemoved(options, removed, () => startRecovery(options, open));
+  deleteRemovedReplicas(options, removed, () => startRecovery(options, open));
 }
 
 /**
  * Deletes each replica's log and then its rows, as `ReplicaReconciler` does. Calls `done` immediately if there are
  * none.
  */
-function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Keyspace[], done: () => void): void {
+function deleteRemovedReplicas({ log, store }: OpenNodeOptions, removed: readonly Keyspace[], done: () => void): void {
   let left = removed.length;
   if (left === 0) return done();
   for (const keyspace of removed) {
@@ -75,17 +75,17 @@ function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Keyspace
       }),
     );
   }
-  log.flush();
+  log.startWrite();
 }
 
 /** Returns the replicas that must be created before the node starts. Throws if a replica has been lost. */
-function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): PlannedReplica[] {
+function replicasToCreate(options: OpenNodeOptions, removedGroups: ReadonlySet<GroupId>): PlannedReplica[] {
   const { map, self, store, log, bootstrapped } = options;
   const present = new Set(store.keyspaces.map(({ group }) => group));
-  const missing = plannedHere(options).filter(({ group }) => !present.has(group));
+  const missing = initialReplicasOfNode(options).filter(({ group }) => !present.has(group));
   // After a membership change, `ReplicaReconciler` creates the replicas. They are not initial members of their groups.
   const changed = map.membership !== undefined;
-  const hadLog = (group: GroupId): boolean => log.recovered.has(group) && !cleared.has(group);
+  const hadLog = (group: GroupId): boolean => log.recovered.has(group) && !removedGroups.has(group);
   const added = allShardsOf(map).filter(
     ({ group, creation, replicas }) =>
       creation !== undefined && !present.has(group) && replicas.some(({ node }) => node === self.id),
@@ -99,7 +99,7 @@ function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): P
   return changed ? [] : missing;
 }
 
-function plannedHere(options: OpenNodeOptions): PlannedReplica[] {
+function initialReplicasOfNode(options: OpenNodeOptions): PlannedReplica[] {
   const { map, self } = options;
   const planned: PlannedReplica[] = [];
   for (const member of map.metaReplicas) {
@@ -124,7 +124,7 @@ function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplic
   options.store.createKeyspace(next.group, next.replica, next.rows(), () => createMissing(options, rest, done));
 }
 
-function recover(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node: Node) => void): void {
+function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node: Node) => void): void {
   const { log, store } = options;
   const { bootstrapBarrier, host } = node.components;
   let resets = 0;
@@ -144,9 +144,9 @@ function recover(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node:
       });
     }
     const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan, options));
-    if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
+    if (!options.bootstrapped && hasInitialRaftState(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
     else host.open(keyspace, start);
-    const kept = keptAfter(keyspace);
+    const kept = walKeptAfter(keyspace);
     if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(keyspace.group)?.stopVoting();
   }
   const { missingNodes } = bootstrapBarrier;
@@ -154,7 +154,7 @@ function recover(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node:
     const nodes = missingNodes.map((id) => options.map.nodes.get(id)?.name ?? id);
     options.env.log("info", "new replicas are waiting for a first connection to these nodes", { nodes });
   }
-  log.flush();
+  log.startWrite();
   started = true;
   if (resets === 0) ready(node);
 }
@@ -166,7 +166,7 @@ function recover(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node:
  */
 function openApplied(keyspace: Keyspace, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
   const read = (): AppliedState => AppliedState.read((name) => keyspace.system(name));
-  const lost = keyspace.corruption !== undefined && keptAfter(keyspace) === undefined;
+  const lost = keyspace.corruption !== undefined && walKeptAfter(keyspace) === undefined;
   if (log === undefined) {
     // Without a log, there is no record of how the replica voted.
     if (lost) throw keyspace.corruption;
@@ -188,7 +188,7 @@ function openApplied(keyspace: Keyspace, log: RecoveredGroup | undefined, map: C
     autoLeave: false,
   };
   putVoteOnlyRows(keyspace, position, confState, known?.logTimeMs ?? 0, log.truncated.index);
-  keyspace.applied(position.index);
+  keyspace.setAppliedIndex(position.index);
   return read();
 }
 
@@ -198,7 +198,7 @@ function logGapError({ group }: Keyspace, known: AppliedState, log: RecoveredGro
 }
 
 /** Returns true if the replica has neither voted nor appended an entry. It is then new, or its disk was wiped. */
-function isUntouched({ hardState, applied, last }: GroupStart): boolean {
+function hasInitialRaftState({ hardState, applied, last }: GroupStart): boolean {
   const { index: first, term } = BOOTSTRAP;
   return last === first && applied === first && hardState.term === term && hardState.vote === NO_REPLICA;
 }

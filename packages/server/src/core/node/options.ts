@@ -2,7 +2,7 @@ import type { LargeRequestLimits } from "../base/index.ts";
 import type { Disk, Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
-import type { ScriptEngine } from "../execution/scripting/index.ts";
+import type { LuaRuntimes } from "../execution/scripting/index.ts";
 import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
@@ -27,7 +27,7 @@ export interface NodeOptions {
   readonly map: ClusterMap;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   /** The Lua engine, which all shards on this node share. */
-  readonly scripts: ScriptEngine;
+  readonly scripts: LuaRuntimes;
   /** Called with each newer cluster map, before any other listener. Nodes may have joined, left or moved. */
   readonly onMap?: (map: ClusterMap) => void;
   /** Defaults to the production limits. */

@@ -38,7 +38,7 @@ beforeEach(() => {
   messages = new PeerEvents(deps);
 });
 
-const forward = encodeForward({ id: 1, group: GROUP, opcode: 9, slot: slot(1), origin: undefined, args: [] });
+const forward = encodeForward({ id: 1, group: GROUP, opcode: 9, slot: slot(1), sessionHeader: undefined, args: [] });
 
 test.each<[string, Uint8Array]>([
   ["an empty one", new Uint8Array(0)],

@@ -5,7 +5,7 @@ import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { Requests } from "../replication/routing/index.ts";
+import type { Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
@@ -18,9 +18,9 @@ import type { RecoveryAgent } from "./recovery-agent.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;
-  readonly links: Pick<PeerLinks, "flush">;
+  readonly links: Pick<PeerLinks, "writeQueued">;
   readonly raft: RaftCore;
-  readonly requests: Requests;
+  readonly requests: Routing;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
@@ -54,7 +54,7 @@ export class PeerEvents implements PeerLinksHandler {
     if (message !== undefined && !this.#deps.recovery.intercepts(from, message)) this.#dispatch(from, message);
     const { requests, links, env } = this.#deps;
     // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
-    if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.flush();
+    if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
 
@@ -124,8 +124,8 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.replyPiece:
         return deps.requests.replyReceiver.onPiece(from, message.piece);
       case MessageTag.hints:
-        deps.map.peerHas(from, message.hints.mapVersion);
-        deps.upgrade.heard(from, message.hints.levels, message.hints.hashSeeds);
+        deps.map.fetchIfNewer(from, message.hints.mapVersion);
+        deps.upgrade.onReport(from, message.hints.levels, message.hints.hashSeeds);
         return deps.hints.receive(from, message.hints);
       case MessageTag.busy:
         return deps.busy.receive(from, message.notice);

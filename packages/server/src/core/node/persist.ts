@@ -1,10 +1,10 @@
 import type { GroupId } from "../base/index.ts";
-import { mark } from "../base/index.ts";
+import { coverageProbe } from "../base/index.ts";
 import type { HardState, OutMessage, RaftCore, Ready } from "../raft/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
-interface Item {
+interface PendingReady {
   readonly ready: Ready;
   durable: boolean;
 }
@@ -19,10 +19,10 @@ export class PersistQueue {
   readonly #raft: RaftCore;
   readonly #log: Log;
   readonly #replica: Replica;
-  readonly #release: (group: GroupId, messages: readonly OutMessage[]) => void;
-  readonly #items: Item[] = [];
+  readonly #sendMessages: (group: GroupId, messages: readonly OutMessage[]) => void;
+  readonly #pending: PendingReady[] = [];
   /** Readys that arrived while a snapshot is being installed. The log must be reset before they are written. */
-  #held: Ready[] = [];
+  #deferredBySnapshot: Ready[] = [];
   #hardState: HardState;
 
   constructor(
@@ -30,14 +30,14 @@ export class PersistQueue {
     raft: RaftCore,
     log: Log,
     hardState: HardState,
-    release: (group: GroupId, messages: readonly OutMessage[]) => void,
+    sendMessages: (group: GroupId, messages: readonly OutMessage[]) => void,
   ) {
     this.#group = replica.group;
     this.#replica = replica;
     this.#raft = raft;
     this.#log = log;
     this.#hardState = hardState;
-    this.#release = release;
+    this.#sendMessages = sendMessages;
   }
 
   get hardState(): HardState {
@@ -46,39 +46,39 @@ export class PersistQueue {
 
   push(ready: Ready): void {
     if (this.#replica.transfers.installing) {
-      mark("persist: waits for a snapshot");
-      this.#held.push(ready);
-    } else if (ready.snapshot !== undefined) this.#install(ready, ready.snapshot);
+      coverageProbe("persist: waits for a snapshot");
+      this.#deferredBySnapshot.push(ready);
+    } else if (ready.snapshot !== undefined) this.#installSnapshot(ready, ready.snapshot);
     else this.#write(ready);
   }
 
   #write(ready: Ready): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
-    const item: Item = { ready, durable: false };
-    this.#items.push(item);
-    if (!ready.mustSync && ready.entries.length === 0) return this.#done(item);
+    const item: PendingReady = { ready, durable: false };
+    this.#pending.push(item);
+    if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(item);
     // Always write the newest hard state, which includes commit indexes that did not need a write of their own.
-    this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#done(item));
+    this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#onDurable(item));
   }
 
-  #install(ready: Ready, snapshot: NonNullable<Ready["snapshot"]>): void {
+  #installSnapshot(ready: Ready, snapshot: NonNullable<Ready["snapshot"]>): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     this.#replica.transfers.install(snapshot.index, () => {
       this.#log.reset(this.#group, snapshot.index, snapshot.term, this.#hardState, () => {});
       this.#write(ready);
-      for (const held of this.#held.splice(0)) this.push(held);
-      this.#log.flush();
+      for (const held of this.#deferredBySnapshot.splice(0)) this.push(held);
+      this.#log.startWrite();
     });
   }
 
-  #done(done: Item): void {
+  #onDurable(done: PendingReady): void {
     done.durable = true;
-    while (this.#items[0]?.durable === true) {
-      const { ready } = this.#items.shift() as Item;
+    while (this.#pending[0]?.durable === true) {
+      const { ready } = this.#pending.shift() as PendingReady;
       if (this.#replica.stopped !== undefined) continue;
       this.#raft.persisted(this.#group, ready.number);
       if (ready.snapshot !== undefined) this.#raft.applied(this.#group, ready.snapshot.index);
-      this.#release(this.#group, ready.messagesAfterPersist);
+      this.#sendMessages(this.#group, ready.messagesAfterPersist);
     }
   }
 }

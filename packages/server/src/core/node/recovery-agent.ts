@@ -1,11 +1,11 @@
-import { type GroupId, META_GROUP, mark, type NodeId, SherdError, utf8Bytes } from "../base/index.ts";
+import { coverageProbe, type GroupId, META_GROUP, type NodeId, SherdError, utf8Bytes } from "../base/index.ts";
 import type { PeerLinks } from "../env/index.ts";
 import { type ErrorReply, errorReply } from "../execution/commands/index.ts";
 import { type ClusterMap, isSuccessorOf, placementsOf } from "../replication/cluster/index.ts";
 import { MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import {
-  decodeFreeze,
-  type Freeze,
+  decodeFreezeOrder,
+  type FreezeOrder,
   type NodeSurvey,
   QUORUM_NOT_LOST,
   recoveriesOf,
@@ -28,7 +28,7 @@ const RESTARTING = "the node is restarting";
 /** What `CLUSTER RECOVER` does on a node. The changes return the reason if they are refused. */
 export interface RecoveryControl {
   survey(): NodeSurvey;
-  freeze(freeze: Freeze): string | undefined;
+  freeze(freeze: FreezeOrder): string | undefined;
   apply(map: ClusterMap): string | undefined;
   cancel(): string | undefined;
 }
@@ -53,7 +53,7 @@ export class RecoveryAgent implements RecoveryControl {
   readonly #options: NodeOptions;
   readonly #deps: AgentDependencies;
   readonly #listeners: (() => void)[] = [];
-  #freeze: Freeze | undefined;
+  #freeze: FreezeOrder | undefined;
   #isRestarting = false;
 
   constructor(options: NodeOptions, deps: AgentDependencies) {
@@ -66,11 +66,11 @@ export class RecoveryAgent implements RecoveryControl {
   }
 
   /** The file is obsolete once the map has the recovery that it was written for. */
-  #readFreeze(): Freeze | undefined {
+  #readFreeze(): FreezeOrder | undefined {
     const { disk, map } = this.#options;
     const bytes = disk.readFile(FROZEN_FILE);
     if (bytes === undefined) return undefined;
-    const freeze = decodeFreeze(bytes);
+    const freeze = decodeFreezeOrder(bytes);
     if (freeze === undefined)
       throw new SherdError("SHERD_DATA_FORMAT", `The file ${FROZEN_FILE} of the data directory cannot be read.`);
     if (freeze.number > recoveriesOf(map)) return freeze;
@@ -113,7 +113,7 @@ export class RecoveryAgent implements RecoveryControl {
     return isInstalling || this.#options.log.busy ? "freezing" : "frozen";
   }
 
-  freeze(freeze: Freeze): string | undefined {
+  freeze(freeze: FreezeOrder): string | undefined {
     const { disk, env } = this.#options;
     if (this.#isRestarting) return RESTARTING;
     if (freeze.number !== recoveriesOf(this.#deps.map.current) + 1)
@@ -169,9 +169,9 @@ export class RecoveryAgent implements RecoveryControl {
   intercepts(from: NodeId, message: PeerMessage): boolean {
     if (message.tag !== MessageTag.map && !this.isFrozen) return false;
     if (this.#isRestarting || this.#freeze?.lost.includes(from) === true) return true;
-    if (message.tag === MessageTag.hints) this.#deps.map.peerHas(from, message.hints.mapVersion);
+    if (message.tag === MessageTag.hints) this.#deps.map.fetchIfNewer(from, message.hints.mapVersion);
     else if (message.tag === MessageTag.map && this.#isDecision(message.map)) {
-      mark("recovery: decision learned from a peer");
+      coverageProbe("recovery: decision learned from a peer");
       this.#adopt(message.map);
     }
     return this.isFrozen;

@@ -1,12 +1,12 @@
 /** The part of a recovery that each survivor carries out when it starts with the new map (docs/inside/recovery.md). */
 
 import {
+  coverageProbe,
   EMPTY_BYTES,
   type GroupId,
   index,
   LEVEL_NEWEST,
   META_GROUP,
-  mark,
   NO_REPLICA,
   type ReplicaId,
   term,
@@ -38,7 +38,7 @@ export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId
   for (const keyspace of store.keyspaces) {
     if (!recovery.forced.includes(keyspace.replica) || keyspace.corruption !== undefined) continue;
     if (forcedTermOf(keyspace) >= recovery.term) continue;
-    mark("recovery: replica becomes the only voter");
+    coverageProbe("recovery: replica becomes the only voter");
     makeOnlyVoter(keyspace, term(recovery.term));
   }
   const missing = placementsOf(map).flatMap(({ group, replicas }) =>
@@ -59,7 +59,7 @@ export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId
     log.reset(group, truncated.index, truncated.term, hardState, () =>
       store.createKeyspace(group, replica, firstRows(map, recovery, group, replica), () => createFrom(at + 1)),
     );
-    log.flush();
+    log.startWrite();
   };
   createFrom(0);
 }

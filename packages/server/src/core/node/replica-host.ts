@@ -11,7 +11,7 @@ import {
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
-import { type Effect, type ScriptDependencies } from "../execution/scripting/index.ts";
+import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
 import {
   KeyspaceStatistics,
   ShardStateMachine,
@@ -28,8 +28,8 @@ import {
 } from "../replication/cluster/index.ts";
 import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
-import { type HostingNode, Replica, type Rerouted, SlotLoad } from "../replication/replica/index.ts";
-import type { Requests } from "../replication/routing/index.ts";
+import { type HostingNode, type PendingRequest, Replica, SlotLoad } from "../replication/replica/index.ts";
+import type { Routing } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
@@ -57,7 +57,7 @@ interface HostDependencies {
   readonly raftEvents: RaftEvents;
   readonly scheduler: ReplicaScheduler;
   readonly numbers: UniqueNumbers;
-  readonly requests: Requests;
+  readonly requests: Routing;
   readonly hints: LeaderHints;
   readonly busy: BusyNodes;
   readonly broadcast: Broadcast;
@@ -155,7 +155,7 @@ export class ReplicaHost implements HostingNode {
     this.#deps.scheduler.wake(replica);
   }
 
-  reroute(group: GroupId, items: readonly Rerouted[]): void {
+  reroute(group: GroupId, items: readonly PendingRequest[]): void {
     this.#deps.requests.reroute(group, items);
   }
 
@@ -166,8 +166,8 @@ export class ReplicaHost implements HostingNode {
     onLeaderChange(replica.group);
   }
 
-  settled(replica: Replica): void {
-    this.#deps.requests.settled(replica.group);
+  onWritesResolved(replica: Replica): void {
+    this.#deps.requests.onWritesResolved(replica.group);
   }
 
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined {
@@ -218,7 +218,7 @@ export class ReplicaHost implements HostingNode {
     if (this.#deps.replicas.get(META_GROUP)?.leads === true) this.#hasNewMap = true;
   }
 
-  #onScriptEffect(effect: Effect): void {
+  #onScriptEffect(effect: ScriptEffect): void {
     if (effect.type === "log") {
       const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
       return this.env.log(SCRIPT_LOG_LEVELS[effect.level] ?? "info", `script: ${text}`);

@@ -1,6 +1,6 @@
 import { type GroupId, index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId, term } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { newShardRows, waitingSystemRows } from "../execution/state-machine/index.ts";
+import { joiningSystemRows, newShardRows } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP, type GroupStart, type RaftCore } from "../raft/index.ts";
 import {
   allShardsOf,
@@ -42,7 +42,7 @@ interface ReconcilerDependencies {
 export class ReplicaReconciler {
   readonly #deps: ReconcilerDependencies;
   /** Groups whose replica is being created or deleted. */
-  readonly #busy: Set<GroupId> = new Set();
+  readonly #inProgress: Set<GroupId> = new Set();
   /** The new shards in which this node campaigns, with the number of ticks for which it goes on. */
   readonly #campaigns: Map<GroupId, number> = new Map();
   #reconciled: ClusterMap | undefined;
@@ -76,7 +76,7 @@ export class ReplicaReconciler {
         ? allShardsOf(map.current).filter(({ creation }) => creation !== undefined)
         : placementsOf(map.current);
     for (const { group, replicas: members } of placements) {
-      if (this.#busy.has(group)) continue;
+      if (this.#inProgress.has(group)) continue;
       const here = replicas.get(group);
       if (here !== undefined) {
         if (isRemoved(map.current, self, group, here.id) && !here.transfers.installing) this.#remove(here);
@@ -88,20 +88,20 @@ export class ReplicaReconciler {
       const isAtBarrier = store.keyspaces.some((keyspace) => keyspace.group === group);
       if (isAtBarrier) continue;
       const creation = shardInfoOf(map.current, group)?.creation;
-      if (creation?.voters.includes(planned.replica) !== true) this.#createWaiting(group, planned.replica);
+      if (creation?.voters.includes(planned.replica) !== true) this.#createJoiningReplica(group, planned.replica);
       // A directory that waits at the barrier may be a wiped one, whose replica has voted before.
-      else if (this.#deps.bootstrapBarrier.isOpen) this.#createVoter(group, planned.replica, creation);
+      else if (this.#deps.bootstrapBarrier.isOpen) this.#createInitialVoter(group, planned.replica, creation);
     }
   }
 
   /** Creates a replica that joins an existing group. */
-  #createWaiting(group: GroupId, replica: ReplicaId): void {
-    const rows = group === META_GROUP ? waitingMetaRows(this.#deps.map.current) : waitingSystemRows();
+  #createJoiningReplica(group: GroupId, replica: ReplicaId): void {
+    const rows = group === META_GROUP ? waitingMetaRows(this.#deps.map.current) : joiningSystemRows();
     this.#create(group, replica, rows, (keyspace) => this.#deps.host.open(keyspace, emptyGroupStart(group, replica)));
   }
 
   /** Creates one of the first voters of a new shard. */
-  #createVoter(group: GroupId, replica: ReplicaId, { voters, level }: ShardCreation): void {
+  #createInitialVoter(group: GroupId, replica: ReplicaId, { voters, level }: ShardCreation): void {
     const { self, map, log, host } = this.#deps;
     this.#create(group, replica, newShardRows(voters, level), (keyspace) => {
       const start = firstGroupStart(group, replica, voters);
@@ -127,12 +127,12 @@ export class ReplicaReconciler {
 
   #create(group: GroupId, replica: ReplicaId, rows: Map<string, Uint8Array>, open: (keyspace: Keyspace) => void): void {
     const { store, env } = this.#deps;
-    this.#busy.add(group);
+    this.#inProgress.add(group);
     store.createKeyspace(group, replica, rows, (keyspace) =>
       // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
       // So the store must be flushed to SSTables before the replica starts.
       store.flushToTables(() => {
-        this.#busy.delete(group);
+        this.#inProgress.delete(group);
         env.log("info", "replica created", { group, replica });
         open(keyspace);
       }),
@@ -147,10 +147,10 @@ export class ReplicaReconciler {
   #remove(replica: Replica): void {
     const { log, store, env } = this.#deps;
     const { group, keyspace } = replica;
-    this.#busy.add(group);
+    this.#inProgress.add(group);
     if (replica.corruption !== undefined) this.corruptReplicasRemoved += 1;
     this.#deps.host.close(replica);
-    log.remove(group, () => store.dropKeyspace(keyspace, () => this.#busy.delete(group)));
+    log.remove(group, () => store.dropKeyspace(keyspace, () => this.#inProgress.delete(group)));
     env.requestIteration();
   }
 }

@@ -17,7 +17,7 @@ export class ReplicaScheduler {
    * True between `submitToRaft` and `applyAndServe`. A replica that is woken in this phase runs in the current
    * iteration.
    */
-  #collecting = false;
+  #willApplyInThisIteration = false;
   /**
    * New leaders that are still applying their backlog. They have priority over followers for reads from the storage
    * engine, because a shard serves requests as soon as its leader has caught up.
@@ -35,12 +35,12 @@ export class ReplicaScheduler {
 
   wake(replica: Schedulable): void {
     this.#runnable.add(replica);
-    if (!this.#collecting) this.#env.requestIteration();
+    if (!this.#willApplyInThisIteration) this.#env.requestIteration();
   }
 
   /** Passes the replicas' queued proposals and reads to the Raft core. Called at the start of an iteration. */
   submitToRaft(): void {
-    this.#collecting = true;
+    this.#willApplyInThisIteration = true;
     for (const replica of this.#runnable) replica.submitToRaft();
   }
 
@@ -51,19 +51,19 @@ export class ReplicaScheduler {
   applyAndServe(): void {
     const runnable = this.#runnable;
     this.#runnable = new Set();
-    this.#collecting = false;
-    const later: Schedulable[] = [];
-    const leadersFirst = this.#leadersFirst();
+    this.#willApplyInThisIteration = false;
+    const deferred: Schedulable[] = [];
+    const leadersFirst = this.#doNewLeadersHavePriority();
     let isOutOfTime = false;
     for (const replica of runnable) {
-      if (isOutOfTime || (leadersFirst && replica.mayDeferApplying)) later.push(replica);
+      if (isOutOfTime || (leadersFirst && replica.mayDeferApplying)) deferred.push(replica);
       else {
         isOutOfTime = replica.applyAndServe();
         if (replica.isLeaderCatchingUp) this.#prioritize(replica);
         if (replica.wantsToSubmit) this.wake(replica);
       }
     }
-    if (later.length > 0) this.#runnable = new Set([...later, ...this.#runnable]);
+    if (deferred.length > 0) this.#runnable = new Set([...deferred, ...this.#runnable]);
   }
 
   #prioritize(leader: Schedulable): void {
@@ -71,7 +71,7 @@ export class ReplicaScheduler {
     this.#newLeaders.add(leader);
   }
 
-  #leadersFirst(): boolean {
+  #doNewLeadersHavePriority(): boolean {
     if (this.#newLeaders.size === 0) return false;
     for (const leader of this.#newLeaders) if (!leader.isLeaderCatchingUp) this.#newLeaders.delete(leader);
     return this.#newLeaders.size > 0 && this.#env.monotonicMs() < this.#priorityUntilMs;

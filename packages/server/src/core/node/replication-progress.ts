@@ -1,11 +1,5 @@
 import { ByteWriter, type GroupId, groupId, type Slot, u32At } from "../base/index.ts";
-import {
-  CACHE_MISS,
-  type CommandSpec,
-  defineInternalCommand,
-  integer,
-  type Reply,
-} from "../execution/commands/index.ts";
+import { ABORTED, type CommandSpec, defineInternalCommand, integer, type Reply } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ShardInfo } from "../replication/cluster/index.ts";
@@ -45,7 +39,7 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     run(_context, slot, [named]) {
       const group = named === undefined ? deps.shardOf(slot) : groupId(u32At(named, 0));
       const replica = group === undefined ? undefined : deps.replicaOf(group);
-      if (group === undefined || replica === undefined) return CACHE_MISS;
+      if (group === undefined || replica === undefined) return ABORTED;
       const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);

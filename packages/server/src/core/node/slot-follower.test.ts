@@ -5,7 +5,7 @@ import { SLOT_KEYS } from "../execution/state-machine/index.ts";
 import { emptyMap, type NodeInfo } from "../replication/cluster/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import { LocalMap } from "./local-map.ts";
-import { SlotFollower } from "./slot-follower.ts";
+import { MovedSlotRouter } from "./slot-follower.ts";
 
 const [FIRST, SECOND] = [groupId(1), groupId(2)];
 const MOVED = { from: 100, to: 199, epoch: 2 };
@@ -22,7 +22,7 @@ function nodeWithOldMap() {
   const map = new LocalMap(self, first, { send: () => {} });
   const replicas = new Map<GroupId, Replica>();
   const clock = { ms: 0 };
-  const follower = new SlotFollower({
+  const follower = new MovedSlotRouter({
     env: { monotonicMs: () => clock.ms },
     map,
     replicas,
@@ -40,7 +40,7 @@ test("a node learns of a handover from its replica, keeps that over an older map
   expect([replies, map.ownerChanges]).toEqual([[], 0]);
   const ownership = { hasMoved: true, report: { owned: [MOVED] } };
   replicas.set(SECOND, { group: SECOND, stateMachine: { slotSource: { ownership } } } as unknown as Replica);
-  follower.followReplicas();
+  follower.learnAcquiredSlots();
   map.update({ ...map.current, version: map.current.version + 1 });
   expect([99, 100, 199, 200].map((at) => map.shardOf(slot(at)))).toEqual([FIRST, SECOND, SECOND, FIRST]);
   follower.tick();

@@ -1,9 +1,9 @@
-import { type GroupId, mark, REQUEST_MS_MAX } from "../base/index.ts";
+import { coverageProbe, type GroupId, REQUEST_MS_MAX } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { errorReply, needsCoordinator, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import type { SlotReport } from "../execution/state-machine/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
-import type { Requests } from "../replication/routing/index.ts";
+import type { Routing } from "../replication/routing/index.ts";
 import type { LocalMap } from "./local-map.ts";
 
 const OWNER_UNKNOWN = errorReply(
@@ -11,26 +11,26 @@ const OWNER_UNKNOWN = errorReply(
   "Slots have moved, and this node has not learned their new shard in time",
 );
 
-interface FollowerDependencies {
+interface MovedSlotRouterDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly requests: Pick<Requests, "route">;
+  readonly requests: Pick<Routing, "route">;
 }
 
 /** Keeps a node's routing right between a handover of slots and the arrival of the map that records it. */
-export class SlotFollower {
-  readonly #deps: FollowerDependencies;
+export class MovedSlotRouter {
+  readonly #deps: MovedSlotRouterDependencies;
   readonly #seen: WeakSet<SlotReport> = new WeakSet();
   /** Each of these reads belongs to a command that waits for it, so their number is limited by that of the clients. */
   #escalated: { readonly request: Request; readonly untilMs: number }[] = [];
 
-  constructor(deps: FollowerDependencies) {
+  constructor(deps: MovedSlotRouterDependencies) {
     this.#deps = deps;
   }
 
   /** Learns of the slots that this node's replicas have acquired. Call this after entries have been applied. */
-  followReplicas(): void {
+  learnAcquiredSlots(): void {
     const { map, replicas } = this.#deps;
     if (map.current.reshard === undefined) return;
     for (const { group, stateMachine } of replicas.values()) {
@@ -46,7 +46,7 @@ export class SlotFollower {
     const { env, map, requests } = this.#deps;
     const complete = (reply: Reply): void => {
       if (!needsCoordinator(reply)) return request.complete(reply);
-      mark("move: read of keys waits for the map");
+      coverageProbe("move: read of keys waits for the map");
       if (env.monotonicMs() < untilMs) this.#escalated.push({ request, untilMs });
       else request.complete(OWNER_UNKNOWN);
     };

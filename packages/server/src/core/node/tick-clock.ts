@@ -3,7 +3,7 @@ import type { Env } from "../env/index.ts";
 
 /** A component that is told how many ticks have elapsed since the previous call. */
 interface Tickable {
-  tick(passed: number): void;
+  tick(elapsedTicks: number): void;
 }
 
 /**
@@ -22,7 +22,7 @@ export class TickClock {
   readonly #setTimer: (ms: number) => void;
   #firedMs = 0;
   /** The number of ticks that the timer is set for, or 0 if it has fired and the next iteration will set it. */
-  #setFor = 0;
+  #timerTicks = 0;
 
   constructor(
     env: Pick<Env, "monotonicMs">,
@@ -35,31 +35,31 @@ export class TickClock {
     this.#node = node;
     this.#setTimer = setTimer;
     this.#firedMs = env.monotonicMs();
-    this.#set(1, this.#firedMs);
+    this.#setTimerFor(1, this.#firedMs);
   }
 
   /** Delivers the ticks. The node requests an iteration, after which `afterIteration` sets the timer again. */
   onTimer(): void {
-    const passed = this.#setFor;
-    this.#setFor = 0;
+    const elapsedTicks = this.#timerTicks;
+    this.#timerTicks = 0;
     this.#firedMs = this.#env.monotonicMs();
-    this.#peers.tick(passed);
-    this.#node.tick(passed);
+    this.#peers.tick(elapsedTicks);
+    this.#node.tick(elapsedTicks);
   }
 
   /** Sets the timer if it has fired, or moves it forward if the node needs an earlier tick. */
   afterIteration(): void {
-    if (this.#setFor === 1) return;
+    if (this.#timerTicks === 1) return;
     const ahead = this.#node.ticksAhead;
-    if (ahead === this.#setFor) return;
+    if (ahead === this.#timerTicks) return;
     const nowMs = this.#env.monotonicMs();
     // If quiescence has ended early, the next tick is the first one that is still in the future.
-    const elapsed = this.#setFor === 0 ? 0 : Math.floor((nowMs - this.#firedMs) / TICK_MS);
-    if (this.#setFor === 0 || elapsed + ahead < this.#setFor) this.#set(elapsed + ahead, nowMs);
+    const elapsed = this.#timerTicks === 0 ? 0 : Math.floor((nowMs - this.#firedMs) / TICK_MS);
+    if (this.#timerTicks === 0 || elapsed + ahead < this.#timerTicks) this.#setTimerFor(elapsed + ahead, nowMs);
   }
 
-  #set(ticks: number, nowMs: number): void {
-    this.#setFor = ticks;
+  #setTimerFor(ticks: number, nowMs: number): void {
+    this.#timerTicks = ticks;
     this.#setTimer(Math.max(1, this.#firedMs + ticks * TICK_MS - nowMs));
   }
 }

@@ -16,9 +16,9 @@ export const QUIESCENT_TICK_INTERVAL = 5;
  */
 export class TickSchedule {
   /** The number of elapsed ticks, including skipped ones. */
-  count = 0;
+  elapsed = 0;
   /** The number of processed ticks. */
-  taken = 0;
+  processed = 0;
   /** True if the next iteration has to process a tick. */
   due = false;
   #isQuiescent = false;
@@ -37,17 +37,17 @@ export class TickSchedule {
   }
 
   /** Records that `passed` ticks have elapsed since the last processed one. */
-  next(passed: number): void {
-    this.count += passed;
+  advance(elapsedTicks: number): void {
+    this.elapsed += elapsedTicks;
     this.due = true;
   }
 
   /** Called at the start of every iteration. Returns true if the iteration has to process a tick. */
-  take(): boolean {
+  beginIteration(): boolean {
     const { due } = this;
     this.due = false;
     this.#isQuiescent = false;
-    if (due) this.taken += 1;
+    if (due) this.processed += 1;
     return due;
   }
 
@@ -57,9 +57,9 @@ export class TickSchedule {
   }
 
   /** The number of ticks from the last processed tick to the next one. */
-  get ahead(): number {
+  get ticksAhead(): number {
     return this.#isQuiescent
-      ? Math.min(this.#listenersDueIn, QUIESCENT_TICK_INTERVAL - (this.count % QUIESCENT_TICK_INTERVAL))
+      ? Math.min(this.#listenersDueIn, QUIESCENT_TICK_INTERVAL - (this.elapsed % QUIESCENT_TICK_INTERVAL))
       : 1;
   }
 }

@@ -43,7 +43,7 @@ interface PendingChange {
    */
   resent: boolean;
   /** The version of the users that must be available locally before the change can proceed. */
-  awaited: number | undefined;
+  awaitedVersion: number | undefined;
   /** The reply to give once `awaited` has arrived. If it is undefined, the change is attempted again instead. */
   reply: Reply | undefined;
 }
@@ -64,7 +64,7 @@ export class UserChanges {
   readonly #env: Pick<Env, "monotonicMs">;
   readonly #map: CurrentMap;
   readonly #proposer: UsersProposer;
-  #waiting: PendingChange[] = [];
+  #queue: PendingChange[] = [];
 
   constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, proposer: UsersProposer) {
     this.#env = env;
@@ -73,33 +73,33 @@ export class UserChanges {
   }
 
   change(change: ChangeUsers, complete: (reply: Reply) => void): void {
-    if (this.#waiting.length >= USER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
+    if (this.#queue.length >= USER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
     const arrivalMs = this.#env.monotonicMs();
-    this.#waiting.push({
+    this.#queue.push({
       change,
       complete,
       arrivalMs,
       uncertain: false,
       resent: false,
-      awaited: undefined,
+      awaitedVersion: undefined,
       reply: undefined,
     });
-    if (this.#waiting.length === 1) this.#attempt();
+    if (this.#queue.length === 1) this.#attempt();
   }
 
   /** Must be called when the local map has changed. */
   onMap(): void {
-    const first = this.#waiting[0];
-    if (first?.awaited === undefined || usersVersion(this.#map.current) < first.awaited) return;
+    const first = this.#queue[0];
+    if (first?.awaitedVersion === undefined || usersVersion(this.#map.current) < first.awaitedVersion) return;
     if (first.reply !== undefined) this.#finish(first.reply);
     else this.#attempt();
   }
 
   tick(): void {
     const limit = this.#env.monotonicMs() - REQUEST_MS_MAX;
-    const expired = this.#waiting.filter(({ arrivalMs }) => arrivalMs <= limit);
+    const expired = this.#queue.filter(({ arrivalMs }) => arrivalMs <= limit);
     if (expired.length === 0) return;
-    this.#waiting = this.#waiting.slice(expired.length);
+    this.#queue = this.#queue.slice(expired.length);
     for (const { complete, reply, uncertain } of expired) {
       // A change that is known to be committed has succeeded, even if the local map does not show it yet.
       complete(reply ?? (uncertain ? UNKNOWN : NOT_DONE));
@@ -108,7 +108,7 @@ export class UserChanges {
   }
 
   #attempt(): void {
-    const first = this.#waiting[0];
+    const first = this.#queue[0];
     if (first === undefined) return;
     const { users } = this.#map.current;
     const list = first.change(users?.list ?? []);
@@ -117,7 +117,7 @@ export class UserChanges {
     const problem = usersProblem(list);
     if (problem !== undefined) return this.#finish(first.resent ? UNKNOWN : err(problem));
     first.uncertain = true;
-    first.awaited = undefined;
+    first.awaitedVersion = undefined;
     this.#proposer.propose(encodeUsersChange({ expected: users?.version ?? 0, list }), {
       complete: (reply) => this.#onReply(first, reply),
       retried: () => {
@@ -128,22 +128,22 @@ export class UserChanges {
 
   #onReply(pending: PendingChange, reply: Reply): void {
     // The change has already timed out.
-    if (pending !== this.#waiting[0]) return;
+    if (pending !== this.#queue[0]) return;
     pending.uncertain = pending.resent;
     if (reply.type === "integer") {
       pending.reply = OK;
-      pending.awaited = Number(reply.value);
+      pending.awaitedVersion = Number(reply.value);
     } else if (reply.type === "error" && reply.kind === MAP_CONFLICT) {
-      pending.awaited = Number(reply.text);
+      pending.awaitedVersion = Number(reply.text);
     } else {
       return this.#finish(pending.resent ? UNKNOWN : reply);
     }
-    this.#proposer.wantMap(pending.awaited);
+    this.#proposer.wantMap(pending.awaitedVersion);
     this.onMap();
   }
 
   #finish(reply: Reply): void {
-    const done = this.#waiting.shift();
+    const done = this.#queue.shift();
     done?.complete(reply);
     this.#attempt();
   }

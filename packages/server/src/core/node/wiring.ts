@@ -13,12 +13,12 @@ import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
 import { BusyNodes, LeaderHints, Leadership, Traffic } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import { Requests } from "../replication/routing/index.ts";
+import { Routing } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { CoordinatorSetup } from "./coordinator-setup.ts";
-import { EmptyShards } from "./empty-shards.ts";
+import { EmptyShardRemover } from "./empty-shards.ts";
 import { EventLoop } from "./event-loop.ts";
 import { KeyChangeLinks } from "./key-changes/index.ts";
 import { LocalMap } from "./local-map.ts";
@@ -35,10 +35,10 @@ import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createProgressCommand } from "./replication-progress.ts";
-import { SlotFollower } from "./slot-follower.ts";
+import { MovedSlotRouter } from "./slot-follower.ts";
 import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
-import { WriteCosts } from "./write-costs.ts";
+import { WriteCostEstimator } from "./write-costs.ts";
 
 /** See `NodeOptions.batchBytesMax`. */
 const BATCH_BYTES_DEFAULT: number = 256 * 1024 * 1024;
@@ -50,7 +50,7 @@ export interface NodeComponents {
   readonly warnings: RateLimitedLog;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
-  readonly writeCosts: WriteCosts;
+  readonly writeCosts: WriteCostEstimator;
   readonly progressCommand: CommandSpec;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly upgrade: Upgrade;
@@ -58,9 +58,9 @@ export interface NodeComponents {
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
-  readonly requests: Requests;
+  readonly requests: Routing;
   readonly coordinator: Coordinator;
-  readonly slotFollower: SlotFollower;
+  readonly slotFollower: MovedSlotRouter;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
@@ -116,7 +116,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const base = sharedState(options, (group): boolean => hints.hasActiveLeader(group));
   const { env, raft, map, replicas, warnings, admission } = base;
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
-  const writeCosts = new WriteCosts({ env, admission, ...lookup });
+  const writeCosts = new WriteCostEstimator({ env, admission, ...lookup });
   const progressCommand = createProgressCommand({ raft, ...lookup });
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
@@ -141,7 +141,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     moveLimits: options.moveLimits,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
-  const requests: Requests = new Requests({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
+  const requests: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
   const members = new MembershipController({
     ...base,
@@ -157,7 +157,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     leadership,
     coordinator,
     requests,
-    slotFollower: new SlotFollower({ ...base, requests }),
+    slotFollower: new MovedSlotRouter({ ...base, requests }),
     mapChanges,
     members,
     queries: new PeerQueries({ ...base, upgrade }),
@@ -174,7 +174,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const reconciler = new ReplicaReconciler({ ...cluster, host });
   const tasks = {
     coordinatorSetup: new CoordinatorSetup(cluster),
-    emptyShards: new EmptyShards(cluster, options.emptyShardMs),
+    emptyShards: new EmptyShardRemover(cluster, options.emptyShardMs),
   };
   const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, ...tasks });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });

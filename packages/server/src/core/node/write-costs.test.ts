@@ -1,15 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, latin1, slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
-import { ADMISSION_LIMITS, LONG_WRITE_TIMES } from "../execution/admission/index.ts";
+import { ADMISSION_LIMITS, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
 import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../execution/commands/index.ts";
 import type { Request } from "../replication/replica/index.ts";
-import { GROWN_VALUE_MS, WriteCosts } from "./write-costs.ts";
+import { ENLARGED_VALUE_MS, WriteCostEstimator } from "./write-costs.ts";
 
 const MIB = 1024 * 1024;
 
 let nowMs: number;
 let lengths: Map<string, number>;
-let costs: WriteCosts;
+let costs: WriteCostEstimator;
 
 beforeEach(() => {
   nowMs = 0;
@@ -18,7 +18,7 @@ beforeEach(() => {
     ["two", 2 * MIB],
     ["large", VALUE_BYTES_MAX],
   ]);
-  costs = new WriteCosts({
+  costs = new WriteCostEstimator({
     env: { monotonicMs: () => nowMs },
     admission: { limits: ADMISSION_LIMITS },
     shardOf: () => groupId(1),
@@ -42,13 +42,13 @@ function parsed(line: string): { readonly spec: CommandSpec; readonly args: read
 
 function cost(line: string): number {
   const { spec, args } = parsed(line);
-  return costs.of(request(spec, args));
+  return costs.estimate(request(spec, args));
 }
 
 function costOfExec(...lines: string[]): number {
   const encoder = new TransactionEncoder();
   for (const { spec, args } of lines.map(parsed)) encoder.add(spec.opcode, args);
-  return costs.of(request(transactions.grow, [encoder.finish([])]));
+  return costs.estimate(request(transactions.grow, [encoder.finish([])]));
 }
 
 test("a write is charged for work beyond its arguments, which is none for most writes", () => {
@@ -58,7 +58,7 @@ test("a write is charged for work beyond its arguments, which is none for most w
   expect(cost("append two x")).toBe(2 * MIB);
   expect(cost(`setrange small ${3 * MIB} x`)).toBe(3 * MIB);
   // Copying and flushing a large value delays other clients.
-  expect(cost("append large x")).toBe(LONG_WRITE_TIMES * VALUE_BYTES_MAX);
+  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * VALUE_BYTES_MAX);
 });
 
 test("writing a bit costs as much as the whole bitmap, whatever the offset", () => {
@@ -75,6 +75,6 @@ test("a value that was just enlarged has its new length before the local replica
   cost(`setrange new ${2 * MIB} x`);
   expect(cost("append new x")).toBe(2 * MIB);
   expect(cost("incr counter")).toBe(0);
-  nowMs = GROWN_VALUE_MS;
+  nowMs = ENLARGED_VALUE_MS;
   expect(cost("append new x")).toBe(0);
 });

@@ -1,6 +1,6 @@
 import { type GroupId, LEVEL_NEWEST, type Level, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { type AdmissionLimits, LONG_WRITE_TIMES } from "../execution/admission/index.ts";
+import { type AdmissionLimits, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
 import {
   type CommandSpec,
   costsIn,
@@ -18,9 +18,9 @@ import type { Request } from "../replication/replica/index.ts";
  * For this long after a write that enlarges a value a lot, the value is assumed to have its new length. The local
  * replica applies the write only later.
  */
-export const GROWN_VALUE_MS = 1_000;
+export const ENLARGED_VALUE_MS = 1_000;
 
-export interface WriteCostsDependencies {
+export interface WriteCostEstimatorDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly admission: { readonly limits: AdmissionLimits };
   shardOf(slot: Slot): GroupId | undefined;
@@ -31,7 +31,7 @@ export interface WriteCostsDependencies {
     | undefined;
 }
 
-interface Grown {
+interface EnlargedValue {
   readonly bytes: number;
   readonly untilMs: number;
 }
@@ -41,25 +41,25 @@ interface Grown {
  * value lengths that the local replica knows, and takes an unknown length to be 0. It only serves fairness among
  * clients: the shard's leader enforces the limits of an entry, using upper bounds.
  */
-export class WriteCosts implements FutureLengths {
-  readonly #dependencies: WriteCostsDependencies;
+export class WriteCostEstimator implements FutureLengths {
+  readonly #deps: WriteCostEstimatorDependencies;
   /** Values that were recently enlarged a lot, oldest first. */
-  readonly #grown: Map<string, Grown> = new Map();
+  readonly #enlarged: Map<string, EnlargedValue> = new Map();
 
-  constructor(dependencies: WriteCostsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(dependencies: WriteCostEstimatorDependencies) {
+    this.#deps = dependencies;
   }
 
   /**
    * Returns the bytes that the write reads or copies, or 0 if it is cheap. The arguments are not counted, because
    * sending them already slows the client down.
    */
-  of({ spec, slot, args }: Request): number {
-    if (spec.commandsIn !== undefined) return this.#costly(this.#ofTransaction(spec.commandsIn(args), slot));
-    return this.#written(this.#costly(this.#ofCommand(spec, slot, args)));
+  estimate({ spec, slot, args }: Request): number {
+    if (spec.commandsIn !== undefined) return this.#zeroIfCheap(this.#transactionCost(spec.commandsIn(args), slot));
+    return this.#withWriteAmplification(this.#zeroIfCheap(this.#commandCost(spec, slot, args)));
   }
 
-  #ofCommand(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
+  #commandCost(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
     // Only `growth` depends on the level, so other commands need not look it up.
     const level = spec.cost.growth === undefined ? LEVEL_NEWEST : this.#levelOf(slot);
     const weight = estimatedCostOf(spec, slot, args, this, level);
@@ -68,25 +68,25 @@ export class WriteCosts implements FutureLengths {
     const key = args[0] as Uint8Array;
     // `growth` adds nothing if the value is already that long.
     const bytes = weight + Math.max(0, growth - this.longest(slot, key));
-    if (growth >= this.#dependencies.admission.limits.expensiveWriteBytes) this.#remember(latin1(key), growth);
+    if (growth >= this.#deps.admission.limits.expensiveWriteBytes) this.#recordEnlarged(latin1(key), growth);
     return bytes;
   }
 
   /** Without a local replica, the shard is assumed to have the newest level. */
   #levelOf(slot: Slot): Level {
-    const group = this.#dependencies.shardOf(slot);
-    return (group === undefined ? undefined : this.#dependencies.replicaOf(group))?.stateMachine.level ?? LEVEL_NEWEST;
+    const group = this.#deps.shardOf(slot);
+    return (group === undefined ? undefined : this.#deps.replicaOf(group))?.stateMachine.level ?? LEVEL_NEWEST;
   }
 
-  #written(bytes: number): number {
-    return bytes < this.#dependencies.admission.limits.longBytes ? bytes : bytes * LONG_WRITE_TIMES;
+  #withWriteAmplification(bytes: number): number {
+    return bytes < this.#deps.admission.limits.longBytes ? bytes : bytes * LARGE_WRITE_COST_FACTOR;
   }
 
-  #costly(bytes: number): number {
-    return bytes < this.#dependencies.admission.limits.expensiveWriteBytes ? 0 : bytes;
+  #zeroIfCheap(bytes: number): number {
+    return bytes < this.#deps.admission.limits.expensiveWriteBytes ? 0 : bytes;
   }
 
-  #ofTransaction(commands: TransactionBody, slot: Slot): number {
+  #transactionCost(commands: TransactionBody, slot: Slot): number {
     const costs = costsIn(commands, this.#levelOf(slot));
     // A later command may read the longest value that an earlier command of the transaction creates.
     const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.longest(slot, key)));
@@ -95,27 +95,27 @@ export class WriteCosts implements FutureLengths {
 
   longest(slot: Slot, key: Uint8Array): number {
     // The keys of a request for the coordinator are in several shards.
-    const group = this.#dependencies.shardOf(slotFor(slot, key));
-    const replica = group === undefined ? undefined : this.#dependencies.replicaOf(group);
+    const group = this.#deps.shardOf(slotFor(slot, key));
+    const replica = group === undefined ? undefined : this.#deps.replicaOf(group);
     const known = replica?.stateMachine.keyspace.lengthOf(slot, key) ?? 0;
-    return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));
+    return this.#enlarged.size === 0 ? known : Math.max(known, this.#enlargedLengthOf(latin1(key)));
   }
 
   /** Only the leader tracks values that move between keys. */
   moves(): void {}
 
-  #grownLately(key: string): number {
-    const nowMs = this.#dependencies.env.monotonicMs();
-    for (const [value, { untilMs }] of this.#grown) {
+  #enlargedLengthOf(key: string): number {
+    const nowMs = this.#deps.env.monotonicMs();
+    for (const [value, { untilMs }] of this.#enlarged) {
       if (untilMs > nowMs) break;
-      this.#grown.delete(value);
+      this.#enlarged.delete(value);
     }
-    return this.#grown.get(key)?.bytes ?? 0;
+    return this.#enlarged.get(key)?.bytes ?? 0;
   }
 
-  #remember(key: string, bytes: number): void {
-    this.#grown.delete(key);
-    const untilMs = this.#dependencies.env.monotonicMs() + GROWN_VALUE_MS;
-    this.#grown.set(key, { bytes: Math.min(bytes, VALUE_BYTES_MAX), untilMs });
+  #recordEnlarged(key: string, bytes: number): void {
+    this.#enlarged.delete(key);
+    const untilMs = this.#deps.env.monotonicMs() + ENLARGED_VALUE_MS;
+    this.#enlarged.set(key, { bytes: Math.min(bytes, VALUE_BYTES_MAX), untilMs });
   }
 }

@@ -41,7 +41,7 @@ const Command = {
 } as const;
 
 /** A flag in an entry's kind, which means that the payload is in the `PayloadStore`. */
-const KIND_KEPT = 0x80;
+const EXTERNAL_PAYLOAD_FLAG = 0x80;
 
 const NO_GROUP = groupId(0);
 
@@ -127,7 +127,7 @@ export class WasmRaftCore implements RaftCore {
     const large = this.#payloads.isLarge(data.length);
     const out = this.#command(large ? Command.proposeKept : Command.propose, group);
     out.u64(proposalId);
-    if (large) this.#writeKept(out, data);
+    if (large) this.#writeExternalPayload(out, data);
     else out.block(data);
   }
 
@@ -243,12 +243,12 @@ export class WasmRaftCore implements RaftCore {
       }
       out.u64(entry.index);
       out.u64(entry.term);
-      out.u8(entry.kind + KIND_KEPT);
-      this.#writeKept(out, entry.data);
+      out.u8(entry.kind + EXTERNAL_PAYLOAD_FLAG);
+      this.#writeExternalPayload(out, entry.data);
     }
   }
 
-  #writeKept(out: ByteWriter, data: Uint8Array): void {
+  #writeExternalPayload(out: ByteWriter, data: Uint8Array): void {
     out.u64(this.#payloads.keep(data));
     out.u32(data.length);
   }

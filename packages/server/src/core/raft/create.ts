@@ -22,7 +22,7 @@ const HEARTBEAT_TICKS = 2;
 /**
  * Payloads of at least this size go to the `PayloadStore`. For smaller ones, copying is cheaper than the bookkeeping.
  */
-const RAFT_KEPT_BYTES_MIN = 16 * KIB;
+const EXTERNAL_PAYLOAD_BYTES_MIN = 16 * KIB;
 
 /** The options that production nodes use. */
 export const RAFT_CORE_OPTIONS: RaftCoreOptions = {
@@ -33,7 +33,7 @@ export const RAFT_CORE_OPTIONS: RaftCoreOptions = {
   uncommittedBytesMax: GROUP_UNCOMMITTED_BYTES_MAX,
   committedBytesMax: RAFT_COMMITTED_BYTES_MAX,
   nodeBytesMax: NODE_RAFT_BYTES_MAX,
-  externalPayloadBytesMin: RAFT_KEPT_BYTES_MIN,
+  externalPayloadBytesMin: EXTERNAL_PAYLOAD_BYTES_MIN,
 };
 
 /** The most recently compiled module. A simulated cluster starts hundreds of Raft cores from the same bytes. */

@@ -28,7 +28,7 @@ const EventKind = {
 } as const;
 
 /** A flag in an entry's kind or a message's type, which means that a payload is in the `PayloadStore`. */
-const KEPT = 0x80;
+const EXTERNAL_PAYLOAD_FLAG = 0x80;
 
 const ReadyFlag = { hardState: 1, snapshot: 2, mustSync: 4 } as const;
 
@@ -184,13 +184,13 @@ export class EventReader {
     const to = this.#u64() as ReplicaId;
     const type = this.#u8();
     const bytes = this.#block();
-    if (type < KEPT) return { to, type, bytes };
+    if (type < EXTERNAL_PAYLOAD_FLAG) return { to, type, bytes };
     const parts = this.#payloads.restorePayloads(bytes);
     const whole = parts.length === 1 ? parts[0] : undefined;
-    if (whole !== undefined) return { to, type: type - KEPT, bytes: whole };
+    if (whole !== undefined) return { to, type: type - EXTERNAL_PAYLOAD_FLAG, bytes: whole };
     return {
       to,
-      type: type - KEPT,
+      type: type - EXTERNAL_PAYLOAD_FLAG,
       parts,
       get bytes() {
         return concatBytes(parts);
@@ -206,8 +206,14 @@ export class EventReader {
       const index = this.#u64() as Index;
       const term = this.#u64() as Term;
       const kind = this.#u8();
-      if (kind < KEPT) entries.push({ index, term, kind: kind as EntryKind, data: this.#block() });
-      else entries.push({ index, term, kind: (kind - KEPT) as EntryKind, data: this.#payloads.get(this.#u64()) });
+      if (kind < EXTERNAL_PAYLOAD_FLAG) entries.push({ index, term, kind: kind as EntryKind, data: this.#block() });
+      else
+        entries.push({
+          index,
+          term,
+          kind: (kind - EXTERNAL_PAYLOAD_FLAG) as EntryKind,
+          data: this.#payloads.get(this.#u64()),
+        });
     }
     return entries;
   }

@@ -39,8 +39,8 @@ export class ClusterIdCheck {
    * The cluster id to present on a stream: the one that the peer knows. On an accepted stream, the dialer's hello
    * decides.
    */
-  idToSend({ target, heard }: PeerStream): ClusterId {
-    if (target === undefined) return this.idToReplyWith(heard);
+  idToSend({ target, receivedClusterId }: PeerStream): ClusterId {
+    if (target === undefined) return this.idToReplyWith(receivedClusterId);
     return this.#needOriginalId.has(text(target)) ? this.#first : this.#current;
   }
 

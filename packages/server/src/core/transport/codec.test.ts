@@ -90,7 +90,7 @@ test("golden bytes", async () => {
   queue.push(new TextEncoder().encode("first"));
   queue.push(new TextEncoder().encode(""));
   let messages = new Uint8Array();
-  queue.pump({
+  queue.writeTo({
     writeFrame: (bytes) => {
       messages = bytes.slice();
       return true;

@@ -8,7 +8,7 @@ import {
   UNSHARED_MESSAGE_BYTES_MIN,
 } from "../base/index.ts";
 import { MalformedPeerBytes } from "./codec.ts";
-import { eachMessage, FrameQueue, FrameReader } from "./frames.ts";
+import { FrameQueue, FrameReader, forEachMessage } from "./frames.ts";
 import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
 
 const env = { checksum: crc32 };
@@ -19,7 +19,7 @@ function drainInto(queue: FrameQueue, out: Uint8Array[], taken: () => boolean): 
   while (blocked) {
     blocked = false;
     let lent: Uint8Array | undefined;
-    queue.pump({
+    queue.writeTo({
       writeFrame: (frame) => {
         blocked = !taken();
         if (blocked) lent = frame;
@@ -42,7 +42,7 @@ function readAll(stream: Uint8Array, cuts: readonly number[]): Uint8Array[] {
   for (let i = 1; i < bounds.length; i += 1) {
     const piece = stream.slice(bounds[i - 1], bounds[i]);
     reader.push(piece, (body) => {
-      eachMessage(body, (message) => messages.push(message.slice()) > 0);
+      forEachMessage(body, (message) => messages.push(message.slice()) > 0);
       return true;
     });
     piece.fill(0xee);
@@ -75,14 +75,14 @@ test("an iteration's messages share a frame, split beyond the target size; a hug
   const frames: number[] = [];
   const sink = { writeFrame: (frame: Uint8Array): boolean => frames.push(frame.length) > 0 };
   for (let i = 0; i < 100; i += 1) queue.push(new Uint8Array(1_000));
-  queue.pump(sink);
+  queue.writeTo(sink);
   expect(frames).toEqual([9 + 100 * 1_004]);
   frames.length = 0;
   queue.push(new Uint8Array(600_000));
   queue.push(new Uint8Array(600_000));
   queue.push(new Uint8Array(9_000_000));
   queue.push(new Uint8Array(10));
-  queue.pump(sink);
+  queue.writeTo(sink);
   expect(frames).toEqual([9 + 600_004, 9 + 600_004, 9 + 9_000_004, 9 + 14]);
   expect(600_013).toBeLessThan(PEER_FRAME_BYTES_TARGET);
 });
@@ -94,7 +94,7 @@ test("a large immutable message is not copied, and arrives in order", () => {
   queue.push(large, undefined, true);
   queue.push(new Uint8Array([2]), undefined, true);
   const written: Uint8Array[] = [];
-  queue.pump({ writeFrame: (bytes) => written.push(bytes) > 0 });
+  queue.writeTo({ writeFrame: (bytes) => written.push(bytes) > 0 });
   expect(written).toContain(large);
   expect(queue.bytes).toBe(0);
   expect(readAll(join(written), [20, 100_000])).toEqual([new Uint8Array([1]), large, new Uint8Array([2])]);
@@ -106,7 +106,7 @@ test("the parts of a message are not copied, and arrive as one message that the 
   const written: Uint8Array[] = [];
   queue.push(parts);
   queue.push(new Uint8Array(1_000_000));
-  queue.pump({ writeFrame: (bytes) => written.push(bytes) > 0 });
+  queue.writeTo({ writeFrame: (bytes) => written.push(bytes) > 0 });
   expect(written.slice(1, 4)).toEqual(parts);
   const got: Uint8Array[] = [];
   const reader = new FrameReader(env, PEER_FRAME_BYTES_MAX);
@@ -115,7 +115,7 @@ test("the parts of a message are not copied, and arrive as one message that the 
   for (const bytes of written) {
     for (const half of [bytes.subarray(0, 9), bytes.subarray(9)]) {
       reader.push(half, (body) => {
-        eachMessage(body, keep);
+        forEachMessage(body, keep);
         return true;
       });
     }
@@ -131,7 +131,7 @@ test("a full queue drops messages, and accepts them again after it drains", () =
   while (queue.push(message)) taken += 1;
   expect(taken).toBe(Math.floor(PEER_QUEUE_BYTES_MAX / (message.length + 13)));
   expect(queue.push(new Uint8Array(1))).toBe(true);
-  queue.pump({ writeFrame: () => false });
+  queue.writeTo({ writeFrame: () => false });
   queue.drained();
   expect(queue.push(message)).toBe(true);
   expect(queue.push(message)).toBe(false);
@@ -182,7 +182,7 @@ test("nothing is delivered from a frame whose message lengths are inconsistent",
       delivered += 1;
       return true;
     };
-    expect(() => eachMessage(new Uint8Array(body), count)).toThrow(MalformedPeerBytes);
+    expect(() => forEachMessage(new Uint8Array(body), count)).toThrow(MalformedPeerBytes);
     expect(delivered).toBe(0);
   }
 });
@@ -193,7 +193,7 @@ test("a message with a lower queue limit is dropped where others are accepted, b
   expect(queue.push(new Uint8Array(2_000), 1_000)).toBe(true);
   expect(queue.push(new Uint8Array(10), 1_000)).toBe(false);
   expect(queue.push(new Uint8Array(10))).toBe(true);
-  queue.pump(sink);
+  queue.writeTo(sink);
   expect(queue.push(new Uint8Array(500), 1_000)).toBe(true);
   expect(queue.push(new Uint8Array(400), 1_000)).toBe(true);
   expect(queue.push(new Uint8Array(400), 1_000)).toBe(false);

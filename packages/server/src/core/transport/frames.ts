@@ -15,14 +15,14 @@ import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
 
 /** u32 length of the body, u32 CRC-32 of the body. */
 const FRAME_HEADER_BYTES = 8;
-const FRAME_START = FRAME_HEADER_BYTES + 1;
+const FIRST_MESSAGE_OFFSET = FRAME_HEADER_BYTES + 1;
 const MESSAGE_HEADER_BYTES = 4;
 /**
  * Larger buffers, grown for a single huge message, are not reused: the receiver of such a message may keep a reference
  * to it.
  */
-const BUFFER_BYTES_KEPT = UNSHARED_MESSAGE_BYTES_MIN;
-const BUFFER_BYTES_FIRST = 16 * 1024;
+const REUSED_BUFFER_BYTES_MAX = UNSHARED_MESSAGE_BYTES_MIN;
+const INITIAL_BUFFER_BYTES = 16 * 1024;
 /** Immutable messages of at least this size are passed to the connection without copying. */
 const UNCOPIED_BYTES_MIN = 256 * 1024;
 
@@ -55,15 +55,15 @@ export function endFrame(out: ByteWriter, start: number, env: Checksummer): void
 export class FrameQueue {
   readonly #env: Checksummer;
   /** The frame being built: header, kind, then messages. */
-  #open: ByteWriter = emptyFrame();
-  /** The checksum of the open frame's body up to the offset `#checkedTo`. */
+  #current: ByteWriter = emptyFrame();
+  /** The checksum of the open frame's body up to the offset `#checksummedTo`. */
   #checksum = 0;
-  #checkedTo = FRAME_HEADER_BYTES;
+  #checksummedTo = FRAME_HEADER_BYTES;
   /** Complete frames that the connection could not accept yet. A large frame is stored as its separate parts. */
-  #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
+  #queued: Uint8Array[] = [];
+  #queuedBytes = 0;
   /** The buffer that the connection uses until it has drained. */
-  #lent: ByteWriter | undefined;
+  #inFlight: ByteWriter | undefined;
   #spare: ByteWriter | undefined;
 
   constructor(env: Checksummer) {
@@ -71,7 +71,7 @@ export class FrameQueue {
   }
 
   get bytes(): number {
-    return this.#waitingBytes + this.#open.length - FRAME_START;
+    return this.#queuedBytes + this.#current.length - FIRST_MESSAGE_OFFSET;
   }
 
   /**
@@ -81,17 +81,18 @@ export class FrameQueue {
   push(
     message: Uint8Array | readonly Uint8Array[],
     queuedBytesMax: number = PEER_QUEUE_BYTES_MAX,
-    lasts = false,
+    isImmutable = false,
   ): boolean {
     const length = lengthOf(message);
     const size = MESSAGE_HEADER_BYTES + length;
     assert(size < PEER_FRAME_BYTES_MAX, "a message fits into a frame");
     const waiting = this.bytes;
     if (waiting > 0 && waiting + size > queuedBytesMax) return false;
-    if (this.#open.length > FRAME_START && this.#open.length + size > PEER_FRAME_BYTES_TARGET) this.#setAside();
+    if (this.#current.length > FIRST_MESSAGE_OFFSET && this.#current.length + size > PEER_FRAME_BYTES_TARGET)
+      this.#completeCurrentFrame();
     if (message instanceof Uint8Array) {
-      if (lasts && length >= UNCOPIED_BYTES_MIN) this.#pushUncopied([message], length);
-      else this.#open.block(message);
+      if (isImmutable && length >= UNCOPIED_BYTES_MIN) this.#pushUncopied([message], length);
+      else this.#current.block(message);
     } else if (length >= UNCOPIED_BYTES_MIN) this.#pushUncopied(message, length);
     else this.#pushParts(message, length);
     return true;
@@ -99,94 +100,94 @@ export class FrameQueue {
 
   /** Copies the parts, which costs less than a write for each. The checksums of large ones may be known already. */
   #pushParts(parts: readonly Uint8Array[], length: number): void {
-    this.#open.u32(length);
+    this.#current.u32(length);
     for (const part of parts) {
       if (part.length >= REFERENCED_BYTES_MIN) {
         this.#checksum = cachedChecksum(this.#env, part, this.#checksumSoFar());
-        this.#checkedTo = this.#open.length + part.length;
+        this.#checksummedTo = this.#current.length + part.length;
       }
-      this.#open.bytes(part);
+      this.#current.bytes(part);
     }
   }
 
   #checksumSoFar(): number {
-    const rest = this.#open.view(this.#checkedTo);
+    const rest = this.#current.view(this.#checksummedTo);
     return rest.length === 0 ? this.#checksum : this.#env.checksum(rest, this.#checksum);
   }
 
   /** Fills in the header of the open frame, which the caller must then reset or replace. */
-  #endOpenFrame(): void {
-    this.#open.patchU32(0, this.#open.length - FRAME_HEADER_BYTES);
-    this.#open.patchU32(4, this.#checksumSoFar());
+  #writeHeader(): void {
+    this.#current.patchU32(0, this.#current.length - FRAME_HEADER_BYTES);
+    this.#current.patchU32(4, this.#checksumSoFar());
     this.#forgetChecksum();
   }
 
   #forgetChecksum(): void {
     this.#checksum = 0;
-    this.#checkedTo = FRAME_HEADER_BYTES;
+    this.#checksummedTo = FRAME_HEADER_BYTES;
   }
 
   /** Queues the message without copying, in a frame of its own: first the headers, then the parts. */
   #pushUncopied(parts: readonly Uint8Array[], length: number): void {
-    if (this.#open.length > FRAME_START) this.#setAside();
-    const start = emptyFrame(FRAME_START + MESSAGE_HEADER_BYTES);
+    if (this.#current.length > FIRST_MESSAGE_OFFSET) this.#completeCurrentFrame();
+    const start = emptyFrame(FIRST_MESSAGE_OFFSET + MESSAGE_HEADER_BYTES);
     start.u32(length);
     start.patchU32(0, start.length - FRAME_HEADER_BYTES + length);
     let checksum = this.#env.checksum(start.raw.subarray(FRAME_HEADER_BYTES, start.length));
     for (const part of parts) checksum = cachedChecksum(this.#env, part, checksum);
     start.patchU32(4, checksum);
-    this.#wait(start.view());
-    for (const part of parts) this.#wait(part);
+    this.#enqueue(start.view());
+    for (const part of parts) this.#enqueue(part);
   }
 
   /** Writes until the queue is empty or the stream applies backpressure. */
-  pump(stream: FrameSink): void {
-    while (this.#waiting.length > 0) {
-      const frame = this.#waiting.shift() as Uint8Array;
-      this.#waitingBytes -= frame.length;
+  writeTo(stream: FrameSink): void {
+    while (this.#queued.length > 0) {
+      const frame = this.#queued.shift() as Uint8Array;
+      this.#queuedBytes -= frame.length;
       if (!stream.writeFrame(frame)) return;
     }
-    if (this.#open.length === FRAME_START) return;
-    this.#endOpenFrame();
-    const taken = stream.writeFrame(this.#open.view());
-    if (taken && this.#open.raw.length <= BUFFER_BYTES_KEPT) {
-      resetFrame(this.#open);
+    if (this.#current.length === FIRST_MESSAGE_OFFSET) return;
+    this.#writeHeader();
+    const taken = stream.writeFrame(this.#current.view());
+    if (taken && this.#current.raw.length <= REUSED_BUFFER_BYTES_MAX) {
+      resetFrame(this.#current);
     } else {
-      if (!taken) this.#lent = this.#open;
-      this.#open = this.#spare ?? emptyFrame();
+      if (!taken) this.#inFlight = this.#current;
+      this.#current = this.#spare ?? emptyFrame();
       this.#spare = undefined;
     }
   }
 
   /** Call when the connection has drained and no longer uses the last frame's buffer. */
   drained(): void {
-    const lent = this.#lent;
-    this.#lent = undefined;
-    if (lent === undefined || lent.raw.length > BUFFER_BYTES_KEPT) return;
-    resetFrame(lent);
-    this.#spare = lent;
+    const inFlight = this.#inFlight;
+    this.#inFlight = undefined;
+    if (inFlight === undefined || inFlight.raw.length > REUSED_BUFFER_BYTES_MAX) return;
+    resetFrame(inFlight);
+    this.#spare = inFlight;
   }
 
   /** Drops everything queued. Call when the connection is closed. */
   clear(): void {
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    this.#lent = undefined;
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    this.#inFlight = undefined;
     this.#forgetChecksum();
-    if (this.#open.raw.length <= BUFFER_BYTES_KEPT) resetFrame(this.#open);
-    else this.#open = emptyFrame();
+    if (this.#current.raw.length <= REUSED_BUFFER_BYTES_MAX) resetFrame(this.#current);
+    else this.#current = emptyFrame();
   }
 
-  #setAside(): void {
-    this.#endOpenFrame();
-    this.#wait(this.#open.view());
-    this.#open = this.#spare ?? emptyFrame();
+  #completeCurrentFrame(): void {
+    this.#writeHeader();
+    this.#enqueue(this.#current.view());
+    this.#current = this.#spare ?? emptyFrame();
     this.#spare = undefined;
   }
 
-  #wait(bytes: Uint8Array): void {
-    this.#waiting.push(bytes);
-    this.#waitingBytes += bytes.length;
+  #enqueue(bytes: Uint8Array): void {
+    this.#queued.push(bytes);
+    this.#queuedBytes += bytes.length;
   }
 }
 
@@ -194,7 +195,7 @@ export function lengthOf(message: Uint8Array | readonly Uint8Array[]): number {
   return message instanceof Uint8Array ? message.length : message.reduce((sum, part) => sum + part.length, 0);
 }
 
-function emptyFrame(capacity = BUFFER_BYTES_FIRST): ByteWriter {
+function emptyFrame(capacity = INITIAL_BUFFER_BYTES): ByteWriter {
   const frame = new ByteWriter(capacity);
   resetFrame(frame);
   return frame;
@@ -214,8 +215,8 @@ export class FrameReader {
   readonly #env: Checksummer;
   /** The owner raises this limit once the handshake has identified the peer. */
   bodyBytesMax: number;
-  #held: Uint8Array = EMPTY_BYTES;
-  #heldLength = 0;
+  #partial: Uint8Array = EMPTY_BYTES;
+  #partialLength = 0;
 
   constructor(env: Checksummer, bodyBytesMax: number) {
     this.#env = env;
@@ -229,18 +230,18 @@ export class FrameReader {
   push(chunk: Uint8Array, onBody: (body: Uint8Array) => boolean): void {
     let at = 0;
     while (true) {
-      if (this.#heldLength > 0) {
-        at = this.#fill(chunk, at);
-        const frameLength = this.#frameLength(this.#held, 0, this.#heldLength);
-        if (frameLength === undefined || this.#heldLength < frameLength) return;
-        this.#heldLength = 0;
-        if (!onBody(this.#body(this.#held, 0, frameLength))) return;
-        if (this.#held.length > BUFFER_BYTES_KEPT) this.#held = EMPTY_BYTES;
+      if (this.#partialLength > 0) {
+        at = this.#continuePartial(chunk, at);
+        const frameLength = this.#frameLength(this.#partial, 0, this.#partialLength);
+        if (frameLength === undefined || this.#partialLength < frameLength) return;
+        this.#partialLength = 0;
+        if (!onBody(this.#body(this.#partial, 0, frameLength))) return;
+        if (this.#partial.length > REUSED_BUFFER_BYTES_MAX) this.#partial = EMPTY_BYTES;
       } else {
         if (at === chunk.length) return;
         const frameLength = this.#frameLength(chunk, at, chunk.length);
         if (frameLength === undefined || at + frameLength > chunk.length) {
-          this.#hold(chunk, at);
+          this.#startPartial(chunk, at);
           return;
         }
         if (!onBody(this.#body(chunk, at, at + frameLength))) return;
@@ -269,37 +270,37 @@ export class FrameReader {
     return body;
   }
 
-  #hold(chunk: Uint8Array, at: number): void {
+  #startPartial(chunk: Uint8Array, at: number): void {
     const rest = chunk.length - at;
     const frameLength = this.#frameLength(chunk, at, chunk.length);
     this.#reserve(frameLength ?? FRAME_HEADER_BYTES);
-    this.#held.set(chunk.subarray(at), 0);
-    this.#heldLength = rest;
+    this.#partial.set(chunk.subarray(at), 0);
+    this.#partialLength = rest;
   }
 
   /**
    * Copies from the chunk the bytes that the partial frame lacks, header first. Returns the new offset in the chunk.
    */
-  #fill(chunk: Uint8Array, from: number): number {
+  #continuePartial(chunk: Uint8Array, from: number): number {
     let at = from;
-    if (this.#heldLength < FRAME_HEADER_BYTES) at = this.#take(chunk, at, FRAME_HEADER_BYTES);
-    const frameLength = this.#frameLength(this.#held, 0, this.#heldLength);
-    return frameLength === undefined ? at : this.#take(chunk, at, frameLength);
+    if (this.#partialLength < FRAME_HEADER_BYTES) at = this.#copyToPartial(chunk, at, FRAME_HEADER_BYTES);
+    const frameLength = this.#frameLength(this.#partial, 0, this.#partialLength);
+    return frameLength === undefined ? at : this.#copyToPartial(chunk, at, frameLength);
   }
 
-  #take(chunk: Uint8Array, at: number, upTo: number): number {
-    const count = Math.min(upTo - this.#heldLength, chunk.length - at);
+  #copyToPartial(chunk: Uint8Array, at: number, upTo: number): number {
+    const count = Math.min(upTo - this.#partialLength, chunk.length - at);
     this.#reserve(upTo);
-    this.#held.set(chunk.subarray(at, at + count), this.#heldLength);
-    this.#heldLength += count;
+    this.#partial.set(chunk.subarray(at, at + count), this.#partialLength);
+    this.#partialLength += count;
     return at + count;
   }
 
   #reserve(capacity: number): void {
-    if (this.#held.length >= capacity) return;
-    const grown = new Uint8Array(Math.max(capacity, Math.min(2 * this.#held.length, BUFFER_BYTES_KEPT)));
-    grown.set(this.#held.subarray(0, this.#heldLength));
-    this.#held = grown;
+    if (this.#partial.length >= capacity) return;
+    const grown = new Uint8Array(Math.max(capacity, Math.min(2 * this.#partial.length, REUSED_BUFFER_BYTES_MAX)));
+    grown.set(this.#partial.subarray(0, this.#partialLength));
+    this.#partial = grown;
   }
 }
 
@@ -307,7 +308,7 @@ export class FrameReader {
  * Calls `onMessage` with a view of each message in a frame body, which includes the kind byte. If the lengths are
  * inconsistent, throws `MalformedPeerBytes` before the first call, so no part of a malformed frame is delivered.
  */
-export function eachMessage(body: Uint8Array, onMessage: (message: Uint8Array) => boolean): void {
+export function forEachMessage(body: Uint8Array, onMessage: (message: Uint8Array) => boolean): void {
   let at = 1;
   while (at < body.length) {
     if (at + MESSAGE_HEADER_BYTES > body.length) throw new MalformedPeerBytes("a message without its length");

@@ -69,8 +69,8 @@ export class HandshakeValidator {
     const { changed } = this.#clusterIds;
     const incarnation = this.#incarnationOf(hello, isMember, members);
     if (incarnation === "later" && !changed) return { kind: "end", ...this.#outlived() };
-    const contradicted = incarnation === "same" || changed ? this.#registry.validate(hello) : undefined;
-    if (contradicted !== undefined) return { kind: "refuse", ...contradicted };
+    const conflict = incarnation === "same" || changed ? this.#registry.validate(hello) : undefined;
+    if (conflict !== undefined) return { kind: "refuse", ...conflict };
     if (incarnation !== "same")
       return changed ? { kind: "refuse", ...staleIncarnation(sender) } : { kind: "hear", why: OTHER_INCARNATION };
     // Check before recording the sender: this directory may be used again later, and the sender's may have been wiped
@@ -80,21 +80,21 @@ export class HandshakeValidator {
     if (negotiateLevels(this.#levels, hello) === "refuses us" && stream.target === undefined) {
       return { kind: "hear", why: TOO_NEW };
     }
-    const objection = this.objection(stream, sender);
-    return objection === undefined ? { kind: "let in" } : { kind: "refuse", ...objection };
+    const reasonToExclude = this.reasonToExclude(stream, sender);
+    return reasonToExclude === undefined ? { kind: "let in" } : { kind: "refuse", ...reasonToExclude };
   }
 
   /**
    * Returns the reason to refuse the peer because it was removed or is too old, if any. Also called for connected
    * peers.
    */
-  objection(stream: PeerStream, node: NodeInfo): Rejection | undefined {
+  reasonToExclude(stream: PeerStream, node: NodeInfo): Rejection | undefined {
     return this.#clusterIds.checkRemoved(node) ?? tooOld(this.#levels, stream, node.name);
   }
 
   #incarnationOf(hello: Hello, isMember: boolean, members: number): "same" | "other" | "later" {
     const { sender } = hello;
-    const { ofSender, ofSelf, count } = this.#registry.contradictions(hello);
+    const { ofSender, ofSelf, count } = this.#registry.directoryConflicts(hello);
     this.#otherIncarnation.delete(sender.id);
     if (count === 0) return "same";
     const many = count > wipedNodesMax(members);

@@ -7,11 +7,11 @@ import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 /** Sends a join request for a new data directory to several addresses, and collects the replies. */
 export class JoinClient implements StreamOwner {
   readonly #joinRequest: JoinRequest;
-  readonly #done: (verdicts: readonly JoinReply[]) => void;
+  readonly #done: (replies: readonly JoinReply[]) => void;
   readonly #streams: Set<PeerStream> = new Set();
-  readonly #verdicts: JoinReply[] = [];
+  readonly #replies: JoinReply[] = [];
   #nowMs = 0;
-  #over = false;
+  #isDone = false;
 
   /** `done` receives the replies that arrived before the handshake timeout. It is never called from the constructor. */
   constructor(
@@ -19,7 +19,7 @@ export class JoinClient implements StreamOwner {
     network: Pick<Network, "dial">,
     addresses: readonly string[],
     joinRequest: JoinRequest,
-    done: (verdicts: readonly JoinReply[]) => void,
+    done: (replies: readonly JoinReply[]) => void,
   ) {
     this.#joinRequest = joinRequest;
     this.#done = done;
@@ -35,8 +35,8 @@ export class JoinClient implements StreamOwner {
   /** Call every TICK_MS. */
   tick(): void {
     this.#nowMs += TICK_MS;
-    for (const stream of this.#streams) if (stream.overdue(this.#nowMs) !== undefined) this.#end(stream);
-    this.#endMaybe();
+    for (const stream of this.#streams) if (stream.checkTimeouts(this.#nowMs) !== undefined) this.#end(stream);
+    this.#finishIfAllEnded();
   }
 
   onOpen(stream: PeerStream): void {
@@ -44,8 +44,8 @@ export class JoinClient implements StreamOwner {
     stream.sendJoinRequest(this.#joinRequest);
   }
 
-  onJoinReply(stream: PeerStream, verdict: JoinReply): void {
-    this.#verdicts.push(verdict);
+  onJoinReply(stream: PeerStream, reply: JoinReply): void {
+    this.#replies.push(reply);
     this.#end(stream);
   }
 
@@ -77,12 +77,12 @@ export class JoinClient implements StreamOwner {
   #end(stream: PeerStream): void {
     stream.close();
     this.#streams.delete(stream);
-    this.#endMaybe();
+    this.#finishIfAllEnded();
   }
 
-  #endMaybe(): void {
-    if (this.#over || this.#streams.size > 0) return;
-    this.#over = true;
-    this.#done(this.#verdicts);
+  #finishIfAllEnded(): void {
+    if (this.#isDone || this.#streams.size > 0) return;
+    this.#isDone = true;
+    this.#done(this.#replies);
   }
 }

@@ -13,13 +13,13 @@ const JOIN_REPLY_KINDS: readonly unknown[] = [
 const TEXT_CHARACTERS_MAX = 1_024;
 
 export const encodeJoinRequest = (joinRequest: JoinRequest): Uint8Array => utf8Bytes(JSON.stringify(joinRequest));
-export const encodeJoinReply = (verdict: JoinReply): Uint8Array => utf8Bytes(JSON.stringify(verdict));
+export const encodeJoinReply = (reply: JoinReply): Uint8Array => utf8Bytes(JSON.stringify(reply));
 
 export function readJoinRequest(body: Uint8Array): JoinRequest {
   const { info, plan, token } = fromJson(body) as Partial<JoinRequest>;
   const { id, name, directory, bootCounter, addresses, zone } = (info ?? {}) as Partial<NodeInfo>;
   const ids: unknown[] = [id, directory, ...(plan === undefined ? [] : [plan?.cluster, plan?.node])];
-  const sound =
+  const isValid =
     ids.every((one) => typeof one === "string" && isHexId(one)) &&
     isText(name) &&
     (zone === undefined || isText(zone)) &&
@@ -31,7 +31,7 @@ export function readJoinRequest(body: Uint8Array): JoinRequest {
     [addresses.peerPort, addresses.respPort, addresses.clusterPort, addresses.grpcPort, addresses.httpPort].every(
       isPort,
     );
-  if (!sound || (token !== undefined && !isText(token))) throw new MalformedPeerBytes("an invalid join request");
+  if (!isValid || (token !== undefined && !isText(token))) throw new MalformedPeerBytes("an invalid join request");
   return { info: info as JoinRequest["info"], ...(plan && { plan }), ...(token !== undefined && { token }) };
 }
 

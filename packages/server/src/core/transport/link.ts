@@ -54,7 +54,7 @@ export class Link {
   /** The state last reported to the handler. */
   up = false;
   /** True if the link has been up and the exit of the peer's process has not been reported since. */
-  #mayBeGone = false;
+  #mayReportExit = false;
   /** True if a connection to `#provenAddress` was refused. */
   refused = false;
   /** The address of the last outgoing stream that completed its handshake. */
@@ -70,11 +70,11 @@ export class Link {
   /** At most two addresses to dial, best first: the one that the peer advertises and the one where it was reached. */
   #addresses: PeerAddress[] = [];
 
-  readonly #carriedByOutgoing: boolean;
+  readonly #isMessageStreamOutgoing: boolean;
 
   constructor(env: Env, self: NodeId, node: NodeId) {
     this.node = node;
-    this.#carriedByOutgoing = self < node;
+    this.#isMessageStreamOutgoing = self < node;
     this.queue = new FrameQueue(env);
     this.backoff = new Backoff(env);
   }
@@ -89,17 +89,17 @@ export class Link {
   }
 
   /** The stream that is not the carrier. It is nearly always idle, so a frame on it leaves at once. */
-  #control(): PeerStream | undefined {
-    const stream = this.#carriedByOutgoing ? this.incoming : this.outgoing;
+  #controlStream(): PeerStream | undefined {
+    const stream = this.#isMessageStreamOutgoing ? this.incoming : this.outgoing;
     return stream?.peer === undefined ? undefined : stream;
   }
 
   /** See `PeerLinks.sendBusy`. */
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
-    const control = this.#control();
+    const control = this.#controlStream();
     this.#unsentBusyEnd = undefined;
     if (control === undefined || control.newest < LEVEL_3) return;
-    if (!control.blocked) control.sendBusy(message, isBlocked);
+    if (!control.hasBackpressure) control.sendBusy(message, isBlocked);
     else if (!isBlocked) this.#unsentBusyEnd = message;
   }
 
@@ -109,21 +109,21 @@ export class Link {
   }
 
   /** Call every tick. While the peer is blocked, only the control stream's timeout applies. */
-  excuseBlockedPeer(): void {
-    if ((this.#control()?.blockedNotices ?? 0) > 0) this.carrier?.excuseSilence();
+  tolerateBlockedPeer(): void {
+    if ((this.#controlStream()?.blockedNotices ?? 0) > 0) this.messageStream?.restartSilenceTimeout();
   }
 
   /** Call every tick. If the outgoing stream is ready, sends the registry's new changes and, when due, a ping. */
   sendGossipAndPing(registry: PeerRegistry, nowMs: number): void {
     const { outgoing } = this;
     if (outgoing?.peer === undefined) return;
-    if (outgoing.gossipedVersion < registry.version && !outgoing.blocked) {
+    if (outgoing.gossipedVersion < registry.version && !outgoing.hasBackpressure) {
       outgoing.sendGossip(registry.changedSince(outgoing.gossipedVersion));
       outgoing.gossipedVersion = registry.version;
     }
     if (nowMs - this.#pingedMs >= PEER_PING_MS) {
       this.#pingedMs = nowMs;
-      if (outgoing.takeQuiet()) outgoing.sendPing();
+      if (outgoing.takeNeedsPing()) outgoing.sendPing();
     }
   }
 
@@ -132,7 +132,7 @@ export class Link {
   }
 
   /** True if the outgoing stream has completed its handshake. */
-  get ready(): boolean {
+  get isOutgoingReady(): boolean {
     return this.outgoing?.peer !== undefined;
   }
 
@@ -141,8 +141,8 @@ export class Link {
    * both ends agree. One stream per direction would double the number of packets, because TCP acknowledgements could
    * not piggyback on replies.
    */
-  get carrier(): PeerStream | undefined {
-    const stream = this.#carriedByOutgoing ? this.outgoing : this.incoming;
+  get messageStream(): PeerStream | undefined {
+    const stream = this.#isMessageStreamOutgoing ? this.outgoing : this.incoming;
     return stream?.peer === undefined ? undefined : stream;
   }
 
@@ -152,20 +152,20 @@ export class Link {
     assert(outgoing || this.incoming === stream, "a link removes a stream that it has");
     if (outgoing) this.outgoing = undefined;
     else this.incoming = undefined;
-    if (outgoing === this.#carriedByOutgoing) this.queue.clear();
+    if (outgoing === this.#isMessageStreamOutgoing) this.queue.clear();
   }
 
   /** True if both streams are ready and lead to the same start of the peer. */
   get usable(): boolean {
-    const there = this.outgoing?.peer;
-    const back = this.incoming?.peer;
-    return there !== undefined && back !== undefined && there.bootCounter === back.bootCounter;
+    const dialed = this.outgoing?.peer;
+    const accepted = this.incoming?.peer;
+    return dialed !== undefined && accepted !== undefined && dialed.bootCounter === accepted.bootCounter;
   }
 
   /** Call when the outgoing stream has completed its handshake with the peer at `address`. */
-  arrived(address: PeerAddress, nowMs: number): void {
+  onOutgoingReady(address: PeerAddress, nowMs: number): void {
     this.#provenAddress = { host: address.host, port: address.port };
-    this.prefer(this.#provenAddress);
+    this.preferAddress(this.#provenAddress);
     this.refused = false;
     this.#pingedMs = nowMs;
   }
@@ -193,9 +193,9 @@ export class Link {
    * Call when the peer has restarted, possibly at a new address. Returns the stale streams, which the caller must
    * close.
    */
-  follow(info: NodeInfo): PeerStream[] {
+  onPeerRestart(info: NodeInfo): PeerStream[] {
     const address = peerAddress(info);
-    this.prefer(address);
+    this.preferAddress(address);
     this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
     const stale: PeerStream[] = [];
     for (const stream of [this.outgoing, this.incoming]) {
@@ -211,30 +211,30 @@ export class Link {
   }
 
   /** Reports state changes since the last call to the handler. Must be called after every change to the streams. */
-  report(handler: PeerLinksHandler): void {
+  reportChanges(handler: PeerLinksHandler): void {
     if (this.usable !== this.up) {
       this.up = !this.up;
       if (this.up) {
-        this.#mayBeGone = true;
+        this.#mayReportExit = true;
         this.refused = false;
         handler.onUp(this.node);
       } else {
         handler.onDown(this.node, false);
       }
     }
-    if (this.#mayBeGone && this.refused && !this.ready && this.incoming === undefined) {
-      this.#mayBeGone = false;
+    if (this.#mayReportExit && this.refused && !this.isOutgoingReady && this.incoming === undefined) {
+      this.#mayReportExit = false;
       handler.onDown(this.node, true);
     }
   }
 
-  prefer(address: PeerAddress): void {
+  preferAddress(address: PeerAddress): void {
     // A bootstrap plan may not know a node's address yet.
     if (address.host === "" || address.port === 0) return;
     this.#addresses = [address, ...this.#addresses.filter((other) => !sameAddress(other, address))].slice(0, 2);
   }
 
-  alsoTry(address: PeerAddress): void {
+  addFallbackAddress(address: PeerAddress): void {
     const [first] = this.#addresses;
     if (first === undefined || sameAddress(first, address)) this.#addresses = [address];
     else this.#addresses = [first, address];

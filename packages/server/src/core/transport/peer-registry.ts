@@ -93,21 +93,21 @@ export class PeerRegistry {
     }
     const known = this.#nodes.get(sender.id);
     if (known === undefined) return undefined;
-    return contradiction(known.directory, known.bootCounter, sender.directory, sender.bootCounter, who);
+    return identityConflict(known.directory, known.bootCounter, sender.directory, sender.bootCounter, who);
   }
 
   /**
    * Compares the directory ids in a hello with the known ones. Returns whether they differ for the sender, whether they
    * differ for this node, and for how many nodes they differ in total.
    */
-  contradictions({ sender, gossip }: Hello): { ofSender: boolean; ofSelf: boolean; count: number } {
+  directoryConflicts({ sender, gossip }: Hello): { ofSender: boolean; ofSelf: boolean; count: number } {
     const { nodeId, directoryId } = this.#self;
-    const contradicted = [sender, ...gossip].filter(({ id, directory }) => {
+    const conflicting = [sender, ...gossip].filter(({ id, directory }) => {
       const known = id === nodeId ? directoryId : this.#nodes.get(id)?.directory;
       return known !== undefined && directory !== undefined && known !== directory;
     });
-    const has = (node: NodeId): boolean => contradicted.some(({ id }) => id === node);
-    return { ofSender: has(sender.id), ofSelf: has(nodeId), count: contradicted.length };
+    const has = (node: NodeId): boolean => conflicting.some(({ id }) => id === node);
+    return { ofSender: has(sender.id), ofSelf: has(nodeId), count: conflicting.length };
   }
 
   /** Records the identity of a sender that has passed validation. The record is durable when this method returns. */
@@ -118,41 +118,41 @@ export class PeerRegistry {
   }
 
   /** Records information about a node, such as gossip. The record becomes durable with the next `save`. */
-  learn(news: NodeInfo): Learned {
-    const known = this.#nodes.get(news.id);
+  learn(info: NodeInfo): Learned {
+    const known = this.#nodes.get(info.id);
     if (known === undefined) {
       if (!this.#evictIfFull()) return "nothing";
-      this.#put(news);
+      this.#put(info);
       return "news";
     }
-    if (known.directory !== undefined && news.directory !== undefined && known.directory !== news.directory) {
+    if (known.directory !== undefined && info.directory !== undefined && known.directory !== info.directory) {
       return "conflict";
     }
-    if (news.bootCounter > known.bootCounter) {
-      this.#put({ ...news, directory: news.directory ?? known.directory });
+    if (info.bootCounter > known.bootCounter) {
+      this.#put({ ...info, directory: info.directory ?? known.directory });
       return "news";
     }
-    if (known.directory === undefined && news.directory !== undefined && news.bootCounter === known.bootCounter) {
-      this.#put(news);
+    if (known.directory === undefined && info.directory !== undefined && info.bootCounter === known.bootCounter) {
+      this.#put(info);
       return "news";
     }
     return "nothing";
   }
 
   /** Records a node from the cluster map. A quorum agreed on the map, so it may also change the node's directory id. */
-  learnFromMap(news: NodeInfo): Learned {
-    const learned = this.learn(news);
+  learnFromMap(info: NodeInfo): Learned {
+    const learned = this.learn(info);
     if (learned !== "conflict") return learned;
-    this.#put(news);
+    this.#put(info);
     return "news";
   }
 
   /** Checks what a peer knows about this node. Returns the reason why this node must shut down, if there is one. */
   checkSelf(gossip: readonly NodeInfo[]): { code: ErrorCode; detail: string } | undefined {
     const { directoryId, bootCounter, nodeId } = this.#self;
-    const news = gossip.find(({ id }) => id === nodeId);
-    if (news === undefined) return undefined;
-    return contradiction(news.directory, news.bootCounter, directoryId, bootCounter, `this node (${nodeId})`);
+    const info = gossip.find(({ id }) => id === nodeId);
+    if (info === undefined) return undefined;
+    return identityConflict(info.directory, info.bootCounter, directoryId, bootCounter, `this node (${nodeId})`);
   }
 
   save(): void {
@@ -195,9 +195,9 @@ export class PeerRegistry {
   }
 
   #decode(file: Uint8Array): NodeInfo[] {
-    const damaged = (why: string): SherdError => new SherdError("SHERD_PEERS_DAMAGED", `File ${PEERS_FILE}: ${why}.`);
+    const corrupt = (why: string): SherdError => new SherdError("SHERD_PEERS_DAMAGED", `File ${PEERS_FILE}: ${why}.`);
     if (file.length < FILE_HEADER_BYTES || !bytesEqual(file.subarray(0, FILE_MAGIC.length), FILE_MAGIC)) {
-      throw damaged("its header is invalid");
+      throw corrupt("its header is invalid");
     }
     const header = new ByteReader(file, FILE_MAGIC.length);
     const version = header.u32();
@@ -208,7 +208,7 @@ export class PeerRegistry {
       );
     }
     const content = file.subarray(FILE_HEADER_BYTES);
-    if (header.u32() !== this.#env.checksum(content)) throw damaged("its checksum does not match");
+    if (header.u32() !== this.#env.checksum(content)) throw corrupt("its checksum does not match");
     try {
       return readWhole(content, (input) => {
         const cluster = readId(input);
@@ -221,14 +221,14 @@ export class PeerRegistry {
         return readNodes(input);
       });
     } catch (error) {
-      if (error instanceof MalformedPeerBytes) throw damaged(error.message);
+      if (error instanceof MalformedPeerBytes) throw corrupt(error.message);
       throw error;
     }
   }
 }
 
 /** Compares the known directory id and boot counter of a node with those it presents. Returns the conflict, if any. */
-function contradiction(
+function identityConflict(
   knownDirectory: DirectoryId | undefined,
   knownCounter: BootCounter,
   directory: DirectoryId,

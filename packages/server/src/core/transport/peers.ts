@@ -83,14 +83,14 @@ class PeerNetwork implements Peers, StreamOwner {
     this.send(to, parts);
   }
 
-  send(to: NodeId, message: Uint8Array | readonly Uint8Array[], queuedBytesMax?: number, lasts?: boolean): void {
+  send(to: NodeId, message: Uint8Array | readonly Uint8Array[], queuedBytesMax?: number, isImmutable?: boolean): void {
     assert(to !== this.#self.nodeId, "a node sends nothing to itself over the network");
     const link = this.#links.get(to);
-    if (link?.carrier === undefined) {
+    if (link?.messageStream === undefined) {
       this.#count.peerMessagesDropped += 1;
       return;
     }
-    if (!link.queue.push(message, queuedBytesMax, lasts)) {
+    if (!link.queue.push(message, queuedBytesMax, isImmutable)) {
       this.#count.peerMessagesDropped += 1;
       link.droppedMessages += 1;
       return;
@@ -110,10 +110,10 @@ class PeerNetwork implements Peers, StreamOwner {
     return this.#links.get(to)?.queue.bytes ?? 0;
   }
 
-  flush(): void {
+  writeQueued(): void {
     for (const link of this.#dirty) {
       link.dirty = false;
-      this.#pump(link);
+      this.#writeQueued(link);
     }
     if (this.#dirty.length > 0) this.#dirty = [];
   }
@@ -159,8 +159,8 @@ class PeerNetwork implements Peers, StreamOwner {
   // --- timers
 
   #checkStream(stream: PeerStream): void {
-    if (stream.peer !== undefined && this.#refuseNow(stream, stream.peer)) return;
-    const why = stream.overdue(this.#nowMs);
+    if (stream.peer !== undefined && this.#refuseIfExcluded(stream, stream.peer)) return;
+    const why = stream.checkTimeouts(this.#nowMs);
     if (why === undefined) return;
     if (why === "silent") {
       this.#env.log("warn", "a peer was silent for too long; the connection is closed", {
@@ -173,15 +173,15 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #tickLink(link: Link): void {
     link.logDropped(this.#warnings, this.#nowMs, this.#registry.get(link.node)?.name);
-    link.excuseBlockedPeer();
+    link.tolerateBlockedPeer();
     link.sendGossipAndPing(this.#registry, this.#nowMs);
-    if (link.outgoing === undefined && !this.#wanted(link)) this.#links.delete(link.node);
+    if (link.outgoing === undefined && !this.#isWanted(link)) this.#links.delete(link.node);
   }
 
   // --- dialing
 
   /** A link is kept to every member, and to any other node that is connected to this one and expects replies. */
-  #wanted(link: Link): boolean {
+  #isWanted(link: Link): boolean {
     return this.#isMember(link.node) || link.incoming !== undefined;
   }
 
@@ -192,10 +192,10 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #dialMissing(): void {
     if (this.#closed) return;
-    if (this.#members.size === 0) for (const node of this.#registry.nodes.keys()) this.#link(node);
+    if (this.#members.size === 0) for (const node of this.#registry.nodes.keys()) this.#linkTo(node);
     let missing = this.#members.size === 0;
     for (const link of this.#links.values()) {
-      if (link.ready) continue;
+      if (link.isOutgoingReady) continue;
       missing = true;
       if (link.outgoing === undefined && this.#nowMs >= link.backoff.atMs) this.#dial(link);
     }
@@ -205,7 +205,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #dial(link: Link): void {
     const { address } = link;
-    if (address === undefined || link.outgoing !== undefined || !this.#wanted(link)) return;
+    if (address === undefined || link.outgoing !== undefined || !this.#isWanted(link)) return;
     link.outgoing = this.#dialStream(address, link.node);
   }
 
@@ -227,20 +227,20 @@ class PeerNetwork implements Peers, StreamOwner {
 
   // --- links
 
-  #link(node: NodeId): Link {
+  #linkTo(node: NodeId): Link {
     let link = this.#links.get(node);
     if (link === undefined) {
       link = new Link(this.#env, this.#self.nodeId, node);
       const info = this.#registry.get(node);
-      if (info !== undefined) link.prefer(peerAddress(info));
+      if (info !== undefined) link.preferAddress(peerAddress(info));
       this.#links.set(node, link);
     }
     return link;
   }
 
-  #pump(link: Link): void {
-    const { carrier } = link;
-    if (carrier !== undefined && !carrier.blocked) link.queue.pump(carrier);
+  #writeQueued(link: Link): void {
+    const { messageStream } = link;
+    if (messageStream !== undefined && !messageStream.hasBackpressure) link.queue.writeTo(messageStream);
   }
 
   // --- stream events
@@ -248,9 +248,9 @@ class PeerNetwork implements Peers, StreamOwner {
   #accept(connection: Connection): ConnectionHandler {
     const stream = new PeerStream(this.#env, this, this.#nowMs, undefined);
     stream.attach(connection);
-    let greeting = 0;
-    for (const other of this.#streams) if (other.target === undefined && other.peer === undefined) greeting += 1;
-    if (this.#closed || greeting >= PEER_HANDSHAKES_MAX) stream.close();
+    let handshaking = 0;
+    for (const other of this.#streams) if (other.target === undefined && other.peer === undefined) handshaking += 1;
+    if (this.#closed || handshaking >= PEER_HANDSHAKES_MAX) stream.close();
     else this.#streams.add(stream);
     return stream;
   }
@@ -269,24 +269,24 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onHello(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
-    if (this.#registry.isSelf(sender)) return this.#metSelf(stream);
+    if (this.#registry.isSelf(sender)) return this.#onReachedSelf(stream);
     const result = this.#validator.validate(stream, hello, this.#isMember(sender.id), this.#members.size + 1);
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
     if (result.kind === "end") return this.#shutDown(result.code, result.detail);
     if (result.kind === "hear") return this.#replyWithoutAccepting(stream, sender, result.why);
-    this.#learned(this.#registry.recordHandshake(sender), sender);
+    this.#onLearned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
-    if (stream.target === undefined) this.#admit(stream, hello);
-    else if (stream.target.expected === sender.id) this.#arrived(stream, sender);
-    else this.#arrivedElsewhere(stream, stream.target, sender);
+    if (stream.target === undefined) this.#acceptIncoming(stream, hello);
+    else if (stream.target.expected === sender.id) this.#acceptOutgoing(stream, sender);
+    else this.#onReachedOtherNode(stream, stream.target, sender);
   }
 
   /**
    * A seed or a stale address led back to this node. The accepting end replies with a hello, and the dialing end closes
    * the stream.
    */
-  #metSelf(stream: PeerStream): void {
+  #onReachedSelf(stream: PeerStream): void {
     if (stream.target === undefined) {
       this.#sendHello(stream, undefined);
       return;
@@ -299,15 +299,15 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#count.peerRefusals += 1;
     this.#logError(code, stream, detail);
     // A removed node stops only if the refusal names the cluster id that it has presented.
-    const presented = code === "SHERD_NODE_REMOVED" ? stream.heard : undefined;
-    const cluster = presented ?? this.#clusterIds.idToReplyWith(stream.heard);
+    const presented = code === "SHERD_NODE_REMOVED" ? stream.receivedClusterId : undefined;
+    const cluster = presented ?? this.#clusterIds.idToReplyWith(stream.receivedClusterId);
     stream.sendRefusal({ code, cluster, node: this.#self.nodeId, detail });
     this.#drop(stream, "failed");
   }
 
   /** Refuses a connected peer that has since become too old or was removed. Returns true if the peer was refused. */
-  #refuseNow(stream: PeerStream, node: NodeInfo): boolean {
-    const why = this.#validator.objection(stream, node);
+  #refuseIfExcluded(stream: PeerStream, node: NodeInfo): boolean {
+    const why = this.#validator.reasonToExclude(stream, node);
     if (why !== undefined) this.#refuse(stream, why.code, why.detail);
     return why !== undefined;
   }
@@ -321,12 +321,12 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   /** Completes the handshake of an incoming stream whose hello was valid. */
-  #admit(stream: PeerStream, hello: Hello): void {
+  #acceptIncoming(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
     this.#sendHello(stream, sender.id);
     // The dialer wanted another node, or was probing a seed. It has this node's hello now, and closes the stream.
     if (hello.expected !== this.#self.nodeId) return;
-    const link = this.#link(sender.id);
+    const link = this.#linkTo(sender.id);
     const before = link.incoming;
     if (before !== undefined) this.#drop(before, "ended");
     stream.accept(sender);
@@ -334,28 +334,28 @@ class PeerNetwork implements Peers, StreamOwner {
     link.refused = false;
     link.backoff.reset();
     this.#dial(link);
-    link.report(this.#handler);
+    link.reportChanges(this.#handler);
   }
 
   /** Completes the handshake of an outgoing stream that reached the expected node. */
-  #arrived(stream: PeerStream, sender: NodeInfo): void {
-    const link = this.#link(sender.id);
+  #acceptOutgoing(stream: PeerStream, sender: NodeInfo): void {
+    const link = this.#linkTo(sender.id);
     this.#clusterIds.reached(stream.target as PeerAddress);
     assert(link.outgoing === stream, "a link has one outgoing stream");
     stream.accept(sender);
-    link.arrived(stream.target as PeerAddress, this.#nowMs);
-    link.report(this.#handler);
+    link.onOutgoingReady(stream.target as PeerAddress, this.#nowMs);
+    link.reportChanges(this.#handler);
   }
 
   /**
    * A seed replied, or the address now belongs to another node. The sender's own addresses were recorded from its
    * hello.
    */
-  #arrivedElsewhere(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
+  #onReachedOtherNode(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
     if (this.#isMember(sender.id)) {
-      const link = this.#link(sender.id);
-      if (!link.ready) {
-        link.alsoTry(target);
+      const link = this.#linkTo(sender.id);
+      if (!link.isOutgoingReady) {
+        link.addFallbackAddress(target);
         link.backoff.reset();
         this.#dial(link);
       }
@@ -402,9 +402,9 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onDrain(stream: PeerStream): void {
     const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
-    if (link?.carrier !== stream) return link?.resendBusyEnd();
+    if (link?.messageStream !== stream) return link?.resendBusyEnd();
     link.queue.drained();
-    this.#pump(link);
+    this.#writeQueued(link);
     // Large messages and replies wait outside the queue until it has room.
     this.#env.requestIteration();
   }
@@ -422,14 +422,14 @@ class PeerNetwork implements Peers, StreamOwner {
       const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
       if (link?.incoming !== stream) return;
       link.remove(stream);
-      link.report(this.#handler);
+      link.reportChanges(this.#handler);
     } else if (target.expected === undefined) {
       this.#seeds.failed(stream, this.#nowMs);
     } else {
       const link = this.#links.get(target.expected);
       if (link?.outgoing !== stream) return;
       if (link.outgoingEnded(reason, this.#nowMs)) this.#dial(link);
-      link.report(this.#handler);
+      link.reportChanges(this.#handler);
     }
   }
 
@@ -441,38 +441,38 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#members = new Set(others.map((member) => member.id));
     for (const member of others) {
       const learned = this.#registry.learnFromMap(member);
-      this.#link(member.id);
-      if (learned === "news") this.#follow(member.id);
+      this.#linkTo(member.id);
+      if (learned === "news") this.#reconnect(member.id);
     }
   }
 
   #learn(node: NodeInfo): void {
     if (this.#closed) return;
     if (node.id !== this.#self.nodeId) {
-      this.#learned(this.#registry.learn(node), node);
+      this.#onLearned(this.#registry.learn(node), node);
       return;
     }
     const verdict = this.#registry.checkSelf([node]);
     if (verdict !== undefined) this.#shutDown(verdict.code, verdict.detail);
   }
 
-  #learned(learned: Learned, node: NodeInfo): void {
+  #onLearned(learned: Learned, node: NodeInfo): void {
     if (learned === "conflict") {
       const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
       const what = "peers report different data directories for the same node";
       this.#warnings.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
     } else if (learned === "news") {
-      this.#follow(node.id);
+      this.#reconnect(node.id);
       this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
     }
   }
 
   /** Handles the restart of a node, possibly at a new address: closes the streams to its earlier start and redials. */
-  #follow(node: NodeId): void {
+  #reconnect(node: NodeId): void {
     const link = this.#links.get(node);
     const info = this.#registry.get(node);
     if (link === undefined || info === undefined) return;
-    for (const stream of link.follow(info)) this.#drop(stream, "failed");
+    for (const stream of link.onPeerRestart(info)) this.#drop(stream, "failed");
     link.backoff.reset();
     this.#dial(link);
   }

@@ -27,7 +27,7 @@ import {
   writePreamble,
   writeRefusal,
 } from "./codec.ts";
-import { beginFrame, eachMessage, endFrame, FrameReader } from "./frames.ts";
+import { beginFrame, endFrame, FrameReader, forEachMessage } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
 import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 
@@ -59,7 +59,7 @@ export interface StreamOwner {
   onRefusal(stream: PeerStream, refusal: Refusal): void;
   /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
   onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void;
-  onJoinReply(stream: PeerStream, verdict: JoinReply): void;
+  onJoinReply(stream: PeerStream, reply: JoinReply): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
   onDrain(stream: PeerStream): void;
@@ -83,13 +83,13 @@ export class PeerStream implements ConnectionHandler {
   peer: NodeInfo | undefined;
   /** The cluster ids in the hello that this node sent and in the hello that it received. */
   sentClusterId: ClusterId | undefined;
-  heard: ClusterId | undefined;
+  receivedClusterId: ClusterId | undefined;
   /** The highest format level that the peer supports. */
   newest: Level = LEVEL_1;
   /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
   startedMs: number;
   /** True while the connection applies backpressure. Nothing may be written until it drains. */
-  blocked = false;
+  hasBackpressure = false;
   closed = false;
   /** The version of the peer registry up to which changes were sent to the peer. */
   gossipedVersion = 0;
@@ -107,13 +107,13 @@ export class PeerStream implements ConnectionHandler {
   #helloSeen = false;
   /** True while an outgoing stream is not yet connected. */
   #connecting: boolean;
-  #heardMs: number;
+  #lastActiveMs: number;
   /** True if the peer has shown activity since the last tick. */
-  #heard = false;
-  /** Whether messages were received, and whether messages were sent, since the last `takeQuiet`. */
+  #wasActive = false;
+  /** Whether messages were received, and whether messages were sent, since the last `takeNeedsPing`. */
   #receivedMessages = false;
   #sentMessages = false;
-  readonly #onBody = (body: Uint8Array): boolean => this.#frame(body);
+  readonly #onBody = (body: Uint8Array): boolean => this.#handleFrame(body);
   readonly #onMessage = (message: Uint8Array): boolean => {
     this.#owner.onMessage(this, message);
     return !this.closed;
@@ -125,7 +125,7 @@ export class PeerStream implements ConnectionHandler {
     this.target = target;
     this.#connecting = target !== undefined;
     this.startedMs = nowMs;
-    this.#heardMs = nowMs;
+    this.#lastActiveMs = nowMs;
     this.#reader = new FrameReader(env, PEER_HELLO_BYTES_MAX);
   }
 
@@ -134,7 +134,7 @@ export class PeerStream implements ConnectionHandler {
     this.#connection = connection;
   }
 
-  #dialed(): boolean {
+  #isOutgoing(): boolean {
     return this.target !== undefined;
   }
 
@@ -158,22 +158,22 @@ export class PeerStream implements ConnectionHandler {
    * Call every tick. Returns "late" if connecting or the handshake timed out, and "silent" if an accepted peer timed
    * out.
    */
-  overdue(nowMs: number): "late" | "silent" | undefined {
-    if (this.#heard) this.#heardMs = nowMs;
-    this.#heard = false;
+  checkTimeouts(nowMs: number): "late" | "silent" | undefined {
+    if (this.#wasActive) this.#lastActiveMs = nowMs;
+    this.#wasActive = false;
     const busyMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_BUSY_GAP_MS;
     const silenceMsMax = this.blockedNotices === 0 ? PEER_SILENCE_MS : busyMsMax;
-    if (this.peer !== undefined) return nowMs - this.#heardMs > silenceMsMax ? "silent" : undefined;
+    if (this.peer !== undefined) return nowMs - this.#lastActiveMs > silenceMsMax ? "silent" : undefined;
     return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }
 
   /** Restarts the timeout for silence, as if the peer had sent something. */
-  excuseSilence(): void {
-    this.#heard = true;
+  restartSilenceTimeout(): void {
+    this.#wasActive = true;
   }
 
   /** Returns true if at least one direction has carried no message since the last call. */
-  takeQuiet(): boolean {
+  takeNeedsPing(): boolean {
     const quiet = !this.#receivedMessages || !this.#sentMessages;
     this.#receivedMessages = false;
     this.#sentMessages = false;
@@ -189,9 +189,9 @@ export class PeerStream implements ConnectionHandler {
   }
 
   #write(frame: Uint8Array): boolean {
-    assert(!this.blocked && !this.closed, "a stream is written to only while it can take more");
+    assert(!this.hasBackpressure && !this.closed, "a stream is written to only while it can take more");
     const taken = (this.#connection as Connection).write(frame);
-    this.blocked = !taken;
+    this.hasBackpressure = !taken;
     return taken;
   }
 
@@ -208,8 +208,8 @@ export class PeerStream implements ConnectionHandler {
     this.#sendBody(FRAME_JOIN_REQUEST, encodeJoinRequest(joinRequest));
   }
 
-  sendJoinReply(verdict: JoinReply): void {
-    this.#sendBody(FRAME_JOIN_REPLY, encodeJoinReply(verdict));
+  sendJoinReply(reply: JoinReply): void {
+    this.#sendBody(FRAME_JOIN_REPLY, encodeJoinReply(reply));
   }
 
   #sendBody(kind: number, body: Uint8Array): void {
@@ -243,7 +243,7 @@ export class PeerStream implements ConnectionHandler {
    * backpressure.
    */
   #send(write: (out: ByteWriter) => void): void {
-    if (this.blocked) return;
+    if (this.hasBackpressure) return;
     const out = new ByteWriter();
     if (!this.#preambleSent) writePreamble(out);
     this.#preambleSent = true;
@@ -261,8 +261,8 @@ export class PeerStream implements ConnectionHandler {
   }
 
   onDrain(): void {
-    this.blocked = false;
-    this.#heard = true;
+    this.hasBackpressure = false;
+    this.#wasActive = true;
     this.#owner.onDrain(this);
   }
 
@@ -273,7 +273,7 @@ export class PeerStream implements ConnectionHandler {
   }
 
   onData(bytes: Uint8Array): void {
-    this.#heard = true;
+    this.#wasActive = true;
     let rest = bytes;
     if (this.#preambleLength < PREAMBLE_BYTES) {
       const count = Math.min(PREAMBLE_BYTES - this.#preambleLength, bytes.length);
@@ -287,7 +287,7 @@ export class PeerStream implements ConnectionHandler {
     } catch (error) {
       // Catch nothing else: an invariant violation while a message is handled must end the process.
       if (!(error instanceof MalformedPeerBytes)) throw error;
-      this.#break("SHERD_PEER_FRAME", `${error.message}.`);
+      this.#closeAsBroken("SHERD_PEER_FRAME", `${error.message}.`);
     }
   }
 
@@ -295,10 +295,10 @@ export class PeerStream implements ConnectionHandler {
     const version = readPreamble(this.#preamble);
     if (version === PEER_PROTOCOL_VERSION) return true;
     if (version === undefined) {
-      this.#break("SHERD_PEER_FRAME", "it does not speak sherd's peer protocol.");
+      this.#closeAsBroken("SHERD_PEER_FRAME", "it does not speak sherd's peer protocol.");
     } else {
       this.#sendPreamble();
-      this.#break("SHERD_PEER_VERSION", `it speaks version ${version}, this node ${PEER_PROTOCOL_VERSION}.`);
+      this.#closeAsBroken("SHERD_PEER_VERSION", `it speaks version ${version}, this node ${PEER_PROTOCOL_VERSION}.`);
     }
     return false;
   }
@@ -312,31 +312,31 @@ export class PeerStream implements ConnectionHandler {
     this.#write(out.view());
   }
 
-  #break(code: ErrorCode, detail: string): void {
+  #closeAsBroken(code: ErrorCode, detail: string): void {
     if (this.closed) return;
     this.close();
     this.#owner.onBroken(this, code, detail);
   }
 
   /** Handles one frame. Returns false if the stream was closed as a result. */
-  #frame(body: Uint8Array): boolean {
+  #handleFrame(body: Uint8Array): boolean {
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {
       this.#receivedMessages = true;
-      eachMessage(body, this.#onMessage);
+      forEachMessage(body, this.#onMessage);
       return !this.closed;
     }
     const rest = body.subarray(1);
     if (kind === FRAME_HELLO && !this.#helloSeen) {
       this.#helloSeen = true;
       const hello = readHello(rest);
-      this.heard = hello.cluster;
+      this.receivedClusterId = hello.cluster;
       if (hello.levels !== undefined) this.newest = hello.levels.newest;
       this.#owner.onHello(this, hello);
-    } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#dialed()) {
+    } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#isOutgoing()) {
       this.#helloSeen = true;
       this.#owner.onJoinRequest(this, readJoinRequest(rest));
-    } else if (kind === FRAME_JOIN_REPLY && this.#dialed() && !this.#helloSeen) {
+    } else if (kind === FRAME_JOIN_REPLY && this.#isOutgoing() && !this.#helloSeen) {
       this.#helloSeen = true;
       this.#owner.onJoinReply(this, readJoinReply(rest));
     } else if (kind === FRAME_REFUSE) {
@@ -348,7 +348,7 @@ export class PeerStream implements ConnectionHandler {
       this.#owner.onMessage(this, rest.subarray(1));
     } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
       this.#send((out) => out.bytes(PONG_BODY));
-    } else if (kind !== FRAME_PONG || !this.#dialed() || rest.length > 0) {
+    } else if (kind !== FRAME_PONG || !this.#isOutgoing() || rest.length > 0) {
       throw new MalformedPeerBytes(`an unexpected frame of kind ${kind}`);
     }
     return !this.closed;

@@ -66,7 +66,7 @@ export interface PeersHandler extends PeerLinksHandler {
    */
   isBootstrapped?(): boolean;
   /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
-  onJoinRequest?(joinRequest: JoinRequest, answer: (verdict: JoinReply) => void): void;
+  onJoinRequest?(joinRequest: JoinRequest, answer: (reply: JoinReply) => void): void;
   /**
    * The cluster refuses this node, for one of these reasons:
    * - SHERD_DATA_EMPTIED: its data directory was wiped.

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { SherdError } from "../../core/base/index.ts";
-import { type Front, type Listen, openHttp } from "../../front/index.ts";
+import { type Front, type ListenOptions, openHttp } from "../../front/index.ts";
 import { describeIssues } from "../cluster-file.ts";
 import type { HostAgent } from "./host-agent.ts";
 import {
@@ -26,7 +26,7 @@ class BadRequest extends Error {
   }
 }
 
-export interface AgentServiceOptions extends Listen {
+export interface AgentServiceOptions extends ListenOptions {
   /** Logs each request that changes something, with the client's address. */
   readonly print: (line: string) => void;
   /** Called once the reply to `shutdown` has been sent, or its client has disconnected. */

@@ -1,14 +1,14 @@
 import type { Node } from "../../core/node/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
 import { ConsolePolicy, HISTORY_SAMPLE_MS, History, Reporter } from "../../core/service/console/index.ts";
-import { consoleRoutes, type FurtherRoutes, type GrpcStatistics } from "../../front/index.ts";
+import { consoleRoutes, type ExtraRoutes, type GrpcStatistics } from "../../front/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 import { Gatherer } from "./gatherer.ts";
 import { NodeConsole } from "./service.ts";
 
 export interface OpenConsole {
   /** Undefined if this node serves no console. It still reports to the consoles of other nodes. */
-  readonly routes: FurtherRoutes | undefined;
+  readonly routes: ExtraRoutes | undefined;
   close(): void;
 }
 

@@ -203,7 +203,7 @@ test("DEBUG for local clients is refused to one behind a proxy on this host", as
 });
 
 test("the input of a WebSocket is throttled, also if its messages are small", async () => {
-  const arrived = vi.spyOn(InputThrottle.prototype, "arrived");
+  const arrived = vi.spyOn(InputThrottle.prototype, "countInput");
   onTestFinished(() => arrived.mockRestore());
   const { socket, call } = await (await start()).tunnel();
   const bytes = encodeCommand(["SET", "a", new Uint8Array(400_000)]);
@@ -213,10 +213,10 @@ test("the input of a WebSocket is throttled, also if its messages are small", as
   expect(chunks.reduce((sum, length) => sum + length)).toBeGreaterThan(bytes.length);
   expect(Math.max(...chunks)).toBeGreaterThan(8 * 1024);
   const throttled = arrived.mock.calls[0]?.[0];
-  throttled?.defer();
+  throttled?.throttle();
   const reply = call("PING");
   expect(await Promise.race([reply, sleep(50, "no reply")])).toBe("no reply");
-  throttled?.undefer();
+  throttled?.unthrottle();
   expect(await reply).toBe("+PONG");
 });
 

@@ -4,11 +4,11 @@ import type { NodeApi } from "../../core/node/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
 import {
   type ConsolePolicy,
+  checkMemberAction,
   commandOfTopic,
   isOnThisHost,
   isTopic,
   memberActionOf,
-  obstacleTo,
   TOPICS,
   type Topic,
 } from "../../core/service/console/index.ts";
@@ -116,7 +116,9 @@ export class NodeConsole implements ConsoleService {
     const known = memberActionOf(query.get("action") ?? "");
     if (known === undefined) return new Refused(400, "The console has no such action.");
     const user = this.#admit(request, known.spec, "data");
-    return user instanceof Refused ? user : { obstacle: obstacleTo(known.action, query.get("node") ?? "", this.#node) };
+    return user instanceof Refused
+      ? user
+      : { obstacle: checkMemberAction(known.action, query.get("node") ?? "", this.#node) };
   }
 
   async #status(): Promise<ClusterView> {

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
-import { ROOMY_MEMORY_BUDGET } from "../../core/base/index.ts";
+import { LARGE_MEMORY_BUDGET } from "../../core/base/index.ts";
 import { addressesOf, type ClusterFile, checkClusterFile } from "../cluster-file.ts";
 import { type DataDirectory, openDataDirectory } from "../data-directory.ts";
 import type { NodeConfig } from "../node-config.ts";
@@ -50,7 +50,7 @@ export class OneNode {
       plan: identity.plan,
       seeds: [],
       logger: pino({ level: "silent" }),
-      budget: ROOMY_MEMORY_BUDGET,
+      budget: LARGE_MEMORY_BUDGET,
       restart: () => {
         throw new Error("this node is never recovered");
       },

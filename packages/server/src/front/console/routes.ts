@@ -2,7 +2,7 @@ import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:ht
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Connections } from "../../core/service/connection/index.ts";
-import type { FurtherRoutes } from "../http/index.ts";
+import type { ExtraRoutes } from "../http/index.ts";
 import { CONSOLE_DIRECTORY, ConsoleFiles } from "./files.ts";
 import { type ConsoleRequest, type ConsoleService, Refused } from "./service.ts";
 import type { Tunnels } from "./tunnel.ts";
@@ -48,7 +48,7 @@ export function consoleRoutes(
   service: ConsoleService,
   connections: Connections,
   directory: URL = CONSOLE_DIRECTORY,
-): FurtherRoutes {
+): ExtraRoutes {
   const files = new ConsoleFiles(directory);
   let tunnels: Promise<Tunnels> | undefined;
 

@@ -50,9 +50,9 @@ export class Tunnels {
 
   /** Closes each WebSocket once it is idle. The HTTP port destroys those that remain after its grace period. */
   drain(): void {
-    for (const connection of this.#open) connection.beginDrain();
+    for (const connection of this.#open) connection.beginShutdown();
     setTimeout(() => {
-      for (const connection of this.#open) connection.shutDown();
+      for (const connection of this.#open) connection.onShutdownDeadline();
     }, CLOSE_SERVE_MS).unref();
   }
 
@@ -71,7 +71,7 @@ export class Tunnels {
     connection.user = admitted.user;
     client.onDrain = () => connection.onDrain();
     // The socket's chunks are counted, because one chunk can hold many small messages.
-    socket.on("data", ({ length }: Buffer) => this.#throttle.arrived(client, length));
+    socket.on("data", ({ length }: Buffer) => this.#throttle.countInput(client, length));
     webSocket.on("message", (bytes: Buffer) => connection.onData(new Uint8Array(bytes)));
     webSocket.on("close", () => {
       this.#open.delete(connection);

@@ -5,7 +5,7 @@ import type { AuthFailureLimit } from "./auth-failure-limit.ts";
 import { authFailureStatus } from "./auth-failure-status.ts";
 import type { CallOptions } from "./calls.ts";
 import { UNAUTHENTICATED_WAITING_MAX } from "./limits.ts";
-import { boundedOpenCall } from "./open-services.ts";
+import { limitUnauthenticatedCall } from "./open-services.ts";
 import type { PartialRequests } from "./partial-requests.ts";
 
 /**
@@ -40,7 +40,7 @@ export function authInterceptor(
     const { path } = called;
     const method = methods.get(path);
     (method === undefined ? partials.open : partials.store).watch(call);
-    if (method === undefined) return boundedOpenCall(called, call);
+    if (method === undefined) return limitUnauthenticatedCall(called, call);
     if (access === undefined) return new ServerInterceptingCall(call);
     return new ServerInterceptingCall(call, {
       start: (begin) =>
@@ -64,12 +64,12 @@ export function authInterceptor(
               call.sendStatus(ended);
               onCall?.({ method, keyBytes: 0, result: status[ended.code], ms: 0 });
             };
-            if (!access.undecided || authorization !== undefined || waiting >= UNAUTHENTICATED_WAITING_MAX) {
+            if (!access.isAwaitingUsers || authorization !== undefined || waiting >= UNAUTHENTICATED_WAITING_MAX) {
               decide();
               return;
             }
             waiting += 1;
-            access.whenDecided(() => {
+            access.afterAwaitingUsers(() => {
               waiting -= 1;
               decide();
             });

@@ -42,16 +42,16 @@ export class DeadlineCall implements LimitedCall {
   readonly #deadline: NodeJS.Timeout;
   #retry: NodeJS.Timeout | undefined;
   /** False while the call waits in the queue. */
-  #begun = false;
+  #hasStarted = false;
   /**
    * The node is executing an attempt. The call counts as in flight until that ends, even if its client has stopped
    * waiting.
    */
   #isExecuting = false;
   /** The last retryable error. */
-  #notDone: Reply | undefined;
+  #retryableError: Reply | undefined;
   /** The error of an attempt whose outcome is unknown. */
-  #unknown: Reply | undefined;
+  #indeterminateError: Reply | undefined;
   #ended = false;
   /** The call has waited, so its permissions must be checked again. */
   #hasWaited = false;
@@ -68,7 +68,7 @@ export class DeadlineCall implements LimitedCall {
     }
     this.#ended = true;
     clearTimeout(this.#deadline);
-    caller.exhausted(inflight.full);
+    caller.exhausted(inflight.fullMessage);
   }
 
   get bytes(): number {
@@ -76,7 +76,7 @@ export class DeadlineCall implements LimitedCall {
   }
 
   begin(): void {
-    this.#begun = true;
+    this.#hasStarted = true;
     this.#execute();
   }
 
@@ -95,11 +95,11 @@ export class DeadlineCall implements LimitedCall {
     if (refuse !== undefined) {
       this.#end();
       // After an attempt with an unknown outcome, a rejection would wrongly claim that nothing was done.
-      if (this.#unknown === undefined) refuse();
-      else this.#caller.reply(this.#unknown);
+      if (this.#indeterminateError === undefined) refuse();
+      else this.#caller.reply(this.#indeterminateError);
       return;
     }
-    this.#notDone = undefined;
+    this.#retryableError = undefined;
     this.#isExecuting = true;
     this.#work.run((reply) => this.#complete(reply));
   }
@@ -111,15 +111,15 @@ export class DeadlineCall implements LimitedCall {
       return;
     }
     if (reply.type === "error" && this.#mayRepeat(reply.kind)) {
-      if (reply.kind === INDETERMINATE) this.#unknown = reply;
-      else this.#notDone = reply;
+      if (reply.kind === INDETERMINATE) this.#indeterminateError = reply;
+      else this.#retryableError = reply;
       this.#retry = setTimeout(() => this.#execute(), RETRY_MS);
       return;
     }
     this.#end();
     // If the session has expired meanwhile, the outcome of the earlier attempt is still unknown.
     const isLost = reply.type === "error" && reply.kind === SESSION_ERROR.unknown;
-    this.#caller.reply(isLost ? (this.#unknown ?? reply) : reply);
+    this.#caller.reply(isLost ? (this.#indeterminateError ?? reply) : reply);
   }
 
   #mayRepeat(kind: string): boolean {
@@ -128,12 +128,12 @@ export class DeadlineCall implements LimitedCall {
 
   #onDeadline(): void {
     if (this.#ended) return;
-    const exhausted = this.#inflight.full;
+    const exhausted = this.#inflight.fullMessage;
     this.#end();
-    if (!this.#begun) this.#caller.exhausted(exhausted);
-    else if (this.#unknown !== undefined) this.#caller.reply(this.#unknown);
+    if (!this.#hasStarted) this.#caller.exhausted(exhausted);
+    else if (this.#indeterminateError !== undefined) this.#caller.reply(this.#indeterminateError);
     // A write in a session may have been sent along several routes, and "no leader" describes only the last of them.
-    else if (this.#notDone !== undefined && !this.#work.isInSession) this.#caller.reply(this.#notDone);
+    else if (this.#retryableError !== undefined && !this.#work.isInSession) this.#caller.reply(this.#retryableError);
     else if (this.#work.isWrite) this.#caller.reply(this.#unknownOutcome());
     else this.#caller.reply(errorReply("TIMEOUT", `no answer within ${this.#timeoutMs} ms; try again`));
   }

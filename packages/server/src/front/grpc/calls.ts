@@ -70,14 +70,14 @@ export class Calls {
 
   /** Runs a command. Returns undefined if the call has already ended. */
   run(call: AnyCall, command: Command, receiver: ReplyReceiver): DeadlineCall | undefined {
-    return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), receiver);
+    return this.runWork(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), receiver);
   }
 
   /**
    * Runs any work under the ACL permissions of the given command. `user` returns the current user, or undefined without
    * ACLs.
    */
-  do(
+  runWork(
     call: AnyCall,
     { spec, args }: Pick<Command, "spec" | "args">,
     workOf: (user: () => User | undefined) => Work | Reply,
@@ -117,7 +117,7 @@ export class Calls {
     });
   }
 
-  forbiddenBy(call: AnyCall, spec: CommandSpec, args: readonly Uint8Array[]): Refusal | undefined {
+  checkPermission(call: AnyCall, spec: CommandSpec, args: readonly Uint8Array[]): Refusal | undefined {
     const found = this.#userOf(call, spec, args);
     return found !== undefined && "code" in found ? found : undefined;
   }
@@ -139,7 +139,7 @@ export class Calls {
   }
 
   /** Starts timing a call, and returns the function to call with its result. */
-  begin(method: string, keyBytes: number): (result: string) => void {
+  startTiming(method: string, keyBytes: number): (result: string) => void {
     const fromMs = performance.now();
     return (result) => this.#options.onCall?.({ method, keyBytes, result, ms: performance.now() - fromMs });
   }

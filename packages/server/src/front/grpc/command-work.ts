@@ -12,10 +12,10 @@ import {
   sizeRefusalOf,
   wrongArity,
 } from "../../core/execution/commands/index.ts";
-import type { CommandOrigin } from "../../core/execution/state-machine/index.ts";
+import type { SessionHeader } from "../../core/execution/state-machine/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import {
-  Coordinated,
+  CoordinatorRoute,
   Dispatcher,
   type RoutedRequest,
   scriptIdOf,
@@ -32,7 +32,7 @@ export interface Command {
   /** An additional check of the arguments, which the service requires. */
   readonly check?: ((args: readonly Uint8Array[]) => ErrorReply | undefined) | undefined;
   /** Returns the command's sequence number in the client's session with a shard. */
-  readonly originIn?: ((shard: GroupId, haveSlotsMoved: boolean) => CommandOrigin | ErrorReply) | undefined;
+  readonly sessionHeaderFor?: ((shard: GroupId, haveSlotsMoved: boolean) => SessionHeader | ErrorReply) | undefined;
 }
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
@@ -61,11 +61,12 @@ export class CommandWork {
     const dispatcher = this.#dispatcher;
     let route = dispatcher.route(spec, args, GRPC_CLIENT, false);
     // A command in a session is never split.
-    if (route === USE_HANDLER && command.originIn !== undefined && spec.flags.includes("write")) {
+    if (route === USE_HANDLER && command.sessionHeaderFor !== undefined && spec.flags.includes("write")) {
       if (!dispatcher.mayCoordinate(GRPC_CLIENT)) return NOT_ONCE;
       route = dispatcher.routeUnsplit(spec, args, GRPC_CLIENT.database, GRPC_CLIENT);
     }
-    if (typeof route === "number" || route instanceof Coordinated) return this.#unsplit(command, route, client, user);
+    if (typeof route === "number" || route instanceof CoordinatorRoute)
+      return this.#unsplit(command, route, client, user);
     return route === USE_HANDLER ? this.#withHandler(command) : route;
   }
 
@@ -75,21 +76,21 @@ export class CommandWork {
   }
 
   #unsplit(
-    { spec, args, originIn }: Command,
-    route: Slot | Coordinated,
+    { spec, args, sessionHeaderFor }: Command,
+    route: Slot | CoordinatorRoute,
     client: string,
     user: () => User | undefined,
   ): Work | Reply {
-    const isCoordinated = route instanceof Coordinated;
+    const isCoordinated = route instanceof CoordinatorRoute;
     const slot = isCoordinated ? route.slot : route;
-    const script = scriptIdOf(spec, args);
+    const scriptId = scriptIdOf(spec, args);
     const isWrite = spec.flags.includes("write");
-    let origin: CommandOrigin | undefined;
-    if (isWrite && originIn !== undefined) {
+    let sessionHeader: SessionHeader | undefined;
+    if (isWrite && sessionHeaderFor !== undefined) {
       const shard = this.#node.shardOf(slot);
-      const found = shard === undefined ? SLOT_NOT_SERVED : originIn(shard, this.#node.ownerChanges > 0);
+      const found = shard === undefined ? SLOT_NOT_SERVED : sessionHeaderFor(shard, this.#node.ownerChanges > 0);
       if ("type" in found) return found;
-      origin = found;
+      sessionHeader = found;
     }
     const run: Work["run"] = (complete) => {
       const sent = withAclRules(user(), spec, args) ?? { spec, args };
@@ -97,8 +98,8 @@ export class CommandWork {
         ...sent,
         slot,
         isCoordinated,
-        script,
-        origin,
+        scriptId,
+        sessionHeader,
         redirect: false,
         stale: false,
         complete,
@@ -106,14 +107,14 @@ export class CommandWork {
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
       else this.#dispatcher.execute(request);
     };
-    return { bytes: bytesOf(args), isWrite, isInSession: origin !== undefined, run };
+    return { bytes: bytesOf(args), isWrite, isInSession: sessionHeader !== undefined, run };
   }
 
-  #withHandler({ spec, args, originIn }: Command): Work | Reply {
+  #withHandler({ spec, args, sessionHeaderFor }: Command): Work | Reply {
     const handler = this.#dispatcher.handlers[spec.name];
     if (handler === undefined) return err(`'${spec.name}' is available only on Redis connections, not through gRPC`);
     const isWrite = spec.flags.includes("write");
-    if (isWrite && originIn !== undefined) return NOT_ONCE;
+    if (isWrite && sessionHeaderFor !== undefined) return NOT_ONCE;
     const run: Work["run"] = (complete) => {
       const result = handler(args, GRPC_CLIENT);
       if ("type" in result) complete(result);

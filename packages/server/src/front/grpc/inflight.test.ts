@@ -46,7 +46,7 @@ test("the queue is bounded", () => {
   inflight.enter(first);
   for (let n = 0; n < WAITING_MAX; n += 1) expect(inflight.enter(calls.make(`${n}`))).toBe(true);
   expect(inflight.enter(calls.make("one too many"))).toBe(false);
-  expect(inflight.full).toMatch(new RegExp(`^1 calls are in flight on this node and ${WAITING_MAX} are queued`));
+  expect(inflight.fullMessage).toMatch(new RegExp(`^1 calls are in flight on this node and ${WAITING_MAX} are queued`));
   inflight.leave(first);
   expect(inflight.enter(calls.make("again"))).toBe(true);
 });

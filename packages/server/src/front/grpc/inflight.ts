@@ -22,7 +22,7 @@ export class InFlightLimit {
   readonly #waiting = new Set<LimitedCall>();
   #runningBytes = 0;
   #waitingBytes = 0;
-  #draining = false;
+  #isStartingQueued = false;
 
   constructor(max: number, bytesMax: ByteLimits = { running: INFLIGHT_BYTES_MAX, waiting: WAITING_BYTES_MAX }) {
     this.#bytesMax = bytesMax;
@@ -30,7 +30,7 @@ export class InFlightLimit {
   }
 
   /** The error message for a rejected call. */
-  get full(): string {
+  get fullMessage(): string {
     return `${this.#running.size} calls are in flight on this node and ${this.#waiting.size} are queued; nothing was done, try again later or raise --max-inflight`;
   }
 
@@ -51,14 +51,14 @@ export class InFlightLimit {
   leave(call: LimitedCall): void {
     if (this.#running.delete(call)) {
       this.#runningBytes -= call.bytes;
-      this.#drain();
+      this.#startQueued();
       return;
     }
     const waited = this.#waiting.delete(call);
     assert(waited, "a call leaves once");
     this.#waitingBytes -= call.bytes;
     // The call may have been at the head of the queue, where it blocked smaller calls.
-    this.#drain();
+    this.#startQueued();
   }
 
   #hasCapacity(bytes: number): boolean {
@@ -74,15 +74,15 @@ export class InFlightLimit {
   }
 
   /** Starts queued calls. One that completes synchronously re-enters this method, so a flag prevents recursion. */
-  #drain(): void {
-    if (this.#draining) return;
-    this.#draining = true;
+  #startQueued(): void {
+    if (this.#isStartingQueued) return;
+    this.#isStartingQueued = true;
     for (const next of this.#waiting) {
       if (!this.#hasCapacity(next.bytes)) break;
       this.#waiting.delete(next);
       this.#waitingBytes -= next.bytes;
       this.#run(next);
     }
-    this.#draining = false;
+    this.#isStartingQueued = false;
   }
 }

@@ -44,7 +44,7 @@ export function addKvStore(server: Server, calls: Calls): void {
   ): handleUnaryCall<In, Out> {
     return (call, callback) => {
       const args = argsOf(call.request);
-      const finished = calls.begin(method, args[0].length);
+      const finished = calls.startTiming(method, args[0].length);
       const running = calls.run(
         call,
         { spec, args, check: textOnly },

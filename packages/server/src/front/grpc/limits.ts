@@ -1,7 +1,7 @@
 /** The limits of the gRPC port. */
 
 import { REQUEST_LIMITS, SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { INPUT_BYTES_FREE } from "../../core/execution/resp/index.ts";
+import { INPUT_BYTES_EXEMPT } from "../../core/execution/resp/index.ts";
 
 const MIB = 1024 * 1024;
 
@@ -44,7 +44,7 @@ export const RECEIVE_BYTES_MAX: number = REQUEST_LIMITS.commandBytesMax;
  */
 export const PARTIAL_BYTES_MAX: number = 256 * MIB;
 /** A partial message of at most this size counts as small. */
-export const PARTIAL_SMALL_BYTES: number = INPUT_BYTES_FREE;
+export const PARTIAL_SMALL_BYTES: number = INPUT_BYTES_EXEMPT;
 /** The extra budget for small messages, so that clients with large partial messages cannot lock out all others. */
 export const PARTIAL_SMALL_BYTES_MAX: number = 64 * MIB;
 /** The memory of one fragment of a message in addition to its bytes. A fragment may be a single byte. */
@@ -72,7 +72,7 @@ export const BATCH_VALUES_BYTES_MAX: number = VALUE_BYTES_MAX;
 export const SCAN_KEYS: number = BATCH_OPERATIONS_MAX - SMALL_SLOT_KEYS;
 
 /** The maximum size of a health or reflection request. These need no password, and contain only names. */
-export const OPEN_MESSAGE_BYTES_MAX = 65_536;
+export const UNAUTHENTICATED_MESSAGE_BYTES_MAX = 65_536;
 /** The maximum number of calls without a password that wait for the ACL users to load. Further calls are rejected. */
 export const UNAUTHENTICATED_WAITING_MAX = 4_096;
 

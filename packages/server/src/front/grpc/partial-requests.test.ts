@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
+import { PARTIAL_COMMAND_CHECK_MS } from "../../core/base/index.ts";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "./index.ts";
 import { PARTIAL_BYTES_MAX, RECEIVE_BYTES_MAX } from "./limits.ts";
@@ -76,6 +76,6 @@ test("a call whose message stalls is cancelled, and its stream closed", async ()
   const other = put(client);
   other.stream.end(whole());
   expect(await other.status).toBe(status.OK);
-  vi.advanceTimersByTime(2 * UNFINISHED_CHECK_MS);
+  vi.advanceTimersByTime(2 * PARTIAL_COMMAND_CHECK_MS);
   expect(await stopped.status).toBe(status.DEADLINE_EXCEEDED);
 });

@@ -1,13 +1,13 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
-import { assert, UNFINISHED_BYTES_MIN } from "../../core/base/index.ts";
+import { assert, PARTIAL_COMMAND_GROWTH_BYTES_MIN } from "../../core/base/index.ts";
 import { FRAGMENT_OVERHEAD_BYTES, PARTIAL_BYTES_MAX, PARTIAL_SMALL_BYTES, PARTIAL_SMALL_BYTES_MAX } from "./limits.ts";
 
 /**
  * Private fields of a grpc-js call. The library's API does not expose partially received messages. The library version
  * is pinned, and tests send messages that never complete.
  */
-interface CallOfLibrary {
+interface GrpcCallInternals {
   readonly stream: ServerHttp2Stream;
   readonly decoder: { write(part: Buffer): Buffer[] };
 }
@@ -36,7 +36,7 @@ export class PartialRequests {
 
   /** `call` must be the object that grpc-js passes to the first interceptor. */
   watch(call: ServerInterceptingCallInterface): void {
-    const { stream, decoder } = call as unknown as CallOfLibrary;
+    const { stream, decoder } = call as unknown as GrpcCallInternals;
     assert(typeof stream.close === "function" && typeof decoder.write === "function", "grpc-js reads as it did");
     const request: PartialRequest = { call, bytes: 0, bytesSeen: undefined };
     this.#requests.add(request);
@@ -70,14 +70,14 @@ export class PartialRequests {
   }
 
   /**
-   * Must be called every UNFINISHED_CHECK_MS. Ends the calls that received less than UNFINISHED_BYTES_MIN since the
+   * Must be called every PARTIAL_COMMAND_CHECK_MS. Ends the calls that received less than PARTIAL_COMMAND_GROWTH_BYTES_MIN since the
    * last check.
    */
   check(): void {
     for (const request of this.#requests) {
       const { call, bytes, bytesSeen } = request;
       request.bytesSeen = bytes;
-      if (bytesSeen === undefined || bytes - bytesSeen >= UNFINISHED_BYTES_MIN) continue;
+      if (bytesSeen === undefined || bytes - bytesSeen >= PARTIAL_COMMAND_GROWTH_BYTES_MIN) continue;
       call.sendStatus({
         code: status.DEADLINE_EXCEEDED,
         details: "the client stopped sending before its request was complete; nothing was done",

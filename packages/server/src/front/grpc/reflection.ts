@@ -9,7 +9,7 @@ import type { Proto } from "./protos.ts";
 
 const NAME = "grpc.reflection.v1.ServerReflection";
 /** The service name before v1, with the same messages. Many tools still use it. */
-const NAME_BEFORE = "grpc.reflection.v1alpha.ServerReflection";
+const ALPHA_NAME = "grpc.reflection.v1alpha.ServerReflection";
 
 interface ReflectionRequest {
   readonly host: string;
@@ -29,7 +29,7 @@ type Stream = ServerDuplexStream<ReflectionRequest, ReflectionResponse>;
 export function addReflection(server: Server, self: Proto, protos: readonly Proto[]): void {
   const all = [...protos, self];
   const ServerReflectionInfo: handleBidiStreamingCall<ReflectionRequest, ReflectionResponse> = (stream) =>
-    converse(stream, all);
+    serveStream(stream, all);
   const service = self.services.get(NAME) as ServiceDefinition;
   server.addService(service, { ServerReflectionInfo });
   server.addService(renamed(service), { ServerReflectionInfo });
@@ -37,14 +37,11 @@ export function addReflection(server: Server, self: Proto, protos: readonly Prot
 
 function renamed(service: ServiceDefinition): ServiceDefinition {
   return Object.fromEntries(
-    Object.entries(service).map(([name, method]) => [
-      name,
-      { ...method, path: method.path.replace(NAME, NAME_BEFORE) },
-    ]),
+    Object.entries(service).map(([name, method]) => [name, { ...method, path: method.path.replace(NAME, ALPHA_NAME) }]),
   );
 }
 
-function converse(stream: Stream, protos: readonly Proto[]): void {
+function serveStream(stream: Stream, protos: readonly Proto[]): void {
   stream.on("data", (request: ReflectionRequest) => {
     const isWritable = stream.write({
       valid_host: request.host,

@@ -1,8 +1,8 @@
 import { Server, ServerCredentials } from "@grpc/grpc-js";
-import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
+import { PARTIAL_COMMAND_CHECK_MS } from "../../core/base/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
-import { CLOSE_GRACE_MS, type Front, type Listen, listen, type SocketServer, socketServer } from "../listen.ts";
+import { CLOSE_GRACE_MS, type Front, type ListenOptions, listen, type SocketServer, socketServer } from "../listen.ts";
 import { AuthFailureLimit } from "./auth-failure-limit.ts";
 import { authInterceptor, methodsOf } from "./auth-interceptor.ts";
 import { type CallOptions, Calls } from "./calls.ts";
@@ -21,7 +21,7 @@ import { addReflection } from "./reflection.ts";
 import { addCluster } from "./v1/cluster.ts";
 import { addStore } from "./v1/store.ts";
 
-export interface GrpcOptions extends Listen, CallOptions {
+export interface GrpcOptions extends ListenOptions, CallOptions {
   /** The share of the memory budget for input. */
   readonly inputBytes?: number;
 }
@@ -56,7 +56,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   const checks = setInterval(() => {
     partials.store.check();
     partials.open.check();
-  }, UNFINISHED_CHECK_MS);
+  }, PARTIAL_COMMAND_CHECK_MS);
   return {
     host: options.host,
     port,
@@ -72,7 +72,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
 /**
  * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
  */
-function ownSockets(server: Server, options: Listen, authFailures: AuthFailureLimit): SocketServer {
+function ownSockets(server: Server, options: ListenOptions, authFailures: AuthFailureLimit): SocketServer {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const lingering = new LingeringSockets();
   const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };

@@ -4,4 +4,4 @@
  * Invariants: requests to these change nothing, and are served without accessing the disk or another node.
  */
 export { openHttp } from "./open.ts";
-export { type FurtherRoutes, startHttp } from "./server.ts";
+export { type ExtraRoutes, startHttp } from "./server.ts";

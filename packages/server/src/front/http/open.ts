@@ -3,12 +3,12 @@ import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { guardTlsServer, tlsServerOptions } from "../../platform/tls/index.ts";
-import { CLOSE_GRACE_MS, type Front, type Listen, listen } from "../listen.ts";
+import { CLOSE_GRACE_MS, type Front, type ListenOptions, listen } from "../listen.ts";
 
 /** A client that has not sent its request within this time is disconnected. */
 const REQUEST_MS_MAX = 10_000;
 
-export interface HttpPort extends Listen {
+export interface HttpPort extends ListenOptions {
   /** The name of the port in errors and in the log. */
   readonly what: string;
   /** Connections beyond this number are closed. */

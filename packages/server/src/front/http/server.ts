@@ -5,7 +5,7 @@ import { type CommandSpec, commandByName } from "../../core/execution/commands/i
 import { type NodeApi, type ShardUsage, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import { refusalOf } from "../credentials.ts";
-import type { Front, Listen } from "../listen.ts";
+import type { Front, ListenOptions } from "../listen.ts";
 import { type HttpPort, openHttp } from "./open.ts";
 
 /** The maximum number of HTTP connections. Further connections are closed. */
@@ -15,21 +15,21 @@ export const HTTP_CONNECTIONS_MAX = 1_024;
 const USAGE_MS_MAX = 1_000;
 
 /** Routes that share the port. The first two functions return false if the request is not for them. */
-export interface FurtherRoutes {
+export interface ExtraRoutes {
   /** Gets only GET and HEAD requests. */
   onRequest(request: IncomingMessage, response: ServerResponse, path: string): boolean;
   readonly onUpgrade: NonNullable<HttpPort["onUpgrade"]>;
   readonly onClose: NonNullable<HttpPort["onClose"]>;
 }
 
-export interface HttpOptions extends Listen {
+export interface HttpOptions extends ListenOptions {
   /** Restricts `/status` and `/metrics` to users who may run INFO. If it is undefined, they are unrestricted. */
   readonly access?: Access;
   /** Returns the number of commands that Redis clients have sent to this node, which `/status` shows. */
   readonly commandCount?: () => number;
   /** The page that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
-  readonly further?: FurtherRoutes | undefined;
+  readonly further?: ExtraRoutes | undefined;
 }
 
 /** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */

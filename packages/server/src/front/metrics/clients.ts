@@ -113,7 +113,7 @@ export const CONNECTIONS: readonly MetricDefinition[] = [
   gauge(
     "sherd_connection_input_bytes",
     "Memory used for commands that have been received only in part.",
-    ({ connections }) => connections.input.takenBytes,
+    ({ connections }) => connections.input.reservedBytes,
   ),
   gauge("sherd_connection_output_bytes", "Bytes of replies that have not been sent to clients yet.", unsentBytes),
 ];

@@ -12,4 +12,4 @@
 
 export { metricDefinitions } from "./definitions.ts";
 export type { MetricDefinition } from "./metric.ts";
-export { MetricsPage } from "./page.ts";
+export { MetricsEndpoint } from "./page.ts";

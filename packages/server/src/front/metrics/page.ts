@@ -22,7 +22,7 @@ function processMetrics(): NonNullable<typeof processState> {
 }
 
 /** The metrics page of one node. */
-export class MetricsPage {
+export class MetricsEndpoint {
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
   readonly #registry: Registry = new Registry();

@@ -10,7 +10,7 @@ import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import type { Row } from "../../core/storage/store/index.ts";
 import type { Front } from "../listen.ts";
 import { installed } from "../testing/installed.ts";
-import { processFacts, startResp } from "./index.ts";
+import { processServerInfo, startResp } from "./index.ts";
 
 const run = promisify(execFile);
 const HOST = "127.0.0.1";
@@ -27,7 +27,7 @@ async function startFakeCluster(size: number): Promise<FakeCluster> {
   const rows = new Map<string, Row>();
   const placeholder = Array.from({ length: size }, () => ({ clusterPort: 0 }));
   const nodes = placeholder.map((_, self) => new FakeNode({ nodes: placeholder, shards: size + 2, rows, self }));
-  const connections = nodes.map((node) => new Connections(node, processFacts("0.1.0")));
+  const connections = nodes.map((node) => new Connections(node, processServerInfo("0.1.0")));
   const cluster: Front[] = [];
   for (const one of connections) cluster.push(await startResp(one, { host: HOST, port: 0, redirect: true }));
   const ports = cluster.map(({ port }) => ({ clusterPort: port }));

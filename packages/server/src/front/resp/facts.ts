@@ -10,7 +10,7 @@ export interface ProcessSettings {
 }
 
 /** Returns the information about this process that INFO reports. */
-export const processFacts = (version: string, settings: ProcessSettings = {}): ServerInfo => ({
+export const processServerInfo = (version: string, settings: ProcessSettings = {}): ServerInfo => ({
   version,
   processId: process.pid,
   system: `${type()} ${release()} ${arch()}`,

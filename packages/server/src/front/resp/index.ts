@@ -5,6 +5,6 @@
  *
  * It does not: parse or encode RESP (`core/service/connection` does).
  */
-export { processFacts } from "./facts.ts";
+export { processServerInfo } from "./facts.ts";
 export { startResp } from "./server.ts";
 export { nodeTransfers } from "./transfers.ts";

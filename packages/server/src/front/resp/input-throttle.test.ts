@@ -8,12 +8,12 @@ import { TcpClientSocket } from "./socket.ts";
 class FakeSocket implements ThrottledSocket {
   waits = false;
 
-  defer(): void {
+  throttle(): void {
     expect(this.waits).toBe(false);
     this.waits = true;
   }
 
-  undefer(): void {
+  unthrottle(): void {
     expect(this.waits).toBe(true);
     this.waits = false;
   }
@@ -25,12 +25,12 @@ const sockets = (count: number): FakeSocket[] => Array.from({ length: count }, (
 test("above the input limit of an iteration, sockets are paused, and later resumed in FIFO order", async () => {
   const inflow = new InputThrottle();
   const fit = sockets(INPUT_ITERATION_BYTES_MAX / CHUNK_BYTES);
-  for (const socket of fit) inflow.arrived(socket, CHUNK_BYTES);
+  for (const socket of fit) inflow.countInput(socket, CHUNK_BYTES);
   const late = sockets(2 * INPUT_ITERATION_SOCKETS_MAX + 1);
   for (const socket of late) {
-    inflow.arrived(socket, CHUNK_BYTES);
+    inflow.countInput(socket, CHUNK_BYTES);
     // One more chunk had already been read.
-    inflow.arrived(socket, CHUNK_BYTES);
+    inflow.countInput(socket, CHUNK_BYTES);
   }
   expect(fit.some(({ waits }) => waits)).toBe(false);
   const waiting = (): number => late.filter(({ waits }) => waits).length;
@@ -46,8 +46,8 @@ test("above the input limit of an iteration, sockets are paused, and later resum
 test("small commands are never kept waiting", () => {
   const inflow = new InputThrottle();
   const [large, small] = sockets(2) as [FakeSocket, FakeSocket];
-  inflow.arrived(large, INPUT_ITERATION_BYTES_MAX + 1);
-  inflow.arrived(small, 100);
+  inflow.countInput(large, INPUT_ITERATION_BYTES_MAX + 1);
+  inflow.countInput(small, 100);
   expect([large.waits, small.waits]).toEqual([true, false]);
 });
 
@@ -55,13 +55,13 @@ test("a socket is read only if neither the throttle nor its connection has pause
   const socket = new Socket();
   const client = new TcpClientSocket(socket);
   client.pause();
-  client.defer();
-  client.undefer();
+  client.throttle();
+  client.unthrottle();
   expect(socket.isPaused()).toBe(true);
-  client.defer();
+  client.throttle();
   client.resume();
   expect(socket.isPaused()).toBe(true);
-  client.undefer();
+  client.unthrottle();
   expect(socket.isPaused()).toBe(false);
   socket.destroy();
 });

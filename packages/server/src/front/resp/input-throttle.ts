@@ -5,8 +5,8 @@ const COUNTED_CHUNK_BYTES_MIN = 8 * 1024;
 
 /** A socket whose reads can be deferred to a later event-loop iteration. */
 export interface ThrottledSocket {
-  defer(): void;
-  undefer(): void;
+  throttle(): void;
+  unthrottle(): void;
 }
 
 /**
@@ -17,15 +17,15 @@ export interface ThrottledSocket {
 export class InputThrottle {
   #iterationBytes = 0;
   #isResetScheduled = false;
-  #deferred: Set<ThrottledSocket> = new Set();
+  #throttled: Set<ThrottledSocket> = new Set();
 
-  arrived(socket: ThrottledSocket, bytes: number): void {
+  countInput(socket: ThrottledSocket, bytes: number): void {
     if (bytes < COUNTED_CHUNK_BYTES_MIN) return;
     this.#iterationBytes += bytes;
     this.#scheduleReset();
-    if (this.#iterationBytes <= INPUT_ITERATION_BYTES_MAX || this.#deferred.has(socket)) return;
-    this.#deferred.add(socket);
-    socket.defer();
+    if (this.#iterationBytes <= INPUT_ITERATION_BYTES_MAX || this.#throttled.has(socket)) return;
+    this.#throttled.add(socket);
+    socket.throttle();
   }
 
   #scheduleReset(): void {
@@ -38,13 +38,13 @@ export class InputThrottle {
     this.#isResetScheduled = false;
     this.#iterationBytes = 0;
     let count = 0;
-    for (const socket of this.#deferred) {
+    for (const socket of this.#throttled) {
       if (count === INPUT_ITERATION_SOCKETS_MAX) break;
       count += 1;
-      this.#deferred.delete(socket);
-      socket.undefer();
+      this.#throttled.delete(socket);
+      socket.unthrottle();
     }
-    if (this.#deferred.size > 0) this.#scheduleReset();
+    if (this.#throttled.size > 0) this.#scheduleReset();
   }
 }
 
@@ -56,30 +56,30 @@ interface Pausable {
 /** A socket that is read only while neither its `Connection` nor the port's `InputThrottle` has paused it. */
 export class ThrottledInput implements ThrottledSocket {
   readonly #source: Pausable;
-  #paused = false;
-  #deferred = false;
+  #isPaused = false;
+  #isThrottled = false;
 
   constructor(source: Pausable) {
     this.#source = source;
   }
 
   pause(): void {
-    this.#paused = true;
+    this.#isPaused = true;
     this.#source.pause();
   }
 
   resume(): void {
-    this.#paused = false;
-    if (!this.#deferred) this.#source.resume();
+    this.#isPaused = false;
+    if (!this.#isThrottled) this.#source.resume();
   }
 
-  defer(): void {
-    this.#deferred = true;
+  throttle(): void {
+    this.#isThrottled = true;
     this.#source.pause();
   }
 
-  undefer(): void {
-    this.#deferred = false;
-    if (!this.#paused) this.#source.resume();
+  unthrottle(): void {
+    this.#isThrottled = false;
+    if (!this.#isPaused) this.#source.resume();
   }
 }

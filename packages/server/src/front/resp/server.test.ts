@@ -8,7 +8,7 @@ import { Connections } from "../../core/service/connection/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../../core/service/connection/requests/reply-queue.ts";
 import { FakeNode, type FakeNodeOptions } from "../../core/service/connection/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
-import { processFacts, startResp } from "./index.ts";
+import { processServerInfo, startResp } from "./index.ts";
 
 const HOST = "127.0.0.1";
 
@@ -58,7 +58,7 @@ interface Served {
 
 async function serve(options: FakeNodeOptions = {}): Promise<Served> {
   const node = new FakeNode(options);
-  const connections = new Connections(node, processFacts("0.1.0"));
+  const connections = new Connections(node, processServerInfo("0.1.0"));
   const front = await startResp(connections, { host: HOST, port: 0, redirect: false });
   cleanup.push(() => front.close());
   return {
@@ -187,7 +187,7 @@ test("closing finishes the commands in flight, accepts no new ones, and frees th
   expect(await client.replies(1)).toEqual(["OK"]);
   await client.closed;
   await closing;
-  const again = await startResp(new Connections(node, processFacts("0.1.0")), { ...front, redirect: false });
+  const again = await startResp(new Connections(node, processServerInfo("0.1.0")), { ...front, redirect: false });
   await again.close();
 });
 

@@ -2,11 +2,11 @@ import type { Socket } from "node:net";
 import type { Connection, Connections } from "../../core/service/connection/index.ts";
 import { onChunk } from "../../platform/net/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
-import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type Listen, listen, socketServer } from "../listen.ts";
+import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type ListenOptions, listen, socketServer } from "../listen.ts";
 import { InputThrottle } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
-export interface RespOptions extends Listen {
+export interface RespOptions extends ListenOptions {
   /** True for the cluster port, which replies MOVED. False for the RESP port, which forwards commands. */
   readonly redirect: boolean;
 }
@@ -29,7 +29,7 @@ export async function startResp(connections: Connections, options: RespOptions):
     close: () =>
       new Promise((resolve) => {
         const served = setTimeout(() => {
-          for (const connection of open.values()) connection.shutDown();
+          for (const connection of open.values()) connection.onShutdownDeadline();
         }, CLOSE_SERVE_MS);
         const grace = setTimeout(() => {
           for (const socket of open.keys()) socket.destroy();
@@ -40,7 +40,7 @@ export async function startResp(connections: Connections, options: RespOptions):
           resolve();
         });
         endHandshakes();
-        for (const connection of open.values()) connection.beginDrain();
+        for (const connection of open.values()) connection.beginShutdown();
       }),
   };
 }
@@ -73,7 +73,7 @@ export class RespSockets {
     const { tcpKeepaliveSeconds } = this.#connections.settings;
     socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
     onChunk(socket, (chunk) => {
-      this.#throttle.arrived(client, chunk.length);
+      this.#throttle.countInput(client, chunk.length);
       connection.onData(chunk);
     });
     socket.on("drain", () => connection.onDrain());

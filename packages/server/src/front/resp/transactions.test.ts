@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Connections } from "../../core/service/connection/index.ts";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
-import { processFacts, startResp } from "./index.ts";
+import { processServerInfo, startResp } from "./index.ts";
 
 /** Transactions of real clients over real sockets, against a fake node. */
 const HOST = "127.0.0.1";
@@ -12,7 +12,7 @@ let forwarding: Front;
 let cluster: Front;
 beforeAll(async () => {
   const node = new FakeNode({ shards: 3 });
-  const connections = new Connections(node, processFacts("0.1.0"));
+  const connections = new Connections(node, processServerInfo("0.1.0"));
   forwarding = await startResp(connections, { host: HOST, port: 0, redirect: false });
   cluster = await startResp(connections, { host: HOST, port: 0, redirect: true });
   node.map = new FakeNode({ shards: 3, nodes: [{ clusterPort: cluster.port }] }).map;

@@ -75,7 +75,7 @@ async function runExport(job: RdbJob, connections: Connections, signal: AbortSig
     expectToken(socket, token, () => {
       const connection = sockets.accept(socket);
       // The user's rules may have changed since SYNC arrived.
-      if (connection !== undefined) connection.user = job.user && connections.access.renewed(job.user);
+      if (connection !== undefined) connection.user = job.user && connections.access.latestVersionOf(job.user);
     });
   });
   server.maxConnections = PRIVATE_CONNECTIONS_MAX;

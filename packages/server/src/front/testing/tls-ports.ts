@@ -9,7 +9,7 @@ import { TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { startGrpc } from "../grpc/index.ts";
 import { startHttp } from "../http/index.ts";
 import type { Front } from "../listen.ts";
-import { processFacts, startResp } from "../resp/index.ts";
+import { processServerInfo, startResp } from "../resp/index.ts";
 
 export const HOST = "127.0.0.1";
 
@@ -26,7 +26,7 @@ export class Ports {
   readonly tls: TlsPort;
   readonly lines: Line[];
   readonly node: FakeNode = new FakeNode();
-  readonly connections: Connections = new Connections(this.node, { ...processFacts("0.1.0"), tls: true });
+  readonly connections: Connections = new Connections(this.node, { ...processServerInfo("0.1.0"), tls: true });
 
   private constructor(authority: TestAuthority, files: TlsFiles, tls: TlsPort, lines: Line[]) {
     this.authority = authority;

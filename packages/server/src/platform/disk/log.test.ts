@@ -32,7 +32,7 @@ function open(directory: string, options: LogOptions): Promise<Log> {
       throw error;
     },
   } as unknown as Env;
-  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onPressure: () => {} };
+  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
   const disk = openPlatformDisk(directory, env);
   return new Promise((resolve) => openLog(env, disk, options, handler, resolve));
 }
@@ -49,7 +49,7 @@ function append(log: Log, group: number, entries: readonly Entry[]): Promise<voi
   const hardState = { term: last.term, vote: replicaId(1), commit: index(last.index - 1) };
   return new Promise((resolve) => {
     log.append(groupId(group), hardState, entries, resolve);
-    log.flush();
+    log.startWrite();
   });
 }
 

@@ -62,7 +62,7 @@ export interface DatabaseOptions {
 }
 
 /** A piece of a batch that has been copied into the module's memory. `write` frees it. */
-export interface StagedPiece {
+export interface CopiedPiece {
   readonly address: number;
   readonly length: number;
 }
@@ -160,7 +160,7 @@ export class Database {
    * Copies a piece of a batch into the module. A buffer that waited for the rest of its batch would reach V8's old
    * generation, and stay in memory long after the write.
    */
-  stage(piece: Uint8Array): StagedPiece {
+  copyPiece(piece: Uint8Array): CopiedPiece {
     const at = this.#exports.malloc(piece.length) >>> 0;
     assert(at !== 0, "a batch fits into the engine's memory");
     this.#bytes().set(piece, at);
@@ -171,7 +171,7 @@ export class Database {
    * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as
    * with `rotate`. They are durable once that log is the oldest. Nothing else may be written until then.
    */
-  write(pieces: readonly (Uint8Array | StagedPiece)[], rows: number, asTable = false): void {
+  write(pieces: readonly (Uint8Array | CopiedPiece)[], rows: number, asTable = false): void {
     let length = BATCH_HEAD_BYTES;
     for (const piece of pieces) length += piece.length;
     const at = this.#exports.newBatch(length) >>> 0;

@@ -45,7 +45,7 @@ const tablesIn = async (path: string): Promise<string[]> =>
 async function writeOverlappingTables(engine: Engine, count: number): Promise<void> {
   for (let n = 0; n < count; n += 1) {
     await write(engine, { a: `${n}`, b: `${n}` });
-    await new Promise<void>((resolve) => engine.flushMemtable(resolve));
+    await new Promise<void>((resolve) => engine.writeMemtable(resolve));
   }
 }
 

@@ -153,7 +153,7 @@ export class LevelEngine implements Engine {
     this.#watcher.onCorruption(damages, () => this.#send({ kind: "resume" }));
   }
 
-  flushMemtable(done: () => void): void {
+  writeMemtable(done: () => void): void {
     this.#request({ kind: "settle" }, () => done());
   }
 

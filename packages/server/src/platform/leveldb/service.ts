@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import type { Database, DatabaseOptions, ReclaimStep, StagedPiece } from "./database.ts";
+import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import type { Reply, Request } from "./messages.ts";
 
 /** These requests are queued in order. Reads never wait. */
@@ -17,7 +17,7 @@ export class Service {
   readonly #reads: Read[] = [];
   readonly #writes: Write[] = [];
   /** The pieces of batches that have not been written yet, by batch number. */
-  readonly #pieces: Map<number, StagedPiece[]> = new Map();
+  readonly #pieces: Map<number, CopiedPiece[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
   /** These requests complete when all logs older than `log` have been flushed into tables. */
   readonly #settling: { readonly id: number; readonly log: number }[] = [];
@@ -38,13 +38,13 @@ export class Service {
 
   /** The bytes of a piece are copied during the call. */
   take(request: Request): void {
-    if (request.kind === "piece") this.#piecesOf(request.batch).push(this.#database.stage(request.bytes));
+    if (request.kind === "piece") this.#piecesOf(request.batch).push(this.#database.copyPiece(request.bytes));
     else if (request.kind === "write" || request.kind === "settle" || request.kind === "close")
       this.#writes.push(request);
     else this.#reads.push(request);
   }
 
-  #piecesOf(batch: number): StagedPiece[] {
+  #piecesOf(batch: number): CopiedPiece[] {
     const pieces = this.#pieces.get(batch) ?? [];
     this.#pieces.set(batch, pieces);
     return pieces;

@@ -133,7 +133,7 @@ test("three nodes over loopback: messages of all sizes, then one leaves", async 
   ] as const) {
     const before = to.messages.length;
     for (const [i, size] of sizes.entries()) from.peers?.send(to.id, new Uint8Array(size).fill(i + 1));
-    from.peers?.flush();
+    from.peers?.writeQueued();
     await to.events.until(() => to.messages.length === before + sizes.length);
     for (const [i, size] of sizes.entries()) {
       const got = to.messages[before + i] as Uint8Array;

@@ -89,7 +89,7 @@ test("peers find each other over TLS; a node that is gone is noticed at once", a
   const [a, b, d] = nodes as [RealNode, RealNode, RealNode];
   const sizes = [0, 1, 70_000, 8_500_000];
   for (const size of sizes) a.peers?.send(b.id, new Uint8Array(size));
-  a.peers?.flush();
+  a.peers?.writeQueued();
   await b.events.until(() => b.messages.length === sizes.length);
   expect(b.messages.map((message) => message.length)).toEqual(sizes);
   b.stop();

@@ -165,7 +165,7 @@ export class WorkingStore {
         }
       }
       this.states.push(state);
-      keyspace.applied(index(version));
+      keyspace.setAppliedIndex(index(version));
     });
   }
 

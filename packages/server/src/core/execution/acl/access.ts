@@ -2,9 +2,9 @@ import { latin1 } from "../../base/index.ts";
 import { AccessLog } from "./access-log.ts";
 import { PASSWORD_BYTES_MAX } from "./rules.ts";
 import { constantTimeEqual, type Secrets } from "./secrets.ts";
-import { DEFAULT_USER, DEFAULT_USER_RULES, readUser, type StoredUser, type User } from "./user.ts";
+import { DEFAULT_USER, DEFAULT_USER_RULES, parseUser, type StoredUser, type User } from "./user.ts";
 
-const DEFAULT: User = readUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
+const DEFAULT: User = parseUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
 
 /** The ACL users of a node, as the cluster map defines them, and the authentication of clients. */
 export class Access {
@@ -12,7 +12,7 @@ export class Access {
   readonly #secrets: Secrets;
   #stored: readonly StoredUser[] | undefined;
   #users: ReadonlyMap<string, User> = new Map([[DEFAULT_USER, DEFAULT]]);
-  #current = false;
+  #areUsersLoaded = false;
   #gaveUp = false;
   #waiting: (() => void)[] = [];
 
@@ -29,8 +29,8 @@ export class Access {
    * known passwords are accepted, but no client is admitted without a password, because one may have been set in the
    * meantime.
    */
-  get current(): boolean {
-    return this.#current;
+  get areUsersLoaded(): boolean {
+    return this.#areUsersLoaded;
   }
 
   /** The users, sorted by name. */
@@ -42,75 +42,75 @@ export class Access {
    * Installs a user list. Returns false if nothing changed. A user whose rules are unchanged keeps its object identity.
    */
   update(stored: readonly StoredUser[] | undefined, current: boolean): boolean {
-    if (stored === this.#stored && current === this.#current) return false;
-    this.#current = current;
+    if (stored === this.#stored && current === this.#areUsersLoaded) return false;
+    this.#areUsersLoaded = current;
     this.#stored = stored;
     const users = new Map<string, User>([
-      [DEFAULT_USER, this.#kept({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES })],
+      [DEFAULT_USER, this.#parseIfChanged({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES })],
     ]);
-    for (const one of stored ?? []) users.set(one.name, this.#kept(one));
+    for (const one of stored ?? []) users.set(one.name, this.#parseIfChanged(one));
     this.#users = new Map([...users].sort(([left], [right]) => (left < right ? -1 : 1)));
-    if (!this.undecided) this.#decided();
+    if (!this.isAwaitingUsers) this.#releaseWaiting();
     return true;
   }
 
-  #kept(stored: StoredUser): User {
+  #parseIfChanged(stored: StoredUser): User {
     const known = this.#users.get(stored.name);
-    return known?.rules === stored.rules ? known : readUser(stored);
+    return known?.rules === stored.rules ? known : parseUser(stored);
   }
 
   /**
    * The user of a connection that has not authenticated. Undefined if the client must authenticate, or wait until
    * `current`.
    */
-  get initial(): User | undefined {
-    return this.#current ? this.lastInitial : undefined;
+  get anonymousUser(): User | undefined {
+    return this.#areUsersLoaded ? this.lastKnownAnonymousUser : undefined;
   }
 
   /** True if the users are not yet `current`, and clients without a password may be admitted once they are. */
-  get mayBeOpen(): boolean {
-    return !this.#current && this.lastInitial !== undefined;
+  get isAnonymousAccessUnknown(): boolean {
+    return !this.#areUsersLoaded && this.lastKnownAnonymousUser !== undefined;
   }
 
   /**
    * True if a client without a password should wait: the node has just started and expects to learn the current users
    * soon.
    */
-  get undecided(): boolean {
-    return !this.#gaveUp && this.mayBeOpen;
+  get isAwaitingUsers(): boolean {
+    return !this.#gaveUp && this.isAnonymousAccessUnknown;
   }
 
   /** Calls `decided` as soon as `undecided` is false. The caller must limit the number of waiting callbacks. */
-  whenDecided(decided: () => void): void {
-    if (this.undecided) this.#waiting.push(decided);
-    else decided();
+  afterAwaitingUsers(callback: () => void): void {
+    if (this.isAwaitingUsers) this.#waiting.push(callback);
+    else callback();
   }
 
   /**
    * Stops waiting for the current users and releases all waiting clients. Returns false if there was nothing to wait
    * for.
    */
-  giveUp(): boolean {
-    if (!this.undecided) return false;
+  stopAwaitingUsers(): boolean {
+    if (!this.isAwaitingUsers) return false;
     this.#gaveUp = true;
-    this.#decided();
+    this.#releaseWaiting();
     return true;
   }
 
-  #decided(): void {
+  #releaseWaiting(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const decided of waiting) decided();
+    for (const callback of waiting) callback();
   }
 
   /** Like `initial`, but based on the last known users. Use it only for the node's status, never for client data. */
-  get lastInitial(): User | undefined {
+  get lastKnownAnonymousUser(): User | undefined {
     const user = this.#users.get(DEFAULT_USER) as User;
     return user.enabled && user.nopass ? user : undefined;
   }
 
   /** Returns the current version of a user after a change, or undefined if the user was deleted or disabled. */
-  renewed(user: User): User | undefined {
+  latestVersionOf(user: User): User | undefined {
     const now = this.#users.get(user.name);
     return now?.enabled === true ? now : undefined;
   }
@@ -123,7 +123,7 @@ export class Access {
     if (password.length > PASSWORD_BYTES_MAX) return undefined;
     const hash = this.#secrets.sha256Hex(password);
     const user = this.#users.get(latin1(name));
-    let right = this.#current && user?.nopass === true;
+    let right = this.#areUsersLoaded && user?.nopass === true;
     for (const known of user?.passwords ?? []) {
       // Compare with every password, so that timing does not reveal which one matched.
       if (constantTimeEqual(known, hash)) right = true;

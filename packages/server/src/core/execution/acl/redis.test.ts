@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, utf8Bytes } from "../../base/index.ts";
 import { allCommands, type CommandSpec, categoriesOf, commandByName, findSubcommand } from "../commands/index.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
-import { denialOf, readUser, type User } from "./index.ts";
+import { denialOf, parseUser, type User } from "./index.ts";
 import { rulesOf } from "./testing/rules.ts";
 
 /** Gives the same rules to Redis and to sherd, and compares what each allows. */
@@ -141,7 +141,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
             }
             expect(ours).toBe(theirs);
           }
-          const user = readUser({ name: "u", rules: rulesOf(["off", ...accepted].join(" ")) });
+          const user = parseUser({ name: "u", rules: rulesOf(["off", ...accepted].join(" ")) });
           for (const argv of commands) {
             const theirs = text(await redis.value(["ACL", "DRYRUN", "u", ...argv]));
             expect(oursAllows(user, argv), `${accepted.join(" ")}: ${argv.join(" ")} (Redis: ${theirs})`).toBe(

@@ -9,7 +9,7 @@ import {
   hashPasswordModifier,
   hasPasswords,
   parseAclFile,
-  readUser,
+  parseUser,
   type StoredUser,
 } from "./index.ts";
 import { rulesOf, testSecrets } from "./testing/rules.ts";
@@ -45,7 +45,7 @@ test("read and write permissions for the same key pattern combine", () => {
 test("read and write permissions for all keys allow further patterns, and the rules still parse", () => {
   for (const said of ["%RW~* ~foo", "%R~* %W~* ~foo"]) {
     const rules = rulesOf(`on nopass +get ${said}`);
-    expect(readUser({ name: "a", rules })).toMatchObject({ enabled: true, keys: { length: 2 } });
+    expect(parseUser({ name: "a", rules })).toMatchObject({ enabled: true, keys: { length: 2 } });
     expect(changeRules(rules, ["off"])).toHaveProperty("rules");
   }
 });
@@ -78,15 +78,15 @@ test("no message and no rule quotes a password", () => {
 });
 
 test("a category grants the commands of its family", () => {
-  const { commands } = readUser({ name: "a", rules: rulesOf("+@hyperloglog") });
+  const { commands } = parseUser({ name: "a", rules: rulesOf("+@hyperloglog") });
   expect([...commands].map(({ name }) => name)).toEqual(["pfadd", "pfcount", "pfmerge"]);
 });
 
 test("rules from a newer version: unknown commands are ignored, and any other unknown rule disables the user", () => {
-  const newer = readUser({ name: "a", rules: "on nopass ~* &* -@all +get +futurecommand" });
+  const newer = parseUser({ name: "a", rules: "on nopass ~* &* -@all +get +futurecommand" });
   expect([...newer.commands].map(({ name }) => name)).toEqual(["get"]);
   expect(newer.enabled).toBe(true);
-  const unreadable = readUser({ name: "a", rules: "on nopass ~* &* +@all (selector)" });
+  const unreadable = parseUser({ name: "a", rules: "on nopass ~* &* +@all (selector)" });
   expect(unreadable).toMatchObject({ enabled: false, unrestricted: false });
   expect(changeRules("on (selector) +@all", ["-get"])).toHaveProperty("problem");
 });
@@ -147,7 +147,7 @@ test("property: the last rule for a command wins", () => {
       const get = commandByName(utf8Bytes("get"));
       if (get === undefined) throw new Error("there is GET");
       const last = rules.filter((text) => /@all|@read|\Wget/.test(text)).at(-1);
-      const user = readUser({ name: "a", rules: applied(rules) });
+      const user = parseUser({ name: "a", rules: applied(rules) });
       expect(user.commands.has(get)).toBe(last?.startsWith("+") === true);
     }),
   );
@@ -184,14 +184,14 @@ test("hasPasswords is true only if no command can run without a password", () =>
 test("a client is authenticated as its user", () => {
   const access = new Access(testSecrets);
   expect(access.update(undefined, true)).toBe(true);
-  expect(access.initial).toMatchObject({ name: "default", unrestricted: true });
+  expect(access.anonymousUser).toMatchObject({ name: "default", unrestricted: true });
   const enter = (name: string, password: string): string | undefined =>
     access.authenticate(utf8Bytes(name), utf8Bytes(password))?.name;
   expect(enter("default", "anything")).toBe("default");
   expect(enter("alice", "pw")).toBeUndefined();
   const alice: StoredUser = { name: "alice", rules: rulesOf("on >pw >two +get ~*") };
   expect(access.update([alice, { name: "default", rules: rulesOf("off nopass") }], true)).toBe(true);
-  expect(access.initial).toBeUndefined();
+  expect(access.anonymousUser).toBeUndefined();
   expect([enter("alice", "pw"), enter("alice", "two"), enter("alice", "PW"), enter("alice", "")]).toEqual([
     "alice",
     "alice",
@@ -206,26 +206,30 @@ test("until the users are current, the last known passwords work and no client i
   const access = new Access(testSecrets);
   const enter = (name: string, password: string): string | undefined =>
     access.authenticate(utf8Bytes(name), utf8Bytes(password))?.name;
-  expect([access.current, access.initial, access.lastInitial?.name, access.mayBeOpen]).toEqual([
-    false,
-    undefined,
-    "default",
-    true,
-  ]);
+  expect([
+    access.areUsersLoaded,
+    access.anonymousUser,
+    access.lastKnownAnonymousUser?.name,
+    access.isAnonymousAccessUnknown,
+  ]).toEqual([false, undefined, "default", true]);
   const alice: StoredUser = { name: "alice", rules: rulesOf("on >pw +get ~*") };
   const guest: StoredUser = { name: "guest", rules: rulesOf("on nopass +get ~*") };
   access.update([alice, guest], false);
   expect(["alice", "guest", "default"].map((name) => enter(name, "pw"))).toEqual(["alice", undefined, undefined]);
-  expect([access.initial, access.mayBeOpen]).toEqual([undefined, true]);
+  expect([access.anonymousUser, access.isAnonymousAccessUnknown]).toEqual([undefined, true]);
   // Whatever is heard: default has a password, as it had last.
   const closed: StoredUser = { name: "default", rules: rulesOf("on >secret +@all ~*") };
   access.update([alice, guest, closed], false);
-  expect([access.initial, access.mayBeOpen, enter("default", "secret")]).toEqual([undefined, false, "default"]);
+  expect([access.anonymousUser, access.isAnonymousAccessUnknown, enter("default", "secret")]).toEqual([
+    undefined,
+    false,
+    "default",
+  ]);
   const users = [alice, guest];
   access.update(users, false);
   expect(access.update(users, true)).toBe(true);
   expect(["alice", "guest", "default"].map((name) => enter(name, "pw"))).toEqual(["alice", "guest", "default"]);
-  expect([access.initial?.name, access.mayBeOpen]).toEqual(["default", false]);
+  expect([access.anonymousUser?.name, access.isAnonymousAccessUnknown]).toEqual(["default", false]);
   expect(access.update(users, true)).toBe(false);
 });
 
@@ -239,11 +243,11 @@ test("a user whose rules are unchanged keeps its object identity", () => {
   const [alice, bob] = ["alice", "bob"].map((name) => access.users.get(name));
   if (alice === undefined || bob === undefined) throw new Error("there are both");
   access.update(list("on +set"), true);
-  expect(access.renewed(alice)).toBe(alice);
-  expect(access.renewed(bob)).not.toBe(bob);
+  expect(access.latestVersionOf(alice)).toBe(alice);
+  expect(access.latestVersionOf(bob)).not.toBe(bob);
   access.update(list("off"), true);
-  expect(access.renewed(bob)).toBeUndefined();
+  expect(access.latestVersionOf(bob)).toBeUndefined();
   access.update([], true);
-  expect(access.renewed(alice)).toBeUndefined();
+  expect(access.latestVersionOf(alice)).toBeUndefined();
   expect(latin1(utf8Bytes([...access.users.keys()].join()))).toBe("default");
 });

@@ -51,7 +51,7 @@ export const DEFAULT_USER_RULES = "on nopass ~* &* +@all";
 const UNREADABLE_RULES = "off resetchannels -@all";
 
 /** Parses a stored user. Rules that another version wrote and this version cannot parse disable the user. */
-export function readUser({ name, rules }: StoredUser): User {
+export function parseUser({ name, rules }: StoredUser): User {
   const read = Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules);
   return {
     name,
@@ -86,8 +86,8 @@ export function changeRules(
   return { rules: changed.toString() };
 }
 
-/** The user's rules without passwords, for permission checks that run elsewhere. `readUser` parses them. */
-export const rightsOf = ({ rules }: User): string =>
+/** The user's rules without passwords, for permission checks that run elsewhere. `parseUser` parses them. */
+export const rulesWithoutPasswords = ({ rules }: User): string =>
   rules
     .split(" ")
     .filter((rule) => !rule.startsWith("#") && rule !== "nopass")
@@ -104,5 +104,5 @@ export const userLine = ({ name, rules }: StoredUser): string => `user ${name} $
 /** True if no command can be run without a password. If `list` lacks the default user, that user is unrestricted. */
 export function hasPasswords(list: readonly StoredUser[]): boolean {
   if (!list.some(({ name }) => name === DEFAULT_USER)) return false;
-  return list.map(readUser).every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
+  return list.map(parseUser).every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
 }

@@ -4,9 +4,9 @@ import {
   ADMISSION_LIMITS,
   AdmissionControl,
   COOLDOWN_FACTOR,
+  FOREGROUND_REQUESTS_MIN,
   LONG_WORK_MS,
   type ScheduledWork,
-  SMALL_REQUESTS_MIN,
 } from "./index.ts";
 
 const { longBytes, memtableBytesMax, iterationMs, cooldownMsMax, writesBytesMax } = ADMISSION_LIMITS;
@@ -50,7 +50,7 @@ const work = (client: string, name: string, ms: number): ScheduledWork => ({
   },
 });
 const wait = (client: string, ms: number, count = 1, name = client): void => {
-  for (let n = 0; n < count; n += 1) admission.wait(work(client, name, ms), true);
+  for (let n = 0; n < count; n += 1) admission.enqueue(work(client, name, ms), true);
 };
 function pass(): string {
   taken = [];
@@ -59,7 +59,7 @@ function pass(): string {
 }
 /** Starts a period of foreground load. */
 function othersAsk(): void {
-  admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
+  admission.foregroundLoad.reads = FOREGROUND_REQUESTS_MIN;
   admission.foregroundLoad.tick(nowMs);
 }
 /** A connection with a waiting command, which is recorded when it starts. */
@@ -67,7 +67,7 @@ function connection(name: string, bytes: number): ScheduledWork & { ask(): boole
   const one = {
     client: name,
     ask(): boolean {
-      const begins = admission.begin(one, bytes);
+      const begins = admission.beginWrite(one, bytes);
       if (begins) taken.push(name);
       return begins;
     },
@@ -105,7 +105,7 @@ test("work that needs several time slices gets them consecutively and is charged
       left -= 1;
       return left === 0;
     };
-    admission.wait({ client, runTimeSlice }, true);
+    admission.enqueue({ client, runTimeSlice }, true);
   };
   for (const client of ["a", "b"]) inParts(client, 3);
   inParts("a", 1);
@@ -136,11 +136,11 @@ test("new clients cannot starve a client that was served", () => {
 
 test("cheap work queued after a client's expensive work shares its time slice", () => {
   wait("a", 0.5);
-  for (let n = 0; n < 5; n += 1) admission.wait(work("a", "get", 0.01), false);
+  for (let n = 0; n < 5; n += 1) admission.enqueue(work("a", "get", 0.01), false);
   wait("b", 0.5);
-  expect(admission.holds("a")).toBe(true);
+  expect(admission.hasQueuedWork("a")).toBe(true);
   expect(pass()).toBe("a get get get get get b");
-  expect(admission.holds("a")).toBe(false);
+  expect(admission.hasQueuedWork("a")).toBe(false);
 });
 
 test("under foreground load, long work waits for a cooldown after long work, and short work continues", () => {
@@ -170,7 +170,7 @@ test("synchronous work has a time budget per iteration; beyond it, callers queue
     const one: ScheduledWork = {
       client,
       runTimeSlice(): boolean {
-        admission.run(one, () => {
+        admission.runIfAdmitted(one, () => {
           nowMs += iterationMs;
           taken.push(client);
         });
@@ -188,12 +188,12 @@ test("expensive writes in flight are limited; later writes wait in order, howeve
   const [a, b, c] = [connection("a", writesBytesMax), connection("b", longBytes), connection("c", 1)];
   expect([a.ask(), b.ask(), c.ask(), b.ask()]).toEqual([true, false, false, false]);
   expect(pass()).toBe("");
-  admission.end(writesBytesMax);
+  admission.endWrite(writesBytesMax);
   expect(pass()).toBe("b c");
   expect(connection("large", 10 * writesBytesMax).ask()).toBe(false);
-  admission.end(longBytes);
+  admission.endWrite(longBytes);
   expect(pass()).toBe("");
-  admission.end(1);
+  admission.endWrite(1);
   expect(pass()).toBe("large");
 });
 
@@ -224,11 +224,11 @@ test("removed work no longer waits, even if it is removed during a time slice", 
       return true;
     },
   };
-  admission.wait(leaving, false);
+  admission.enqueue(leaving, false);
   wait("a", 0, 3);
   wait("b", 0, 1);
   expect(pass()).toBe("b again");
-  expect(admission.holds("a")).toBe(false);
+  expect(admission.hasQueuedWork("a")).toBe(false);
 });
 
 test("property: nothing is lost or run twice, each client's order holds, and waiting is bounded by a fair share", () => {

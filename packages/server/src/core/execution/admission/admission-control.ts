@@ -1,4 +1,4 @@
-import { mark } from "../../base/index.ts";
+import { coverageProbe } from "../../base/index.ts";
 import { FairQueue, type ScheduledWork } from "./fair-queue.ts";
 import { ForegroundLoad } from "./foreground-load.ts";
 import { ADMISSION_LIMITS, type AdmissionLimits, COOLDOWN_FACTOR, LONG_WORK_MS, TIME_SLICE_MS } from "./limits.ts";
@@ -32,7 +32,7 @@ export class AdmissionControl {
   /** The work that holds the current time slice, until it calls `run` or `begin`. */
   #admitted: ScheduledWork | undefined;
   /** Work that `run` or `begin` has deferred and that is still waiting. */
-  readonly #refused: Set<ScheduledWork> = new Set();
+  readonly #deferred: Set<ScheduledWork> = new Set();
   /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
   #cooldownUntilMs = 0;
@@ -56,13 +56,13 @@ export class AdmissionControl {
   }
 
   /** True if the client has waiting work. Its later requests must then wait too, to preserve their order. */
-  holds(client: unknown): boolean {
-    return this.#queue.holds(client);
+  hasQueuedWork(client: unknown): boolean {
+    return this.#queue.hasQueuedWork(client);
   }
 
   /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
-  wait(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
-    mark("admission: work waits for a time slice");
+  enqueue(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
+    coverageProbe("admission: work waits for a time slice");
     this.#queue.add({ turn, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
     // Needed even during an iteration, whose time slices may already be over.
     this.#deps.env.requestIteration();
@@ -72,15 +72,15 @@ export class AdmissionControl {
    * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller
    * should retry.
    */
-  run<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
-    if (this.#isAdmitted(turn)) return work();
-    if (this.#queue.current !== undefined || this.#refused.size > 0 || this.#usedMs >= this.limits.iterationMs) {
-      this.#refuse(turn, 0);
+  runIfAdmitted<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
+    if (this.#takeAdmission(turn)) return work();
+    if (this.#queue.current !== undefined || this.#deferred.size > 0 || this.#usedMs >= this.limits.iterationMs) {
+      this.#defer(turn, 0);
       return undefined;
     }
     const beganMs = this.#deps.env.monotonicMs();
     const result = work();
-    this.#took(beganMs);
+    this.#recordElapsed(beganMs);
     return result;
   }
 
@@ -88,14 +88,14 @@ export class AdmissionControl {
    * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
    * `runTimeSlice` is called when the caller should retry.
    */
-  begin(turn: ScheduledWork, bytes: number): boolean {
-    if (this.#isAdmitted(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
+  beginWrite(turn: ScheduledWork, bytes: number): boolean {
+    if (this.#takeAdmission(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
     else if (
-      this.#refused.size > 0 ||
+      this.#deferred.size > 0 ||
       (bytes >= this.limits.longBytes && this.#isCoolingDown()) ||
       !this.#hasCapacityFor(bytes)
     ) {
-      this.#refuse(turn, bytes);
+      this.#defer(turn, bytes);
       return false;
     }
     this.#inFlightBytes += bytes;
@@ -104,7 +104,7 @@ export class AdmissionControl {
   }
 
   /** Call when an admitted write has finished, whatever its outcome. */
-  end(bytes: number): void {
+  endWrite(bytes: number): void {
     this.#inFlightBytes -= bytes;
     this.foregroundLoad.expensiveWrites += 1;
     this.#startCooldown(bytes * MS_PER_BYTE);
@@ -121,31 +121,31 @@ export class AdmissionControl {
    * used.
    */
   runIteration(): void {
-    for (let position = this.#next(); position >= 0; position = this.#next()) {
+    for (let position = this.#nextPosition(); position >= 0; position = this.#nextPosition()) {
       this.#runTimeSlice(position);
       if (this.#usedMs >= this.limits.iterationMs) break;
     }
     this.#usedMs = 0;
-    this.#queue.forget();
+    this.#queue.forgetIdleClients();
     // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
     // tick.
-    if (this.#next() >= 0) this.#deps.env.requestIteration();
+    if (this.#nextPosition() >= 0) this.#deps.env.requestIteration();
   }
 
-  #isAdmitted(turn: ScheduledWork): boolean {
+  #takeAdmission(turn: ScheduledWork): boolean {
     const admitted = this.#admitted === turn;
     if (admitted) this.#admitted = undefined;
     return admitted;
   }
 
-  #refuse(turn: ScheduledWork, bytes: number): void {
-    if (this.#refused.has(turn)) return;
-    this.#refused.add(turn);
-    this.wait(turn, bytes > 0, bytes);
+  #defer(turn: ScheduledWork, bytes: number): void {
+    if (this.#deferred.has(turn)) return;
+    this.#deferred.add(turn);
+    this.enqueue(turn, bytes > 0, bytes);
   }
 
   /** Returns the queue position of the next client to run, or -1 if none may start now. */
-  #next(): number {
+  #nextPosition(): number {
     if (this.#queue.isEmpty) return -1;
     const isCoolingDown = this.#isCoolingDown();
     let isFull = false;
@@ -158,14 +158,14 @@ export class AdmissionControl {
   }
 
   #runTimeSlice(position: number): void {
-    const client = this.#queue.begin(position);
+    const client = this.#queue.beginSlice(position);
     const beganMs = this.#deps.env.monotonicMs();
     let tookMs = 0;
     let continues = false;
     do {
       const waiting = client.waiting.shift();
       if (waiting === undefined) break;
-      this.#refused.delete(waiting.turn);
+      this.#deferred.delete(waiting.turn);
       this.#admitted = waiting.turn;
       const isOver = waiting.turn.runTimeSlice(
         this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY,
@@ -178,11 +178,11 @@ export class AdmissionControl {
       continues = true;
       break;
     } while (tookMs < TIME_SLICE_MS && client.waiting[0]?.isExpensive === false);
-    this.#took(beganMs);
-    this.#queue.end(tookMs, continues);
+    this.#recordElapsed(beganMs);
+    this.#queue.endSlice(tookMs, continues);
   }
 
-  #took(beganMs: number): void {
+  #recordElapsed(beganMs: number): void {
     const tookMs = this.#deps.env.monotonicMs() - beganMs;
     this.#usedMs += tookMs;
     this.#startCooldown(tookMs);
@@ -207,7 +207,7 @@ export class AdmissionControl {
     if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
     const beganMs = env.monotonicMs();
     if (!this.foregroundLoad.isActive(beganMs)) return true;
-    mark("admission: writes wait for a flush");
+    coverageProbe("admission: writes wait for a flush");
     this.#flushing = true;
     store.flush(() => {
       this.#flushing = false;

@@ -41,7 +41,7 @@ export class FairQueue {
   /** The clients with waiting work, in the order in which they will run. */
   #queue: Client[] = [];
   /** The virtual time at which new clients start. */
-  #beginMs = 0;
+  #virtualNowMs = 0;
   /** The client whose time slice is running. It is not in the queue meanwhile. */
   #current: Client | undefined;
 
@@ -53,7 +53,7 @@ export class FairQueue {
     return this.#current;
   }
 
-  holds(client: unknown): boolean {
+  hasQueuedWork(client: unknown): boolean {
     return this.#queue.length > 0 && (this.#clients.get(client)?.waiting.length ?? 0) > 0;
   }
 
@@ -66,7 +66,7 @@ export class FairQueue {
     }
     client.waiting.push(waiting);
     if (client === this.#current || client.waiting.length > 1) return;
-    client.virtualMs = Math.max(client.virtualMs, this.#beginMs);
+    client.virtualMs = Math.max(client.virtualMs, this.#virtualNowMs);
     this.#enqueue(client);
   }
 
@@ -81,11 +81,11 @@ export class FairQueue {
   }
 
   /** Starts the time slice of the client at this position. */
-  begin(position: number): Client {
+  beginSlice(position: number): Client {
     const [client] = this.#queue.splice(position, 1) as [Client];
     // A client that overtakes others must not advance the virtual time, or new clients would wait for their entire
     // backlog.
-    if (position === 0) this.#beginMs = Math.max(this.#beginMs, client.virtualMs);
+    if (position === 0) this.#virtualNowMs = Math.max(this.#virtualNowMs, client.virtualMs);
     this.#current = client;
     return client;
   }
@@ -94,7 +94,7 @@ export class FairQueue {
   charge(tookMs: number): void {
     if (this.#current === undefined) return;
     this.#current.virtualMs += tookMs;
-    this.#beginMs += tookMs / (NEW_CLIENT_PRIORITY * (this.#queue.length + 1));
+    this.#virtualNowMs += tookMs / (NEW_CLIENT_PRIORITY * (this.#queue.length + 1));
   }
 
   /**
@@ -102,7 +102,7 @@ export class FairQueue {
    * that is equally due. Otherwise many multi-slice jobs would interleave, and each would take as long as all of them
    * together.
    */
-  end(tookMs: number, continues: boolean): void {
+  endSlice(tookMs: number, continues: boolean): void {
     const client = this.#current as Client;
     client.unchargedMs += tookMs;
     if (!continues) {
@@ -114,11 +114,11 @@ export class FairQueue {
   }
 
   /** Occasionally drops idle clients whose virtual time is not ahead of that of a new client. */
-  forget(): void {
+  forgetIdleClients(): void {
     if (this.#queue.length === 0 && this.#clients.size > 0) this.#clients.clear();
     if (this.#clients.size < 2 * this.#queue.length + REMEMBERED_CLIENTS_MIN) return;
     for (const [key, { waiting, virtualMs }] of this.#clients)
-      if (waiting.length === 0 && virtualMs <= this.#beginMs) this.#clients.delete(key);
+      if (waiting.length === 0 && virtualMs <= this.#virtualNowMs) this.#clients.delete(key);
   }
 
   /**

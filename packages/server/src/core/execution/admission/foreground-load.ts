@@ -1,4 +1,4 @@
-import { FOREGROUND_LOAD_MS, SMALL_REQUESTS_MIN } from "./limits.ts";
+import { FOREGROUND_LOAD_MS, FOREGROUND_REQUESTS_MIN } from "./limits.ts";
 
 /**
  * Tracks foreground load: whether cheap requests are arriving. Expensive work is throttled only when it would delay
@@ -20,7 +20,7 @@ export class ForegroundLoad {
   tick(nowMs: number): void {
     const writes = Math.max(0, this.entries - this.expensiveWrites);
     // Keep the state for a while: clients that are delayed by long work send no new requests.
-    if (this.reads + writes >= SMALL_REQUESTS_MIN) this.#untilMs = nowMs + FOREGROUND_LOAD_MS;
+    if (this.reads + writes >= FOREGROUND_REQUESTS_MIN) this.#untilMs = nowMs + FOREGROUND_LOAD_MS;
     this.reads = 0;
     this.entries = 0;
     this.expensiveWrites = 0;

@@ -65,9 +65,9 @@ export const COOLDOWN_FACTOR = 3;
  * The cost of writing a large value, as a multiple of the cost of reading it. Every replica copies the value and writes
  * it to the engine's log and then to an SSTable.
  */
-export const LONG_WRITE_TIMES = 4;
+export const LARGE_WRITE_COST_FACTOR = 4;
 /** A node is under foreground load if it handles at least this many cheap requests in one tick. */
-export const SMALL_REQUESTS_MIN = 3;
+export const FOREGROUND_REQUESTS_MIN = 3;
 /** Foreground load is assumed to continue for this long after such a tick. */
 export const FOREGROUND_LOAD_MS = 500;
 

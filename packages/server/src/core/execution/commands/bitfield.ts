@@ -17,12 +17,19 @@ import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { BITFIELD } from "./events/key-rules.ts";
-import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
+import { parseAnyInteger, parseShortInteger, toNumberIfSafe } from "./integer-text.ts";
 import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
-import { checksWithLimit, growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "./types.ts";
+import {
+  checksWithLimit,
+  growsTooLong,
+  isString,
+  putWritablePayload,
+  WRONG_TYPE,
+  writablePayload,
+} from "./string-row.ts";
+import { ABORTED, type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "./types.ts";
 
 const INVALID_TYPE = err(
   "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -83,7 +90,7 @@ function operationsOf(args: readonly Uint8Array[], bytesMax = STRING_BYTES_MAX):
     if (type === undefined) return INVALID_TYPE;
     const offset = offsetOf(args[at + 2] as Uint8Array, type, bytesMax);
     if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
-    const value = kind === "get" ? 0 : parseWhole(args[at + 3] as Uint8Array);
+    const value = kind === "get" ? 0 : parseAnyInteger(args[at + 3] as Uint8Array);
     if (value === undefined) return NOT_AN_INTEGER;
     operations.push({ kind, type, offset, value, overflow });
     at += kind === "get" ? 3 : 4;
@@ -118,12 +125,12 @@ function execute(bytes: Uint8Array, operation: Operation): Reply {
   if (type.bits <= NARROW_BITS_MAX && typeof value === "number" && !isHuge)
     return executeNarrow(bytes, operation, value);
   const before = readField(bytes, offset, type);
-  if (kind === "get") return { type: "integer", value: exact(before) };
+  if (kind === "get") return { type: "integer", value: toNumberIfSafe(before) };
   const wide = BigInt(value);
   const after = fit(kind === "set" ? (isHuge ? BigInt.asUintN(64, wide) : wide) : before + wide, type, overflow);
   if (after === undefined) return NIL;
   writeField(bytes, offset, type.bits, after);
-  return { type: "integer", value: exact(kind === "set" ? before : after) };
+  return { type: "integer", value: toNumberIfSafe(kind === "set" ? before : after) };
 }
 
 /** Like `execute`, and calls `onChange` if the operation has changed its field. */
@@ -163,10 +170,10 @@ function executeInPages(
   return items.length === operations.length ? items : undefined;
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const operations = operationsOf(args);
   if (!Array.isArray(operations)) return operations as Reply;
@@ -177,15 +184,15 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
     const string = openToChange(context, slot, key, row);
     if (written > string.length) onChange?.();
     const items = executeInPages(string, operations, onChange);
-    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return CACHE_MISS;
+    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return ABORTED;
     return { type: "array", items };
   }
   const before = row === null ? EMPTY_BYTES : row.payload;
   if (written === 0) return { type: "array", items: operations.map((one) => execute(before, one)) };
-  const payload = toChange(context, row, Math.max(before.length, written));
+  const payload = writablePayload(context, row, Math.max(before.length, written));
   if (written > before.length) onChange?.();
   const items = operations.map((one) => executeNoting(payload, one, onChange));
-  putChanged(context, slot, key, row, payload);
+  putWritablePayload(context, slot, key, row, payload);
   return { type: "array", items };
 }
 

@@ -11,9 +11,9 @@ import { integer } from "./replies.ts";
 import { openPaged, stringLength } from "./string-pages.ts";
 import { isInverted, rangeWithin } from "./string-range.ts";
 import { isString, WRONG_TYPE } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
-type Answer = Reply | typeof CACHE_MISS;
+type Answer = Reply | typeof ABORTED;
 
 const BIT_ARGUMENT = err("The bit argument must be 1 or 0.");
 const NO_WORDS = new Int32Array(0);
@@ -145,7 +145,7 @@ function bitsWithin(length: number, range: Range): { from: number; to: number } 
 
 function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const range = rangeOf(args, 1, "end");
   if ("type" in range) return range;
@@ -154,9 +154,9 @@ function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[])
   if (bits === undefined) return ZERO;
   if (row.kind === RowKind.pagedString) {
     const ones = countInPages(openPaged(context, slot, args[0] as Uint8Array, row), bits.from, bits.to);
-    return ones === undefined ? CACHE_MISS : integer(ones);
+    return ones === undefined ? ABORTED : integer(ones);
   }
-  if (!context.charge((bits.to - bits.from) >> 3)) return CACHE_MISS;
+  if (!context.charge((bits.to - bits.from) >> 3)) return ABORTED;
   return integer(countOnes(row.payload, bits.from, bits.to));
 }
 
@@ -167,7 +167,7 @@ function checkCount(args: readonly Uint8Array[]): Reply | undefined {
 
 function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const bit = parseBit(args[1] as Uint8Array);
   const range = rangeOf(args, 2, "unit");
@@ -181,7 +181,7 @@ function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]):
   if (row.kind === RowKind.pagedString)
     found = findInPages(openPaged(context, slot, args[0] as Uint8Array, row), bit, bits.from, bits.to);
   else if (context.charge((bits.to - bits.from) >> 3)) found = findBit(row.payload, bit, bits.from, bits.to);
-  if (found === undefined) return CACHE_MISS;
+  if (found === undefined) return ABORTED;
   // The bits past the end of the string also count as zeros, unless the range has an explicit end.
   if (found < 0 && bit === 0 && args.length < 4) return integer(stringLength(row) * 8);
   return integer(found);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { BITOP_BYTES_MAX, LEVEL_2, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { fit, readField, writeField } from "./bitfield-value.ts";
 import { countOnes, findBit } from "./bitmap-count.ts";
-import { CACHE_MISS } from "./index.ts";
+import { ABORTED } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 function expectAll(table: readonly (readonly [string, string])[]): Rows {
@@ -197,7 +197,7 @@ test("a command that misses a row has no effect", () => {
     rows.ask("set a 1");
     rows.absent.add("gone");
     const [name, ...args] = line.split(" ");
-    expect(rows.run(name as string, ...args), line).toBe(CACHE_MISS);
+    expect(rows.run(name as string, ...args), line).toBe(ABORTED);
     expect([...rows.rows.keys()], line).toEqual(["a"]);
     expect(rows.ask("get a"), line).toBe('"1"');
   }

@@ -17,10 +17,10 @@ import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
-import { checksWithLimit, isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { checksWithLimit, isString, putString, putWritablePayload, WRONG_TYPE, writablePayload } from "./string-row.ts";
+import { ABORTED, type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
-type Answer = Reply | typeof CACHE_MISS;
+type Answer = Reply | typeof ABORTED;
 
 export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
@@ -53,7 +53,7 @@ export function parseBit(text: Uint8Array): 0 | 1 | undefined {
 function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
@@ -64,9 +64,9 @@ function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   const was = bitAt(before, offset);
   // An unchanged string need not be copied.
   if (bit !== was || at >= before.length) {
-    const payload = toChange(context, row, Math.max(before.length, at + 1));
+    const payload = writablePayload(context, row, Math.max(before.length, at + 1));
     payload[at] = withBit(payload[at] as number, offset, bit === 1);
-    putChanged(context, slot, key, row, payload);
+    putWritablePayload(context, slot, key, row, payload);
   }
   return was === 1 ? ONE : ZERO;
 }
@@ -85,11 +85,11 @@ function setBitInPage(
   const at = offset >>> 3;
   const string = openToChange(context, slot, key, row);
   const byte = string.read(at, at + 1);
-  if (byte === undefined) return CACHE_MISS;
+  if (byte === undefined) return ABORTED;
   const wasSet = bitAt(byte, offset & 7) === 1;
   if (isSet !== wasSet || at >= string.length) {
     byte[0] = withBit(byte[0] as number, offset, isSet);
-    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return CACHE_MISS;
+    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return ABORTED;
   }
   return wasSet ? ONE : ZERO;
 }
@@ -97,14 +97,14 @@ function setBitInPage(
 function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
   if (row === null) return ZERO;
   if (row.kind === RowKind.string) return bitAt(row.payload, offset) === 1 ? ONE : ZERO;
   const byte = openPaged(context, slot, key, row).read(offset >>> 3, (offset >>> 3) + 1);
-  if (byte === undefined) return CACHE_MISS;
+  if (byte === undefined) return ABORTED;
   return bitAt(byte, offset & 7) === 1 ? ONE : ZERO;
 }
 
@@ -281,9 +281,9 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (sum > BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
-  if (!isCached || !context.charge(sum * combination.costPerByte)) return CACHE_MISS;
+  if (!isCached || !context.charge(sum * combination.costPerByte)) return ABORTED;
   const sources = rows.map((row, at) => extentsOf(context, slot, args[at + 2] as Uint8Array, row));
-  if (!sources.every((source) => source !== undefined)) return CACHE_MISS;
+  if (!sources.every((source) => source !== undefined)) return ABORTED;
   if (longest === 0) {
     context.delete(slot, key);
     return ZERO;

@@ -13,7 +13,7 @@ import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
 import { MapPages } from "./testing/map-pages.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, OK, ONE, ZERO } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, NIL, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
 const spec = (name: string): CommandSpec => {
@@ -138,7 +138,7 @@ test("a command that misses a row has no effect", () => {
     const rows = new Rows();
     rows.run("set", "a", "1");
     rows.absent.add("gone");
-    expect(rows.run(name as string, ...args), name).toBe(CACHE_MISS);
+    expect(rows.run(name as string, ...args), name).toBe(ABORTED);
     expect([...rows.rows.keys()]).toEqual(["a"]);
   }
 });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LEVEL_1, latin1Bytes } from "../../base/index.ts";
 import { addDecimals, type Decimal, decimalText, parseDecimal } from "./decimal.ts";
-import { CACHE_MISS } from "./index.ts";
+import { ABORTED } from "./index.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -147,7 +147,7 @@ test("a command that misses a row has no effect", () => {
     const rows = new Rows();
     rows.absent.add("n");
     const [name, ...args] = line.split(" ");
-    expect(rows.run(name as string, ...args), line).toBe(CACHE_MISS);
+    expect(rows.run(name as string, ...args), line).toBe(ABORTED);
     expect(rows.rows.size, line).toBe(0);
   }
 });

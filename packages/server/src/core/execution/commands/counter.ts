@@ -4,13 +4,13 @@ import { addDecimals, decimalText, parseDecimal, rangeAt, TEXT_BYTES_MAX, ZERO }
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { emits } from "./events/rules.ts";
-import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
+import { INT64_MIN, isInt64, parseAnyInteger, parseInt64, parseShortInteger, toNumberIfSafe } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
 import { isString, putString, WRONG_TYPE } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "./types.ts";
 
-type Answer = Reply | typeof CACHE_MISS;
+type Answer = Reply | typeof ABORTED;
 
 const WOULD_OVERFLOW = err("increment or decrement would overflow");
 const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
@@ -34,10 +34,10 @@ function numberText(
 function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
   const key = keyBytes;
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const text = numberText(context, slot, key, row);
-  if (text === undefined) return CACHE_MISS;
+  if (text === undefined) return ABORTED;
   const expiresAtMs = row === null ? 0 : row.expiresAtMs;
   const before = text === null ? 0 : parseShortInteger(text);
   if (typeof by === "number" && !Number.isNaN(before)) {
@@ -51,16 +51,16 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
   const sum = large + BigInt(by);
   if (!isInt64(sum)) return WOULD_OVERFLOW;
   putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
-  return { type: "integer", value: exact(sum) };
+  return { type: "integer", value: toNumberIfSafe(sum) };
 }
 
 function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const text = numberText(context, slot, key, row);
-  if (text === undefined) return CACHE_MISS;
+  if (text === undefined) return ABORTED;
   const range = rangeAt(context.level);
   const before = text === null ? ZERO : parseDecimal(text, range);
   const by = parseDecimal(args[1] as Uint8Array, range);
@@ -121,9 +121,9 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keyUses: ["RW access update"],
     replies: ["integer"],
     events: emits("incrby"),
-    check: (args) => (parseWhole(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
+    check: (args) => (parseAnyInteger(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
     run(context, slot, args) {
-      const by = parseWhole(args[1] as Uint8Array);
+      const by = parseAnyInteger(args[1] as Uint8Array);
       return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, by);
     },
   },
@@ -142,13 +142,13 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     replies: ["integer"],
     events: emits("incrby"),
     check(args) {
-      const by = parseWhole(args[1] as Uint8Array);
+      const by = parseAnyInteger(args[1] as Uint8Array);
       if (by === undefined) return NOT_AN_INTEGER;
       // The negation of the smallest 64-bit integer overflows.
       return by === INT64_MIN ? DECREMENT_WOULD_OVERFLOW : undefined;
     },
     run(context, slot, args) {
-      const by = parseWhole(args[1] as Uint8Array);
+      const by = parseAnyInteger(args[1] as Uint8Array);
       return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, -by);
     },
   },

@@ -7,7 +7,7 @@ import { moves } from "./events/key-rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import { CACHE_MISS, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { ABORTED, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 /** From this format level on, databases other than 0 exist. */
 export const LEVEL_OF_DATABASES = 2;
@@ -47,11 +47,11 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
       const row = context.get(slot, key);
       const target = context.metadata(to, key);
-      if (row === undefined || target === undefined) return CACHE_MISS;
+      if (row === undefined || target === undefined) return ABORTED;
       if (row === null || target !== null) return ZERO;
       // A collection's pages are stored under its database, so they have to be copied.
       const moved = copyValue(context, slotFor(slot, key), row, slotFor(to, key));
-      if (moved === undefined) return CACHE_MISS;
+      if (moved === undefined) return ABORTED;
       context.put(
         to,
         key,

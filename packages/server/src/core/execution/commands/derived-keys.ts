@@ -1,4 +1,4 @@
-import { type GroupId, groupId, inAnySlots, SLOT_COUNT, type Slot, slot as toSlot } from "../../base/index.ts";
+import { type GroupId, groupId, SLOT_COUNT, type Slot, slot as toSlot, withMultiSlotFlag } from "../../base/index.ts";
 import { errorReply } from "./errors.ts";
 import type { DerivedKeys } from "./key-specs.ts";
 import { slotOfKey } from "./slots.ts";
@@ -42,7 +42,7 @@ export function slotWithDerivedKeys(
   derived: readonly DerivedKeys[],
   shardOf: ShardOf | undefined,
 ): Slot | Reply {
-  let isSpread = false;
+  let spansSlots = false;
   let isOnlyShard: boolean | undefined;
   for (const { option, prefix } of derived) {
     const other = slotOfPrefix(prefix);
@@ -50,7 +50,7 @@ export function slotWithDerivedKeys(
     if (shardOf === undefined) return spreadKeys(option);
     if (other === undefined) isOnlyShard ??= !hasOtherShards(shardOf);
     if (other === undefined ? isOnlyShard === false : shardOf(other) !== shardOf(slot)) return spreadKeys(option);
-    isSpread = true;
+    spansSlots = true;
   }
-  return isSpread ? inAnySlots(slot) : slot;
+  return spansSlots ? withMultiSlotFlag(slot) : slot;
 }

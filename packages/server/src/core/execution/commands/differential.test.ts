@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LEVEL_2, NO_PAGING, PAGING, type Paging, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
-import { CACHE_MISS } from "./index.ts";
+import { ABORTED } from "./index.ts";
 import {
   bitfields,
   bitmaps,
@@ -95,7 +95,7 @@ const sparse: fc.Arbitrary<Command> = fc.oneof(
 
 function ours(rows: Rows, [name, ...args]: Command): string {
   const reply = rows.run(name as string, ...args);
-  if (reply === CACHE_MISS) throw new Error("all rows are in memory");
+  if (reply === ABORTED) throw new Error("all rows are in memory");
   return inRedisWords(shown(reply));
 }
 

@@ -21,7 +21,7 @@ export const invalidExpireTime = (command: string): Reply => err(`invalid expire
  * Converts a time argument to an expiry in milliseconds of log time, which may be in the past or even negative. Returns
  * undefined if a row cannot store it. `nowMs` must be log time, so that every replica computes the same expiry.
  */
-export function expireMoment(value: number | bigint, form: ExpireForm, nowMs: number): number | undefined {
+export function toExpiryMs(value: number | bigint, form: ExpireForm, nowMs: number): number | undefined {
   if (typeof value === "number") {
     const ms = value * form.unitMs;
     const near = ms + (form.relative ? nowMs : 0);

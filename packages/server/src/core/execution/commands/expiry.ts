@@ -4,13 +4,13 @@ import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { emits, expires } from "./events/rules.ts";
-import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
+import { EX, EXAT, type ExpireForm, invalidExpireTime, PX, PXAT, toExpiryMs } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type CommandSpec,
   type Handler,
@@ -64,15 +64,15 @@ function expire(
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
-): Reply | typeof CACHE_MISS {
+): Reply | typeof ABORTED {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   const conditions = conditionsOf(args);
   if ("type" in conditions) return conditions;
   const value = parseInt64(args[1] as Uint8Array);
   if (value === undefined) return NOT_AN_INTEGER;
-  const momentMs = expireMoment(value, form, context.nowMs);
+  const momentMs = toExpiryMs(value, form, context.nowMs);
   if (momentMs === undefined) return invalidExpireTime(name);
   if (row === null || !holds(conditions, row.expiresAtMs, momentMs)) return ZERO;
   if (momentMs <= context.nowMs) context.delete(slot, key);
@@ -88,7 +88,7 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" |
       if ("type" in conditions) return conditions;
       const value = parseInt64(args[1] as Uint8Array);
       if (value === undefined) return NOT_AN_INTEGER;
-      return expireMoment(value, form, 0) === undefined ? invalidExpireTime(name) : undefined;
+      return toExpiryMs(value, form, 0) === undefined ? invalidExpireTime(name) : undefined;
     },
     run: (context, slot, args) => expire(name, form, context, slot, args),
   };
@@ -97,7 +97,7 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" |
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) => {
     const row = context.metadata(slot, args[0] as Uint8Array);
-    if (row === undefined) return CACHE_MISS;
+    if (row === undefined) return ABORTED;
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;
     const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
@@ -255,7 +255,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       if (row === null || row.expiresAtMs === 0) return ZERO;
       context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, 0, context.version, row.payload)));
       return ONE;

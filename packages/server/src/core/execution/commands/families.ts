@@ -6,7 +6,7 @@ export interface Family {
   readonly aclCategory: `@${string}` | null;
   /**
    * True if the family's values are collections, which are stored in B+tree pages. The handlers of such a family may
-   * throw `ReplyError` or `PageMissing` instead of returning an error or `CACHE_MISS`.
+   * throw `ReplyError` or `CommandAborted` instead of returning an error or `ABORTED`.
    */
   readonly isCollection?: true;
 }

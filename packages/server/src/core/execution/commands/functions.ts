@@ -12,20 +12,11 @@ import {
   sizeOfLibrary,
 } from "./libraries.ts";
 import { array, bulk, bulkText, integer, mapOf } from "./replies.ts";
-import {
-  CACHE_MISS,
-  type CommandContext,
-  type CommandSpec,
-  type Handler,
-  NIL,
-  NO_KEYS,
-  OK,
-  type Reply,
-} from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Handler, NIL, NO_KEYS, OK, type Reply } from "./types.ts";
 import { checkFlushMode } from "./whole-keyspace.ts";
 
 type Args = readonly Uint8Array[];
-type Result = Reply | typeof CACHE_MISS;
+type Result = Reply | typeof ABORTED;
 
 export const LIBRARY_NOT_FOUND: ErrorReply = err("Library not found");
 const BAD_FLUSH = err("FUNCTION FLUSH only supports SYNC|ASYNC option");
@@ -60,11 +51,11 @@ const changing =
   (context, _, [repetition, ...args]) => {
     const store = context.scripts.libraries;
     const libraries = store.readToReplace();
-    if (libraries === undefined || !chargeFor(context, libraries)) return CACHE_MISS;
+    if (libraries === undefined || !chargeFor(context, libraries)) return ABORTED;
     const result = change(context, libraries, args, repetition?.[0] === 1);
-    if (result === CACHE_MISS || "type" in result) return result;
+    if (result === ABORTED || "type" in result) return result;
     const [next, reply] = result;
-    return store.replace(next) ? reply : CACHE_MISS;
+    return store.replace(next) ? reply : ABORTED;
   };
 
 const chargeFor = (context: CommandContext, libraries: Libraries): boolean => context.charge(libraries.bytes);
@@ -84,7 +75,7 @@ function merged(libraries: Libraries, added: Libraries): Libraries | Reply {
 
 const load: Change = (context, libraries, args, mayRepeat) => {
   const library = context.scripts.examineLibrary(context, args.at(-1) as Uint8Array);
-  if (library === CACHE_MISS || "type" in library) return library;
+  if (library === ABORTED || "type" in library) return library;
   const existing = libraries.named(library.name);
   if (existing !== undefined && args.length === 1) {
     return mayRepeat && existing.sha === library.sha ? bulkText(library.name) : alreadyExists(library);
@@ -112,7 +103,7 @@ function codesIn(bytes: Uint8Array): readonly Uint8Array[] | ErrorReply {
 
 /** Examines the libraries of a payload, which must not conflict with each other. */
 function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | Result {
-  if (!context.charge(payload.length)) return CACHE_MISS;
+  if (!context.charge(payload.length)) return ABORTED;
   const codes = codesIn(payload);
   if ("type" in codes) return codes;
   const found = new Map<string, Library>();
@@ -120,7 +111,7 @@ function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | 
   let bytes = 0;
   for (const code of codes) {
     const library = context.scripts.examineLibrary(context, code);
-    if (library === CACHE_MISS || "type" in library) return library;
+    if (library === ABORTED || "type" in library) return library;
     if (found.has(library.name)) return alreadyExists(library);
     const taken = library.functions.find(({ name }) => functionNames.has(name.toLowerCase()));
     if (taken !== undefined) return err(`Function ${taken.name} already exists`);
@@ -135,7 +126,7 @@ function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | 
 const restore: Change = (context, libraries, [payload, given], mayRepeat) => {
   const policy = given === undefined ? "append" : word(given);
   const added = librariesIn(context, payload as Uint8Array);
-  if (added === CACHE_MISS || "type" in added) return added;
+  if (added === ABORTED || "type" in added) return added;
   const conflicts = ({ name, sha }: Library): boolean => {
     const existing = libraries.named(name);
     return existing !== undefined && !(mayRepeat && existing.sha === sha);
@@ -165,7 +156,7 @@ const reading =
   (read: (libraries: Libraries, args: Args, context: CommandContext) => Result): Handler =>
   (context, slot, args) => {
     const libraries = context.scripts.libraries.read(slot);
-    return libraries === undefined || !chargeFor(context, libraries) ? CACHE_MISS : read(libraries, args, context);
+    return libraries === undefined || !chargeFor(context, libraries) ? ABORTED : read(libraries, args, context);
   };
 
 interface ListOptions {
@@ -214,7 +205,7 @@ function list(libraries: Libraries, args: Args, context: CommandContext): Result
   for (const library of libraries.all) {
     const steps = glob?.steps ?? 0;
     if (glob?.matches(library.name.toLowerCase()) !== false) items.push(describe(library, withCode));
-    if (!context.charge((glob?.steps ?? 0) - steps)) return CACHE_MISS;
+    if (!context.charge((glob?.steps ?? 0) - steps)) return ABORTED;
   }
   return array(items);
 }

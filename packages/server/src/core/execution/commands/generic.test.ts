@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CACHE_MISS } from "./index.ts";
+import { ABORTED } from "./index.ts";
 import { ROW_OVERHEAD_BYTES } from "./inspect.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -119,7 +119,7 @@ test("no command has an effect before all its rows are in memory", () => {
     rows.ask("set a 1");
     rows.absent.add("gone");
     const [name, ...args] = line.split(" ");
-    expect(rows.run(name as string, ...args), line).toBe(CACHE_MISS);
+    expect(rows.run(name as string, ...args), line).toBe(ABORTED);
     expect([...rows.rows.keys()]).toEqual(["a"]);
   }
 });

@@ -15,8 +15,8 @@ import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
 import {
+  ABORTED,
   ALL_KEYS,
-  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   OK,
@@ -50,8 +50,8 @@ function allCached(context: CommandContext, slot: Slot, args: readonly Uint8Arra
   return isCached;
 }
 
-function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
-  if (!allCached(context, slot, args)) return CACHE_MISS;
+function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+  if (!allCached(context, slot, args)) return ABORTED;
   let deleted = 0;
   for (let i = 0; i < args.length; i += 1) {
     if (context.delete(slot, args[i] as Uint8Array)) deleted += 1;
@@ -59,7 +59,7 @@ function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return integer(deleted);
 }
 
-function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
   let found = 0;
   let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
@@ -67,7 +67,7 @@ function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8
     if (exists === undefined) isCached = false;
     else if (exists) found += 1;
   }
-  return isCached ? integer(found) : CACHE_MISS;
+  return isCached ? integer(found) : ABORTED;
 }
 
 /**
@@ -78,12 +78,12 @@ function rename(
   slot: Slot,
   args: readonly Uint8Array[],
   onlyNew: boolean,
-): Reply | typeof CACHE_MISS {
+): Reply | typeof ABORTED {
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);
   const target = context.metadata(slot, to);
-  if (row === undefined || target === undefined) return CACHE_MISS;
+  if (row === undefined || target === undefined) return ABORTED;
   if (row === null) return NO_SUCH_KEY;
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
@@ -96,7 +96,7 @@ function rename(
     }
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
     const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
-    if (moved === undefined) return CACHE_MISS;
+    if (moved === undefined) return ABORTED;
     context.change([
       {
         slot,
@@ -222,7 +222,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     cost: READS_NO_VALUE,
     run(context, slot, args) {
       const row = context.metadata(slot, args[0] as Uint8Array);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       return row === null ? NONE : { type: "simple", text: TYPE_NAMES[row.kind] };
     },
   },
@@ -291,7 +291,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if ("type" in options) return options;
       const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
       const target = context.metadata(at, to);
-      if (row === undefined || target === undefined) return CACHE_MISS;
+      if (row === undefined || target === undefined) return ABORTED;
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;
       if (needsRehash(context, row, slotFor(slot, from), slotFor(at, to))) {
@@ -299,7 +299,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
         return copied === OK ? ONE : copied;
       }
       const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
-      if (copy === undefined) return CACHE_MISS;
+      if (copy === undefined) return ABORTED;
       context.put(
         at,
         to,

@@ -121,7 +121,7 @@ export {
   crossKeyError,
   type KeyLocation,
   keysOf,
-  lastKey,
+  lastKeyIndex,
   type ShardOf,
   validateCommand,
 } from "./validate.ts";

@@ -12,7 +12,7 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, NIL, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 
 /** Up to this length, Redis uses the `embstr` encoding. */
 const EMBEDDED_BYTES_MAX = 44;
@@ -41,7 +41,7 @@ function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: R
 /** Runs an OBJECT subcommand. `args` starts with the name of the subcommand. */
 function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const row = context.get(slot, args[1] as Uint8Array);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (row === null) return NIL;
   switch (nameOf(args)) {
     case "encoding":
@@ -69,16 +69,16 @@ const samplesOf = (args: readonly Uint8Array[]): number =>
 function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[1] as Uint8Array;
   const head = context.metadata(slot, key);
-  if (head === undefined) return CACHE_MISS;
+  if (head === undefined) return ABORTED;
   if (head === null) return NIL;
   const bytes = key.length + head.payload.length + ROW_OVERHEAD_BYTES;
   if (head.kind === RowKind.string) return integer(bytes);
   const row = context.get(slot, key);
-  if (row === undefined || row === null) return CACHE_MISS;
+  if (row === undefined || row === null) return ABORTED;
   if (row.kind === RowKind.pagedString) {
     const string = openPaged(context, slot, key, row);
     const pages = string.countPages();
-    return pages === undefined ? CACHE_MISS : integer(bytes + pages * (string.pageBytes + ROW_OVERHEAD_BYTES));
+    return pages === undefined ? ABORTED : integer(bytes + pages * (string.pageBytes + ROW_OVERHEAD_BYTES));
   }
   return integer(bytes + pagesBytes(context, slot, key, row, samplesOf(args), ROW_OVERHEAD_BYTES));
 }

@@ -13,7 +13,7 @@ const INT64_MAX: bigint = 2n ** 63n - 1n;
  * Returns true if the text from `begin` on is an integer as Redis reads it: an optional minus, then digits without a
  * leading zero.
  */
-function isWhole(text: Uint8Array, begin: number): boolean {
+function isIntegerText(text: Uint8Array, begin: number): boolean {
   const from = text[begin] === MINUS ? begin + 1 : begin;
   const digits = text.length - from;
   if (digits < 1 || (text[from] === DIGIT_0 && text.length > begin + 1)) return false;
@@ -30,14 +30,14 @@ function isWhole(text: Uint8Array, begin: number): boolean {
  */
 export function parseShortInteger(text: Uint8Array, begin = 0): number {
   const from = text[begin] === MINUS ? begin + 1 : begin;
-  if (text.length - from > SHORT_DIGITS_MAX || !isWhole(text, begin)) return Number.NaN;
+  if (text.length - from > SHORT_DIGITS_MAX || !isIntegerText(text, begin)) return Number.NaN;
   let value = 0;
   for (let at = from; at < text.length; at += 1) value = value * 10 + (text[at] as number) - DIGIT_0;
   return from === begin ? value : -value;
 }
 
 /** Works like `parseInt64`, but returns a plain number for up to 15 digits. */
-export function parseWhole(text: Uint8Array): number | bigint | undefined {
+export function parseAnyInteger(text: Uint8Array): number | bigint | undefined {
   const short = parseShortInteger(text);
   return Number.isNaN(short) ? parseInt64(text) : short;
 }
@@ -48,7 +48,7 @@ export function parseWhole(text: Uint8Array): number | bigint | undefined {
 export function parseInt64(text: Uint8Array): bigint | undefined {
   const short = parseShortInteger(text);
   if (!Number.isNaN(short)) return BigInt(short);
-  if (text.length > INT64_TEXT_BYTES_MAX || !isWhole(text, 0)) return undefined;
+  if (text.length > INT64_TEXT_BYTES_MAX || !isIntegerText(text, 0)) return undefined;
   const value = BigInt(latin1(text));
   return isInt64(value) ? value : undefined;
 }
@@ -56,7 +56,7 @@ export function parseInt64(text: Uint8Array): bigint | undefined {
 export const isInt64 = (value: bigint): boolean => value >= INT64_MIN && value <= INT64_MAX;
 
 /** Converts a bigint to a number unless that would lose precision. */
-export const exact = (value: bigint): number | bigint => {
+export const toNumberIfSafe = (value: bigint): number | bigint => {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 };

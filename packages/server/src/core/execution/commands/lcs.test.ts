@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
-import { CACHE_MISS } from "./index.ts";
+import { ABORTED } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 function rowsOf(left: string, right: string): Rows {
@@ -32,7 +32,7 @@ test("LCS waits for both rows", () => {
   for (const gone of ["a", "b"]) {
     const rows = rowsOf("x", "x");
     rows.absent.add(gone);
-    expect(rows.run("lcs", "a", "b")).toBe(CACHE_MISS);
+    expect(rows.run("lcs", "a", "b")).toBe(ABORTED);
   }
 });
 

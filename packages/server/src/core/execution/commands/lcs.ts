@@ -7,7 +7,7 @@ import { word } from "./keywords.ts";
 import { bulk, integer } from "./replies.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isString } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "./types.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");
@@ -74,10 +74,10 @@ function positions(matches: readonly Match[], length: number, options: Options):
   };
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
   const leftRow = context.get(slot, args[0] as Uint8Array);
   const rightRow = context.get(slot, args[1] as Uint8Array);
-  if (leftRow === undefined || rightRow === undefined) return CACHE_MISS;
+  if (leftRow === undefined || rightRow === undefined) return ABORTED;
   if (!isString(leftRow) || !isString(rightRow)) return NO_STRINGS;
   const options = optionsOf(args);
   if ("type" in options) return options;
@@ -85,8 +85,8 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   if (isTooLarge(cells)) return TABLE_TOO_LARGE;
   const left = leftRow === null ? EMPTY_BYTES : readString(context, slot, args[0] as Uint8Array, leftRow);
   const right = rightRow === null ? EMPTY_BYTES : readString(context, slot, args[1] as Uint8Array, rightRow);
-  if (left === undefined || right === undefined) return CACHE_MISS;
-  if (!context.charge(cells * LCS_CELL_WORK_BYTES)) return CACHE_MISS;
+  if (left === undefined || right === undefined) return ABORTED;
+  if (!context.charge(cells * LCS_CELL_WORK_BYTES)) return ABORTED;
   const common = new CommonSubsequence(left, right, !options.len);
   const { length } = common;
   if (options.len) return integer(length);

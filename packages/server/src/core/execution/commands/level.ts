@@ -1,6 +1,6 @@
 import {
   databaseOf,
-  isInAnySlots,
+  hasMultiSlotFlag,
   isLargeRequest,
   LARGE_REQUEST_LIMITS,
   LEVEL_2_REQUEST_LIMITS,
@@ -21,13 +21,13 @@ const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || ke
 /** Returns the lowest format level at which a log entry may contain the command, including any commands inside it. */
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
   if (exceedsLevel2(spec, args)) return LEVEL_3;
-  let level = levelAlone(spec, args);
+  let level = levelOfOneCommand(spec, args);
   if (databaseOf(slot) > 0) level = Math.max(level, LEVEL_OF_DATABASES);
-  if (isInAnySlots(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
+  if (hasMultiSlotFlag(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
   if (spec.commandsIn === undefined) return level;
   let commands = 0;
   for (const part of spec.commandsIn(args)) {
-    level = Math.max(level, levelAlone(part.spec, part.args));
+    level = Math.max(level, levelOfOneCommand(part.spec, part.args));
     commands += 1;
   }
   const { transactionCommandsMax, watchedKeysMax } = LEVEL_2_REQUEST_LIMITS;
@@ -42,5 +42,5 @@ function exceedsLevel2(spec: CommandSpec, args: readonly Uint8Array[]): boolean 
 
 const isLong = ({ length }: Uint8Array): boolean => length > LEVEL_2_REQUEST_LIMITS.keyBytesMax;
 
-const levelAlone = ({ level, levelWith, checkBelowLevel3 }: CommandSpec, args: readonly Uint8Array[]): Level =>
+const levelOfOneCommand = ({ level, levelWith, checkBelowLevel3 }: CommandSpec, args: readonly Uint8Array[]): Level =>
   checkBelowLevel3?.(args) === undefined ? (levelWith?.(args) ?? level) : LEVEL_3;

@@ -4,7 +4,7 @@ import { NO_EVENTS } from "./events/rules.ts";
 import type { EventRule } from "./events/types.ts";
 import { array, integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
-import { ALL_KEYS, CACHE_MISS, type CommandSpec, type Handler, type Reply } from "./types.ts";
+import { ABORTED, ALL_KEYS, type CommandSpec, type Handler, type Reply } from "./types.ts";
 
 /** What a shard has seen of some keys at one moment. */
 export interface Observation {
@@ -45,7 +45,7 @@ const observe =
     }
     if (!isCounted) history.forgetLookups();
     const values = then?.(context, slot, keys);
-    if (!isComplete || values === CACHE_MISS) return CACHE_MISS;
+    if (!isComplete || values === ABORTED) return ABORTED;
     if (values?.type === "error") return values;
     const numbers = [history.lsn, lastChange, existing].map((number) => integer(number));
     return array(values === undefined ? numbers : [...numbers, values]);

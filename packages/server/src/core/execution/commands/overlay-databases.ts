@@ -6,24 +6,24 @@ const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, d
 /** Buffers the flushes and swaps of a transaction or script until it commits. */
 export class OverlayDatabases implements DatabaseChanges {
   readonly #under: Pick<CommandContext, "slotIn">;
-  readonly #onFlush: (storedNumber: number) => void;
+  readonly #onClear: (storedNumber: number) => void;
   /** For each database of the transaction, the number that it has in the underlying context. */
   readonly #numbers: number[] = [...ALL_DATABASES];
   /** Maps the store's number of each flushed database to its number in the underlying context. */
-  readonly #flushed: Map<number, number> = new Map();
+  readonly #cleared: Map<number, number> = new Map();
   readonly #swaps: (readonly [number, number])[] = [];
 
-  /** `onFlush` must discard the buffered writes to that database. */
-  constructor(under: Pick<CommandContext, "slotIn">, onFlush: (storedNumber: number) => void) {
+  /** `onClear` must discard the buffered writes to that database. */
+  constructor(under: Pick<CommandContext, "slotIn">, onClear: (storedNumber: number) => void) {
     this.#under = under;
-    this.#onFlush = onFlush;
+    this.#onClear = onClear;
   }
 
-  flush(database: number | undefined): void {
-    for (const flushed of database === undefined ? ALL_DATABASES : [database]) {
-      const storedNumber = databaseOf(this.slotIn(flushed, toSlot(0)));
-      this.#flushed.set(storedNumber, this.#numbers[flushed] as number);
-      this.#onFlush(storedNumber);
+  clear(database: number | undefined): void {
+    for (const cleared of database === undefined ? ALL_DATABASES : [database]) {
+      const storedNumber = databaseOf(this.slotIn(cleared, toSlot(0)));
+      this.#cleared.set(storedNumber, this.#numbers[cleared] as number);
+      this.#onClear(storedNumber);
     }
   }
 
@@ -37,13 +37,13 @@ export class OverlayDatabases implements DatabaseChanges {
     return this.#under.slotIn(this.#numbers[database] as number, slot);
   }
 
-  isFlushed(slot: Slot): boolean {
-    return this.#flushed.has(databaseOf(slot));
+  isCleared(slot: Slot): boolean {
+    return this.#cleared.has(databaseOf(slot));
   }
 
   /** Call this before committing the buffered rows. Their slots have the store's numbers, which a swap leaves valid. */
   commit(target: DatabaseChanges): void {
-    for (const database of this.#flushed.values()) target.flush(database);
+    for (const database of this.#cleared.values()) target.clear(database);
     for (const [one, other] of this.#swaps) target.swap(one, other);
   }
 }

@@ -8,7 +8,7 @@ interface ChangedValue {
   readonly slot: Slot;
   /** A page that is null has been deleted. */
   readonly pages: Map<number, Uint8Array | null>;
-  readonly cut: UnlinkedPage[];
+  readonly unlinked: UnlinkedPage[];
   /** Another changed value with the same id, in another slot. */
   readonly next: ChangedValue | undefined;
   isCommitted: boolean;
@@ -76,8 +76,8 @@ export class OverlayPages implements CollectionPages {
   }
 
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
-    const { cut } = this.#findOrAdd(slot, valueId);
-    for (const page of pages) cut.push(page);
+    const { unlinked } = this.#findOrAdd(slot, valueId);
+    for (const page of pages) unlinked.push(page);
   }
 
   #find(slot: Slot, valueId: number): ChangedValue | undefined {
@@ -89,7 +89,7 @@ export class OverlayPages implements CollectionPages {
   #findOrAdd(slot: Slot, valueId: number): ChangedValue {
     let changed = this.#find(slot, valueId);
     if (changed === undefined) {
-      changed = { slot, pages: new Map(), cut: [], next: this.#changed.get(valueId), isCommitted: false };
+      changed = { slot, pages: new Map(), unlinked: [], next: this.#changed.get(valueId), isCommitted: false };
       this.#changed.set(valueId, changed);
     }
     return changed;
@@ -117,7 +117,7 @@ export class OverlayPages implements CollectionPages {
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;
       for (const [page, bytes] of changed.pages) under.putPage(changed.slot, id, page, bytes);
-      under.unlink(changed.slot, id, changed.cut);
+      under.unlink(changed.slot, id, changed.unlinked);
     }
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inDatabase, LEVEL_2, LEVEL_3, type Level, latin1, latin1Bytes, slot } from "../../base/index.ts";
+import { LEVEL_2, LEVEL_3, type Level, latin1, latin1Bytes, slot, withDatabaseNumber } from "../../base/index.ts";
 import { Overlay } from "./overlay.ts";
 import type { CommandContext } from "./types.ts";
 
@@ -9,7 +9,7 @@ function workOfCounting(level: Level): number {
   const under = { level, latin1, keyCount: () => 0, charge: (bytes: number) => (work += bytes) >= 0 };
   const overlay = new Overlay(under as unknown as CommandContext);
   const keys = Array.from({ length: 1_000 }, (_, number) => latin1Bytes(`k${number}`));
-  overlay.change(keys.map((key) => ({ slot: inDatabase(1, slot(0)), key, row: null })));
+  overlay.change(keys.map((key) => ({ slot: withDatabaseNumber(1, slot(0)), key, row: null })));
   expect(overlay.keyCount(slot(0))).toBe(0);
   return work;
 }

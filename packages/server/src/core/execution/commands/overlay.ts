@@ -1,15 +1,15 @@
 import {
   assert,
   BumpAllocator,
+  canRetainWithoutCopy,
   databaseOf,
   hashSlotOf,
-  hasOwnBuffer,
   LEVEL_3,
   type Level,
   mapKeyOf,
   type Slot,
 } from "../../base/index.ts";
-import { type FoundKey, newRow, type Row, type RowMetadata } from "../../storage/store/index.ts";
+import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../storage/store/index.ts";
 import type { EventRecorder, Presence } from "./events/types.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
@@ -50,7 +50,7 @@ export class Overlay implements TransactionRows {
   /** Caches the last result of `#nameOf`, because a write usually follows a lookup of the same key. */
   #lastKey: Uint8Array | undefined;
   #lastSlot: Slot | undefined;
-  #lastName = "";
+  #lastMapKey = "";
   /** The total length of the buffered payloads. */
   bytes = 0;
   /** The memory that the command has been charged for the buffered rows. */
@@ -76,8 +76,8 @@ export class Overlay implements TransactionRows {
     for (const [name, { slot }] of this.#changes) if (databaseOf(slot) === database) this.#changes.delete(name);
   }
 
-  #isFlushed(slot: Slot): boolean {
-    return this.databases?.isFlushed(slot) === true;
+  #isCleared(slot: Slot): boolean {
+    return this.databases?.isCleared(slot) === true;
   }
 
   escalate(): boolean {
@@ -87,27 +87,27 @@ export class Overlay implements TransactionRows {
   /**
    * Returns the key as Latin-1 text. Outside database 0, a character above 0xff is prepended to identify the database.
    */
-  #nameOf(slot: Slot, key: Uint8Array): string {
-    if (key === this.#lastKey && slot === this.#lastSlot) return this.#lastName;
+  #mapKeyOf(slot: Slot, key: Uint8Array): string {
+    if (key === this.#lastKey && slot === this.#lastSlot) return this.#lastMapKey;
     const database = databaseOf(slot);
     this.#lastKey = key;
     this.#lastSlot = slot;
     const name = mapKeyOf(this.latin1(key));
-    this.#lastName = database === 0 ? name : String.fromCharCode(0x100 + database) + name;
-    return this.#lastName;
+    this.#lastMapKey = database === 0 ? name : String.fromCharCode(0x100 + database) + name;
+    return this.#lastMapKey;
   }
 
-  get(slot: Slot, key: Uint8Array, toChange = false): Row | null | undefined {
-    const changed = this.#changes.get(this.#nameOf(slot, key));
-    if (changed === undefined) return this.#isFlushed(slot) ? null : this.#under.get(slot, key);
-    if (changed.row !== null && !toChange) this.mutablePayloads.delete(changed.row.payload);
+  get(slot: Slot, key: Uint8Array, isForUpdate = false): Row | null | undefined {
+    const changed = this.#changes.get(this.#mapKeyOf(slot, key));
+    if (changed === undefined) return this.#isCleared(slot) ? null : this.#under.get(slot, key);
+    if (changed.row !== null && !isForUpdate) this.mutablePayloads.delete(changed.row.payload);
     return changed.row;
   }
 
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
-    const changed = this.#changes.get(this.#nameOf(slot, key));
+    const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row;
-    return this.#isFlushed(slot) ? null : this.#under.metadata(slot, key);
+    return this.#isCleared(slot) ? null : this.#under.metadata(slot, key);
   }
 
   accessCountOf(): undefined {
@@ -115,8 +115,8 @@ export class Overlay implements TransactionRows {
   }
 
   exists(slot: Slot, key: Uint8Array): boolean | undefined {
-    const changed = this.#changes.get(this.#nameOf(slot, key));
-    return changed === undefined ? !this.#isFlushed(slot) && this.#under.exists(slot, key) : changed.row !== null;
+    const changed = this.#changes.get(this.#mapKeyOf(slot, key));
+    return changed === undefined ? !this.#isCleared(slot) && this.#under.exists(slot, key) : changed.row !== null;
   }
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
@@ -124,13 +124,14 @@ export class Overlay implements TransactionRows {
     this.#under.charge(payload.length);
     // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
     // outlives the entry. A payload with a buffer of its own is not such a view.
-    const isWhole = this.mutablePayloads.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
-    this.#change(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
+    const isWhole =
+      this.mutablePayloads.has(payload) || (payload.length >= COPIED_BYTES_MAX && canRetainWithoutCopy(payload));
+    this.#buffer(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
   }
 
-  #change(slot: Slot, key: Uint8Array, row: Row | null): void {
+  #buffer(slot: Slot, key: Uint8Array, row: Row | null): void {
     this.events?.changing(slot, key, row !== null);
-    const name = this.#nameOf(slot, key);
+    const name = this.#mapKeyOf(slot, key);
     const known = this.#changes.get(name);
     const before = known?.row?.payload;
     if (before !== undefined && before !== row?.payload) this.mutablePayloads.delete(before);
@@ -150,12 +151,12 @@ export class Overlay implements TransactionRows {
     const before = this.exists(slot, key);
     // A command that has exceeded its work limit is discarded, so the result does not matter in that case.
     assert(before !== undefined || !this.charge(0), "a command looks up a key before it deletes the key");
-    this.#change(slot, key, null);
+    this.#buffer(slot, key, null);
     return before === true;
   }
 
   change(changes: readonly RowChange[]): void {
-    for (const { slot, key, row } of changes) this.#change(slot, key, row);
+    for (const { slot, key, row } of changes) this.#buffer(slot, key, row);
   }
 
   isUnexpired(expiresAtMs: number): boolean {
@@ -175,15 +176,15 @@ export class Overlay implements TransactionRows {
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
-    const changed = this.#changes.get(this.#nameOf(slot, key));
+    const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row?.payload.length ?? 0;
-    return this.#isFlushed(slot) ? 0 : this.#under.lengthOf(slot, key);
+    return this.#isCleared(slot) ? 0 : this.#under.lengthOf(slot, key);
   }
 
   presenceOf(slot: Slot, key: Uint8Array): Presence | undefined {
-    const changed = this.#changes.get(this.#nameOf(slot, key));
+    const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row === null ? "absent" : "present";
-    return this.#isFlushed(slot) ? "absent" : this.#under.presenceOf?.(slot, key);
+    return this.#isCleared(slot) ? "absent" : this.#under.presenceOf?.(slot, key);
   }
 
   charge(bytes: number): boolean {
@@ -207,8 +208,8 @@ export class Overlay implements TransactionRows {
     return [...this.#changes.values()].filter(({ slot }) => databaseOf(slot) === database);
   }
 
-  keysOf(slot: Slot): readonly FoundKey[] | undefined {
-    const under = this.#isFlushed(slot) ? [] : this.#under.keysOf(slot);
+  keysOf(slot: Slot): readonly ScannedKey[] | undefined {
+    const under = this.#isCleared(slot) ? [] : this.#under.keysOf(slot);
     const changes = this.#changesIn(databaseOf(slot));
     if (under === undefined || changes.length === 0) return under;
     const changed = new Set(changes.map(({ key }) => mapKeyOf(this.latin1(key))));
@@ -221,10 +222,10 @@ export class Overlay implements TransactionRows {
   }
 
   keyCount(slot: Slot): number | undefined {
-    const isFlushed = this.#isFlushed(slot);
-    let count = isFlushed ? 0 : this.#under.keyCount(slot);
+    const isCleared = this.#isCleared(slot);
+    let count = isCleared ? 0 : this.#under.keyCount(slot);
     for (const { slot: at, key, row } of this.#changesIn(databaseOf(slot))) {
-      const before = !isFlushed && this.#under.exists(at, key);
+      const before = !isCleared && this.#under.exists(at, key);
       if (count === undefined || before === undefined) return undefined;
       count += (row === null ? 0 : 1) - (before ? 1 : 0);
     }

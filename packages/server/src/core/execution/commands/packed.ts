@@ -11,24 +11,30 @@ export abstract class Packed {
   /** The number of items. A key and its value count as two. */
   readonly count: number;
   /** The chunks that precede `bytes`: filled buffers, and uncopied views of large values. */
-  readonly before: readonly Uint8Array[];
+  readonly leadingChunks: readonly Uint8Array[];
   readonly bytes: Uint8Array;
   /** True if some items are encoded differently in RESP3. */
-  readonly isOfResp2: boolean;
+  readonly differsInResp3: boolean;
   /** The size that `replyBytes` would report for the decoded items. */
-  readonly weight: number;
+  readonly decodedBytes: number;
 
-  constructor(count: number, before: readonly Uint8Array[], bytes: Uint8Array, isOfResp2: boolean, weight: number) {
+  constructor(
+    count: number,
+    leadingChunks: readonly Uint8Array[],
+    bytes: Uint8Array,
+    differsInResp3: boolean,
+    decodedBytes: number,
+  ) {
     this.count = count;
-    this.before = before;
+    this.leadingChunks = leadingChunks;
     this.bytes = bytes;
-    this.isOfResp2 = isOfResp2;
-    this.weight = weight;
+    this.differsInResp3 = differsInResp3;
+    this.decodedBytes = decodedBytes;
   }
 
   /** All bytes of the items, in order. */
   get chunks(): readonly Uint8Array[] {
-    return [...this.before, this.bytes];
+    return [...this.leadingChunks, this.bytes];
   }
 
   /** Decodes the items one at a time. Keys and values alternate. */
@@ -51,12 +57,12 @@ export class PackedItems extends Packed {
   constructor(
     type: "array" | "set",
     count: number,
-    before: readonly Uint8Array[],
+    leadingChunks: readonly Uint8Array[],
     bytes: Uint8Array,
-    isOfResp2: boolean,
-    weight: number,
+    differsInResp3: boolean,
+    decodedBytes: number,
   ) {
-    super(count, before, bytes, isOfResp2, weight);
+    super(count, leadingChunks, bytes, differsInResp3, decodedBytes);
     this.type = type;
   }
 
@@ -77,12 +83,12 @@ export class PackedEntries extends Packed {
   constructor(
     type: "map" | "pairs",
     count: number,
-    before: readonly Uint8Array[],
+    leadingChunks: readonly Uint8Array[],
     bytes: Uint8Array,
-    isOfResp2: boolean,
-    weight: number,
+    differsInResp3: boolean,
+    decodedBytes: number,
   ) {
-    super(count, before, bytes, isOfResp2, weight);
+    super(count, leadingChunks, bytes, differsInResp3, decodedBytes);
     this.type = type;
   }
 

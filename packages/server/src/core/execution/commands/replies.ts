@@ -35,7 +35,7 @@ const longTextBytes = (text: string): number =>
 
 /** Estimates the size of a reply in memory. The result is an upper bound on its size in a message or a log entry. */
 export function replyBytes(reply: Reply): number {
-  if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.weight;
+  if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.decodedBytes;
   switch (reply.type) {
     case "bulk":
       return REPLY_OVERHEAD_BYTES + reply.bytes.length;

@@ -1,5 +1,5 @@
 import { ByteReader, type Slot } from "../../base/index.ts";
-import { NO_STORE, TreeValue } from "../../storage/btree/index.ts";
+import { BufferedCollection, NO_STORE } from "../../storage/btree/index.ts";
 import { ID_BYTES } from "./streams/id.ts";
 import { STREAM } from "./streams/stream.ts";
 
@@ -18,6 +18,6 @@ export interface StreamCounters {
 }
 
 export function streamCountersOf(head: Uint8Array): StreamCounters {
-  const input = new ByteReader(new TreeValue(STREAM.shapes, head, NO_STORE, 0 as Slot).typeData);
+  const input = new ByteReader(new BufferedCollection(STREAM.shapes, head, NO_STORE, 0 as Slot).typeData);
   return { lastId: input.take(ID_BYTES), maxDeletedId: input.take(ID_BYTES), added: input.u64() };
 }

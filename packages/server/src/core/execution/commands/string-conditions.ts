@@ -9,7 +9,7 @@ import { type Condition, conditionOf } from "./string-options.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isString, WRONG_TYPE } from "./string-row.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type CommandSpec,
   type Handler,
@@ -21,7 +21,7 @@ import {
   ZERO,
 } from "./types.ts";
 
-type HandlerResult = Reply | typeof CACHE_MISS;
+type HandlerResult = Reply | typeof ABORTED;
 
 const DIGEST_DIGITS = 16;
 /** The work of hashing a string, in addition to that of each of its bytes. */
@@ -32,7 +32,7 @@ const NOT_A_DIGEST = err(`must be exactly ${DIGEST_DIGITS} hexadecimal character
 const NOT_A_STRING = err("Key should be of string type if conditions are specified");
 const UNKNOWN_CONDITION = err("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
 
-/** Returns the XXH3 hash of a string in hex, or undefined if the handler must return CACHE_MISS. */
+/** Returns the XXH3 hash of a string in hex, or undefined if the handler must return ABORTED. */
 function digestOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string | undefined {
   const bytes = readString(context, slot, key, row);
   if (bytes === undefined || !context.charge(DIGEST_WORK_BYTES + HASHED_BYTE_WORK_BYTES * bytes.length))
@@ -52,11 +52,11 @@ export function meetsCondition(
   if (isOnDigest) {
     if (operand.length !== DIGEST_DIGITS) return NOT_A_DIGEST;
     const digest = digestOf(context, slot, key, row);
-    return digest === undefined ? CACHE_MISS : (digest === latin1(operand).toLowerCase()) === wantsEqual;
+    return digest === undefined ? ABORTED : (digest === latin1(operand).toLowerCase()) === wantsEqual;
   }
   if (stringLength(row) !== operand.length) return !wantsEqual;
   const bytes = readString(context, slot, key, row);
-  return bytes === undefined || !context.charge(bytes.length) ? CACHE_MISS : bytesEqual(bytes, operand) === wantsEqual;
+  return bytes === undefined || !context.charge(bytes.length) ? ABORTED : bytesEqual(bytes, operand) === wantsEqual;
 }
 
 /** `condition` is undefined if its name is unknown. As in Redis, that is an error only if the key holds a string. */
@@ -68,7 +68,7 @@ function deleteIf(
   wrongType: Reply,
 ): HandlerResult {
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (row === null) return ZERO;
   if (!isString(row)) return wrongType;
   const isMet = condition === undefined ? UNKNOWN_CONDITION : meetsCondition(context, slot, key, row, condition);
@@ -80,7 +80,7 @@ function deleteIf(
 const deleteExtended: Handler = (context, slot, args) => {
   const [key, name, operand] = args as [Uint8Array, Uint8Array?, Uint8Array?];
   if (name !== undefined) return deleteIf(context, slot, key, conditionOf(name, operand as Uint8Array), NOT_A_STRING);
-  if (context.exists(slot, key) === undefined) return CACHE_MISS;
+  if (context.exists(slot, key) === undefined) return ABORTED;
   return context.delete(slot, key) ? ONE : ZERO;
 };
 
@@ -142,11 +142,11 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
       const digest = digestOf(context, slot, key, row);
-      return digest === undefined ? CACHE_MISS : bulkText(digest);
+      return digest === undefined ? ABORTED : bulkText(digest);
     },
   },
 ]);

@@ -7,13 +7,13 @@ import { emits } from "./events/rules.ts";
 import type { EventRule } from "./events/types.ts";
 import { parseShortInteger } from "./integer-text.ts";
 import { valuesTooLong } from "./reply-errors.ts";
-import { expiryOf, type StringOptions, stringOptions } from "./string-options.ts";
+import { parseExpiry, parseStringOptions, type StringOptions } from "./string-options.ts";
 import { stringLength } from "./string-pages.ts";
 import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
 import {
+  ABORTED,
   ALL_KEYS,
-  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   NIL,
@@ -24,7 +24,7 @@ import {
   ZERO,
 } from "./types.ts";
 
-function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof ABORTED {
   const items: Reply[] = [];
   let hasPages = true;
   let bytes = 0;
@@ -37,12 +37,12 @@ function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]
       continue;
     }
     bytes += row === null || isString(row) ? stringLength(row) : row.payload.length;
-    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : CACHE_MISS;
+    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : ABORTED;
     const item = isString(row) ? bulkOf(context, slot, key, row) : NIL;
-    if (item === CACHE_MISS) hasPages = false;
+    if (item === ABORTED) hasPages = false;
     else items.push(item);
   }
-  return isCached && hasPages ? { type: "array", items } : CACHE_MISS;
+  return isCached && hasPages ? { type: "array", items } : ABORTED;
 }
 
 /**
@@ -87,31 +87,27 @@ function pairsEnd(args: readonly Uint8Array[]): number {
 function checkSetAll(args: readonly Uint8Array[]): Reply | undefined {
   const end = pairsEnd(args);
   if (Number.isNaN(end)) return INVALID_KEY_COUNT;
-  const options = end > args.length ? undefined : stringOptions("msetex", args, end);
+  const options = end > args.length ? undefined : parseStringOptions("msetex", args, end);
   if (options === undefined) return SYNTAX_ERROR;
-  const expiry = options.form === undefined ? 0 : expiryOf("msetex", options.form, options.time as Uint8Array, 0);
+  const expiry = options.form === undefined ? 0 : parseExpiry("msetex", options.form, options.time as Uint8Array, 0);
   return typeof expiry === "number" ? checkPairs("msetex", args.slice(1, end), STRING_BYTES_MAX) : expiry;
 }
 
 /** The arguments must have passed `checkSetAll`. */
 const optionsOf = (args: readonly Uint8Array[]): StringOptions =>
-  stringOptions("msetex", args, pairsEnd(args)) as StringOptions;
+  parseStringOptions("msetex", args, pairsEnd(args)) as StringOptions;
 
 const keysOfPairs = (args: readonly Uint8Array[]): Uint8Array[] =>
   args.slice(1, pairsEnd(args)).filter((_, at) => at % 2 === 0);
 
-function setAllWithOptions(
-  context: CommandContext,
-  slot: Slot,
-  args: readonly Uint8Array[],
-): Reply | typeof CACHE_MISS {
+function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
   const { nx, xx, keepTtl, form, time } = optionsOf(args);
-  const expiry = form === undefined ? 0 : expiryOf("msetex", form, time as Uint8Array, context.nowMs);
+  const expiry = form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs);
   if (typeof expiry !== "number") return expiry;
   const keys = keysOfPairs(args);
   const found = existing(context, slot, args.slice(1, pairsEnd(args)));
   const heads = keepTtl ? keys.map((key) => context.metadata(slot, key)) : [];
-  if (found === undefined || heads.includes(undefined)) return CACHE_MISS;
+  if (found === undefined || heads.includes(undefined)) return ABORTED;
   if ((nx && found > 0) || (xx && found < keys.length)) return ZERO;
   for (const [at, key] of keys.entries())
     putString(context, slot, key, args[2 * at + 2] as Uint8Array, heads[at]?.expiresAtMs ?? expiry);
@@ -161,7 +157,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
     run(context, slot, args) {
-      if (existing(context, slot, args) === undefined) return CACHE_MISS;
+      if (existing(context, slot, args) === undefined) return ABORTED;
       putAll(context, slot, args);
       return OK;
     },
@@ -184,7 +180,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {
       const found = existing(context, slot, args);
-      if (found === undefined) return CACHE_MISS;
+      if (found === undefined) return ABORTED;
       if (found > 0) return ZERO;
       putAll(context, slot, args);
       return ONE;

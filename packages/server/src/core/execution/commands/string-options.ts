@@ -1,6 +1,6 @@
 import { NOT_AN_INTEGER } from "./errors.ts";
-import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
-import { parseWhole } from "./integer-text.ts";
+import { EX, EXAT, type ExpireForm, invalidExpireTime, PX, PXAT, toExpiryMs } from "./expire-time.ts";
+import { parseAnyInteger } from "./integer-text.ts";
 import { isWord } from "./keywords.ts";
 import type { Reply } from "./types.ts";
 
@@ -48,7 +48,7 @@ function formOf(name: Uint8Array): ExpireForm | undefined {
  * Parses the options from index `first` on, or returns undefined for a syntax error. As in Redis, an option may be repeated and its last
  * occurrence counts, but contradictory options are an error.
  */
-export function stringOptions(
+export function parseStringOptions(
   command: "set" | "msetex" | "getex",
   args: readonly Uint8Array[],
   first: number,
@@ -96,9 +96,9 @@ function takeValue(given: StringOptions, name: Uint8Array, value: Uint8Array): b
 /**
  * Converts a time argument to an expiry in log time, or returns an error. Unlike in EXPIRE, the time must be positive.
  */
-export function expiryOf(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
-  const value = parseWhole(time);
+export function parseExpiry(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
+  const value = parseAnyInteger(time);
   if (value === undefined) return NOT_AN_INTEGER;
   if (value <= 0) return invalidExpireTime(command);
-  return expireMoment(value, form, nowMs) ?? invalidExpireTime(command);
+  return toExpiryMs(value, form, nowMs) ?? invalidExpireTime(command);
 }

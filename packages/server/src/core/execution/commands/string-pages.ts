@@ -1,9 +1,9 @@
-import { mark, type Slot } from "../../base/index.ts";
+import { coverageProbe, type Slot } from "../../base/index.ts";
 import {
+  type EncodedChanges,
   type Extent,
   PagedString,
   pagedStringLength,
-  type Saved,
   type StringPages,
 } from "../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../storage/store/index.ts";
@@ -13,7 +13,7 @@ import type { CommandContext } from "./types.ts";
 /*
  * A string is one row of the kind `string`, or a head row of the kind `pagedString` with pages. These functions hide
  * the difference from commands. Where one returns undefined or false, pages are missing or the command has exceeded its
- * limits, and the handler must return CACHE_MISS.
+ * limits, and the handler must return ABORTED.
  */
 
 /** The pages of one slot, charged to a command. */
@@ -89,7 +89,7 @@ export function changesPages(context: CommandContext, row: Row | null, end: numb
 /** Opens a string for changes, and converts it if it is still one row. Nothing changes before `saveChanges`. */
 export function openToChange(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): PagedString {
   if (row?.kind === RowKind.pagedString) return openPaged(context, slot, key, row);
-  mark("strings: converted to pages");
+  coverageProbe("strings: converted to pages");
   const string = open(context, slotFor(slot, key), undefined);
   if (row !== null) string.write(0, row.payload);
   return string;
@@ -109,8 +109,13 @@ export function saveChanges(
   const { payload } = saved;
   // The head row changes with every write, because WATCH depends on its version.
   if (row?.kind === RowKind.pagedString && context.editRow !== undefined) {
-    const [before, after] = [row.payload.length, payload.length];
-    context.editRow(slot, key, { before, after, bytes: after, applyInPlace: (buffer) => buffer.set(payload) });
+    const [lengthBefore, lengthAfter] = [row.payload.length, payload.length];
+    context.editRow(slot, key, {
+      lengthBefore,
+      lengthAfter,
+      chargedBytes: lengthAfter,
+      applyInPlace: (buffer) => buffer.set(payload),
+    });
   } else context.put(slot, key, newRow(RowKind.pagedString, row?.expiresAtMs ?? 0, context.version, payload));
   return true;
 }
@@ -134,7 +139,7 @@ export function writeRange(
  */
 export function pagedIfLarge(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row {
   if (row.payload.length <= context.pages.paging.rowBytesMax || row.kind !== RowKind.string) return row;
-  mark("strings: written as pages");
+  coverageProbe("strings: written as pages");
   const at = slotFor(slot, key);
   const string = open(context, at, undefined);
   string.write(0, row.payload);
@@ -145,17 +150,17 @@ export function pagedIfLarge(context: CommandContext, slot: Slot, key: Uint8Arra
 }
 
 /** The store copies a page at once, but a transaction or script keeps it for longer than arguments are valid. */
-const save = (context: CommandContext, string: PagedString): Saved =>
-  string.save(context.mutablePayloads !== undefined);
+const save = (context: CommandContext, string: PagedString): EncodedChanges =>
+  string.encodeChanges(context.mutablePayloads !== undefined);
 
-function writtenBytes({ pages, edits }: Saved): number {
+function writtenBytes({ pages, edits }: EncodedChanges): number {
   let bytes = 0;
   for (const page of pages.values()) bytes += page?.length ?? 0;
-  for (const edit of edits) bytes += edit.bytes;
+  for (const edit of edits) bytes += edit.chargedBytes;
   return bytes;
 }
 
-function putPages(context: CommandContext, slot: Slot, { id, pages, edits }: Saved): void {
+function putPages(context: CommandContext, slot: Slot, { id, pages, edits }: EncodedChanges): void {
   for (const edit of edits) context.pages.editPage(slot, id, edit);
   for (const [page, bytes] of pages) context.pages.putPage(slot, id, page, bytes);
 }

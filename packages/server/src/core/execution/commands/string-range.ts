@@ -12,15 +12,15 @@ import {
   checksWithLimit,
   growsTooLong,
   isString,
-  putChanged,
   putString,
+  putWritablePayload,
   stringBytesMaxAt,
-  toChange,
   WRONG_TYPE,
+  writablePayload,
 } from "./string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
-type Answer = Reply | typeof CACHE_MISS;
+type Answer = Reply | typeof ABORTED;
 
 const OFFSET_OUT_OF_RANGE = err("offset is out of range");
 const EMPTY = bulk(EMPTY_BYTES);
@@ -46,7 +46,7 @@ export function rangeWithin(length: number, first: bigint, last: bigint): { from
 
 function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const first = parseInt64(args[1] as Uint8Array);
   const last = parseInt64(args[2] as Uint8Array);
@@ -55,13 +55,13 @@ function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   const range = rangeWithin(stringLength(row), first, last);
   if (range === undefined) return EMPTY;
   const bytes = readRange(context, slot, args[0] as Uint8Array, row, range.from, range.to + 1);
-  return bytes === undefined ? CACHE_MISS : bulk(bytes);
+  return bytes === undefined ? ABORTED : bulk(bytes);
 }
 
 function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const length = stringLength(row);
   const offset = Number(parseInt64(args[1] as Uint8Array));
@@ -69,17 +69,17 @@ function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   if (part.length === 0) return integer(length);
   const after = Math.max(length, offset + part.length);
   if (changesPages(context, row, after))
-    return writeRange(context, slot, key, row, offset, part) ? integer(after) : CACHE_MISS;
-  const payload = toChange(context, row, after);
+    return writeRange(context, slot, key, row, offset, part) ? integer(after) : ABORTED;
+  const payload = writablePayload(context, row, after);
   payload.set(part, offset);
-  putChanged(context, slot, key, row, payload);
+  putWritablePayload(context, slot, key, row, payload);
   return integer(after);
 }
 
 function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
   const part = args[1] as Uint8Array;
   const length = stringLength(row);
@@ -89,19 +89,19 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   if (row === null) putString(context, slot, key, part, 0);
   else if (!changesPages(context, row, after))
     putString(context, slot, key, appended(row.payload, part), row.expiresAtMs);
-  else if (!writeRange(context, slot, key, row, length, part)) return CACHE_MISS;
+  else if (!writeRange(context, slot, key, row, length, part)) return ABORTED;
   return integer(after);
 }
 
 function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const head = context.metadata(slot, key);
-  if (head === undefined) return CACHE_MISS;
+  if (head === undefined) return ABORTED;
   if (head === null) return ZERO;
   if (head.kind === RowKind.string) return integer(head.payload.length);
   if (!isString(head)) return WRONG_TYPE;
   const row = context.get(slot, key);
-  return row === undefined ? CACHE_MISS : integer(stringLength(row));
+  return row === undefined ? ABORTED : integer(stringLength(row));
 }
 
 function checkSetRange(args: readonly Uint8Array[], bytesMax: number): Reply | undefined {

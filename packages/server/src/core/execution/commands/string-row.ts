@@ -2,7 +2,7 @@ import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } fro
 import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { err, errorReply } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, type Reply } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, NIL, type Reply } from "./types.ts";
 
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 
@@ -11,15 +11,10 @@ export const isString = (row: RowMetadata | null): boolean =>
   row === null || row.kind === RowKind.string || row.kind === RowKind.pagedString;
 
 /** Returns the reply of GET for a row that `isString`. */
-export function bulkOf(
-  context: CommandContext,
-  slot: Slot,
-  key: Uint8Array,
-  row: Row | null,
-): Reply | typeof CACHE_MISS {
+export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): Reply | typeof ABORTED {
   if (row === null) return NIL;
   const bytes = readString(context, slot, key, row);
-  return bytes === undefined ? CACHE_MISS : { type: "bulk", bytes };
+  return bytes === undefined ? ABORTED : { type: "bulk", bytes };
 }
 
 /** The maximum length of a string at a format level. */
@@ -50,7 +45,7 @@ export const growsTooLong = (bytes: number, bytesMax: number): Reply | undefined
  * Returns a writable copy of the row's payload, padded with zeros to `length`. A payload that the transaction already
  * owns is returned without copying.
  */
-export function toChange(context: CommandContext, row: Row | null, length: number): Uint8Array {
+export function writablePayload(context: CommandContext, row: Row | null, length: number): Uint8Array {
   if (row !== null && row.payload.length === length && context.mutablePayloads?.has(row.payload) === true)
     return row.payload;
   const payload = new Uint8Array(length);
@@ -60,7 +55,7 @@ export function toChange(context: CommandContext, row: Row | null, length: numbe
 }
 
 /** Stores a payload that `toChange` returned for this row. */
-export function putChanged(
+export function putWritablePayload(
   context: CommandContext,
   slot: Slot,
   key: Uint8Array,

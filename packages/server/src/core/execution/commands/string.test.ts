@@ -11,7 +11,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
-import { CACHE_MISS, type CommandSpec, commandByName, levelOf, type Reply, validateCommand } from "./index.ts";
+import { ABORTED, type CommandSpec, commandByName, levelOf, type Reply, validateCommand } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 const NOW_MS = 1_700_000_000_000;
@@ -221,7 +221,7 @@ test("a command that misses a row has no effect", () => {
     rows.ask("set a 1");
     rows.absent.add("gone");
     const [name, ...args] = line.split(" ");
-    expect(rows.run(name as string, ...args), line).toBe(CACHE_MISS);
+    expect(rows.run(name as string, ...args), line).toBe(ABORTED);
     expect([...rows.rows.keys()], line).toEqual(["a"]);
     expect(rows.ask("get a"), line).toBe('"1"');
   }

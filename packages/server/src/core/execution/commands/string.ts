@@ -8,11 +8,11 @@ import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { isWord } from "./keywords.ts";
 import { meetsCondition } from "./string-conditions.ts";
-import { conditionOf, expiryOf, stringOptions } from "./string-options.ts";
+import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type CommandSpec,
   NIL,
@@ -25,32 +25,32 @@ import {
 } from "./types.ts";
 
 /**
- * A handler returns CACHE_MISS, without changing anything, if a lookup returns undefined because the key's row (its
+ * A handler returns ABORTED, without changing anything, if a lookup returns undefined because the key's row (its
  * record in the storage engine) is not in memory. The handler runs again when the row has been fetched. `context.get`
  * and `context.metadata` return null for a key that does not exist. `context.metadata` does not read the value.
  */
-type HandlerResult = Reply | typeof CACHE_MISS;
+type HandlerResult = Reply | typeof ABORTED;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.metadata(slot, key);
-  if (row === undefined) return CACHE_MISS;
-  const options = stringOptions("set", args, 2);
+  if (row === undefined) return ABORTED;
+  const options = parseStringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
   if (options.form !== undefined) {
-    const expiry = expiryOf("set", options.form, options.time as Uint8Array, context.nowMs);
+    const expiry = parseExpiry("set", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
   let before: Reply | undefined;
   if (options.get || options.condition !== undefined) {
     const rowWithValue = context.get(slot, key);
-    if (rowWithValue === undefined) return CACHE_MISS;
+    if (rowWithValue === undefined) return ABORTED;
     if (!isString(rowWithValue)) return WRONG_TYPE;
     const value = options.get ? bulkOf(context, slot, key, rowWithValue) : undefined;
-    if (value === CACHE_MISS) return value;
+    if (value === ABORTED) return value;
     before = value;
     const isMet =
       options.condition === undefined || meetsCondition(context, slot, key, rowWithValue, options.condition);
@@ -64,10 +64,10 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
 function checkSet(args: readonly Uint8Array[], bytesMax: number, hasConditions: boolean): Reply | undefined {
   const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
   if (refusal !== undefined || args.length === 2) return refusal;
-  const options = stringOptions("set", args, 2);
+  const options = parseStringOptions("set", args, 2);
   if (options === undefined || (options.condition !== undefined && !hasConditions)) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
-  const expiry = expiryOf("set", options.form, options.time as Uint8Array, 0);
+  const expiry = parseExpiry("set", options.form, options.time as Uint8Array, 0);
   return typeof expiry === "number" ? undefined : expiry;
 }
 
@@ -84,13 +84,13 @@ function readsValue(args: readonly Uint8Array[]): boolean {
 function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "checkBelowLevel3" | "run"> {
   return {
     ...checksWithLimit((args, bytesMax) => {
-      const expiry = expiryOf(name, form, args[1] as Uint8Array, 0);
+      const expiry = parseExpiry(name, form, args[1] as Uint8Array, 0);
       return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array, bytesMax) : expiry;
     }),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      if (context.exists(slot, key) === undefined) return CACHE_MISS;
-      const expiry = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
+      if (context.exists(slot, key) === undefined) return ABORTED;
+      const expiry = parseExpiry(name, form, args[1] as Uint8Array, context.nowMs);
       if (typeof expiry !== "number") return expiry;
       putString(context, slot, key, args[2] as Uint8Array, expiry);
       return OK;
@@ -101,21 +101,21 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
 function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return CACHE_MISS;
+  if (row === undefined) return ABORTED;
   if (row === null) return NIL;
   if (!isString(row)) return WRONG_TYPE;
-  const options = stringOptions("getex", args, 1);
+  const options = parseStringOptions("getex", args, 1);
   assert(options !== undefined, "GETEX was checked before it was replicated");
   let { expiresAtMs } = row;
   if (options.persist) expiresAtMs = 0;
   if (options.form !== undefined) {
     // The time is validated only here, because Redis does not report an invalid time for a missing key.
-    const expiry = expiryOf("getex", options.form, options.time as Uint8Array, context.nowMs);
+    const expiry = parseExpiry("getex", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
   const value = bulkOf(context, slot, key, row);
-  if (value === CACHE_MISS || expiresAtMs === row.expiresAtMs) return value;
+  if (value === ABORTED || expiresAtMs === row.expiresAtMs) return value;
   if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
   else
     context.put(
@@ -145,7 +145,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       return isString(row) ? bulkOf(context, slot, key, row) : WRONG_TYPE;
     },
   },
@@ -173,7 +173,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
-      if (context.exists(slot, key) === undefined) return CACHE_MISS;
+      if (context.exists(slot, key) === undefined) return ABORTED;
       // The store copies the payload.
       const payload = args[1] as Uint8Array;
       context.put(slot, key, pagedIfLarge(context, slot, key, newRow(RowKind.string, 0, context.version, payload)));
@@ -199,7 +199,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.metadata(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       if (row !== null) return ZERO;
       putString(context, slot, key, args[1] as Uint8Array, 0);
       return ONE;
@@ -257,10 +257,10 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       if (!isString(row)) return WRONG_TYPE;
       const before = bulkOf(context, slot, key, row);
-      if (before !== CACHE_MISS) putString(context, slot, key, args[1] as Uint8Array, 0);
+      if (before !== ABORTED) putString(context, slot, key, args[1] as Uint8Array, 0);
       return before;
     },
   },
@@ -281,11 +281,11 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return CACHE_MISS;
+      if (row === undefined) return ABORTED;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
       const before = bulkOf(context, slot, key, row);
-      if (before !== CACHE_MISS) context.delete(slot, key);
+      if (before !== ABORTED) context.delete(slot, key);
       return before;
     },
   },
@@ -303,7 +303,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
     events: GETEX,
-    check: (args) => (stringOptions("getex", args, 1) === undefined ? SYNTAX_ERROR : undefined),
+    check: (args) => (parseStringOptions("getex", args, 1) === undefined ? SYNTAX_ERROR : undefined),
     run: getAndSetExpiry,
   },
 ]);

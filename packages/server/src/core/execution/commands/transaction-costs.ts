@@ -1,7 +1,7 @@
 import { bytesEqual, LEVEL_3, type Level, PAGING, VALUE_BYTES_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "./types.ts";
-import { lastKey } from "./validate.ts";
+import { lastKeyIndex } from "./validate.ts";
 
 /**
  * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
@@ -35,7 +35,7 @@ export function costsIn(commands: TransactionBody, level: Level): TransactionCos
 /** Returns true for a write that reads values and has a second key, such as COPY, RENAME or BITOP. */
 export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const { keys, flags } = spec;
-  return lastKey(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
+  return lastKeyIndex(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
 }
 
 /** Accumulates the estimated cost of a transaction while its commands are being queued or validated. */

@@ -8,7 +8,7 @@ import {
   u32At,
 } from "../../base/index.ts";
 import type { CommandSpec, QueuedCommand, TransactionBody, TransactionCosts } from "./types.ts";
-import { lastKey } from "./validate.ts";
+import { lastKeyIndex } from "./validate.ts";
 
 /**
  * The encoding of a transaction as the single argument of an internal command (docs/formats/entry.md):
@@ -182,7 +182,7 @@ class QueuedCommands implements TransactionBody {
         continue;
       }
       const { first, step } = spec.keys;
-      const last = first === 0 ? -1 : lastKey(spec.keys, count);
+      const last = first === 0 ? -1 : lastKeyIndex(spec.keys, count);
       for (let at = 0; at < count; at += 1) {
         if (at >= first - 1 && at <= last && (at - first + 1) % step === 0) keys.push(input.block());
         else input.skip(input.u32());

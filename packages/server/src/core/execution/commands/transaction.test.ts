@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32, LEVEL_2_REQUEST_LIMITS, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandSpec,
   commandByName,
   commandByOpcode,
@@ -33,7 +33,7 @@ function blob(lines: readonly string[], watched: Readonly<Record<string, number>
 }
 
 const exec = (rows: Rows, lines: readonly string[], watched?: Readonly<Record<string, number>>) =>
-  transactions.grow.run?.(rows, slot(0), [blob(lines, watched)]) as Reply | typeof CACHE_MISS;
+  transactions.grow.run?.(rows, slot(0), [blob(lines, watched)]) as Reply | typeof ABORTED;
 
 test("opcodes are on disk: they never change", () => {
   const { read, write, grow, watch } = transactions;
@@ -130,8 +130,8 @@ test("an expired key counts as missing for WATCH, for EXEC, and inside the trans
 test("a transaction has no effect before every row is in memory", () => {
   const rows = new Rows();
   rows.absent.add("gone");
-  expect(exec(rows, ["set a 1", "get gone"])).toBe(CACHE_MISS);
-  expect(exec(rows, ["set a 1"], { gone: 1 })).toBe(CACHE_MISS);
+  expect(exec(rows, ["set a 1", "get gone"])).toBe(ABORTED);
+  expect(exec(rows, ["set a 1"], { gone: 1 })).toBe(ABORTED);
   expect(rows.rows.size).toBe(0);
   expect(keysOf(transactions.grow, [blob(["set a 1", "mset b 1 c 2"], { w: 1 })])).toEqual(
     ["w", "a", "b", "c"].map(bytes),

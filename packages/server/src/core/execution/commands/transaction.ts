@@ -17,15 +17,7 @@ import { replyLimitText, tooManyElements } from "./reply-errors.ts";
 import { selectedDatabase } from "./slots.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
-import {
-  ALL_KEYS,
-  CACHE_MISS,
-  type CommandContext,
-  type CommandSpec,
-  NIL_ARRAY,
-  NO_KEYS,
-  type Reply,
-} from "./types.ts";
+import { ABORTED, ALL_KEYS, type CommandContext, type CommandSpec, NIL_ARRAY, NO_KEYS, type Reply } from "./types.ts";
 import { arityFits } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
@@ -138,13 +130,12 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
  * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
  * together.
  */
-function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof CACHE_MISS {
+function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof ABORTED {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {
     const found = isUnchanged(context, slot, transaction);
     if (found === false) return NIL_ARRAY;
-    const left = transaction.commands[Symbol.iterator]();
     progress = {
       rows: new Overlay(context),
       items: [],
@@ -152,34 +143,34 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
       objects: 0,
       isComplete: found === true,
       next: undefined,
-      left,
+      remaining: transaction.commands[Symbol.iterator](),
     };
   }
-  const { rows, items, left } = progress;
+  const { rows, items, remaining } = progress;
   const objectsMax = replyObjectsMax(context.replyBytesMax);
   // Where a command can swap databases, each later one has to look up its database again.
   const ownDatabase = context.databases === undefined ? undefined : selectedDatabase(context, slot);
-  for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
-    if (slices?.stop(rows.workLeft) === true) {
+  for (progress.next ??= remaining.next(); progress.next.done !== true; progress.next = remaining.next()) {
+    if (slices?.shouldSuspend(rows.workLeft) === true) {
       slices.progress = progress;
-      return CACHE_MISS;
+      return ABORTED;
     }
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.charge(fixedWorkOf(args, context.level))) return CACHE_MISS;
+    if (!rows.charge(fixedWorkOf(args, context.level))) return ABORTED;
     const named = database ?? ownDatabase;
     const reply = runCommand(spec, rows, named === undefined ? slot : rows.slotIn(named, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
-    if (!rows.charge(0)) return CACHE_MISS;
-    if (reply === CACHE_MISS) progress.isComplete = false;
-    if (reply === CACHE_MISS || !progress.isComplete) continue;
+    if (!rows.charge(0)) return ABORTED;
+    if (reply === ABORTED) progress.isComplete = false;
+    if (reply === ABORTED || !progress.isComplete) continue;
     progress.bytes += context.level < LEVEL_3 ? replyBytesBelowLevel3(reply) : replyBytes(reply);
     if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
     progress.objects += objectCountOf(reply);
     if (progress.objects > objectsMax) return tooManyElements(objectsMax);
     items.push(reply);
   }
-  if (!progress.isComplete || slices?.mayChange(rows.changes) === false) return CACHE_MISS;
+  if (!progress.isComplete || slices?.mayCommit(rows.changes) === false) return ABORTED;
   rows.commit();
   return { type: "array", items };
 }

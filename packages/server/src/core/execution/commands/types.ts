@@ -1,6 +1,6 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
-import type { FoundKey, Row, RowKind, RowMetadata } from "../../storage/store/index.ts";
+import type { Row, RowKind, RowMetadata, ScannedKey } from "../../storage/store/index.ts";
 import type { TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
@@ -32,7 +32,7 @@ export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
  * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
  * must not have changed anything. The caller fetches the missing rows and runs the command again.
  */
-export const CACHE_MISS: unique symbol = Symbol("cache miss");
+export const ABORTED: unique symbol = Symbol("cache miss");
 
 export interface RowChange {
   readonly slot: Slot;
@@ -49,7 +49,7 @@ export interface CollectionPages {
   readonly paging: Paging;
   /** The same as `CommandContext.charge`. */
   charge(bytes: number): boolean;
-  /** Returns undefined if the page is not in memory. The handler must then return `CACHE_MISS`. */
+  /** Returns undefined if the page is not in memory. The handler must then return `ABORTED`. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
@@ -59,7 +59,7 @@ export interface CollectionPages {
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
    * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
-   * CACHE_MISS, and the command fails without effect.
+   * ABORTED, and the command fails without effect.
    */
   failOnLostPage(valueId: number): void;
   /**
@@ -81,10 +81,10 @@ export interface CollectionPages {
 /** An in-place change to a row's payload. */
 export interface RowEdit {
   /** The length of the payload before and after the change. */
-  readonly before: number;
-  readonly after: number;
+  readonly lengthBefore: number;
+  readonly lengthAfter: number;
   /** The number of written bytes that the command is charged for. */
-  readonly bytes: number;
+  readonly chargedBytes: number;
   /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
   applyInPlace(buffer: Uint8Array): void;
 }
@@ -92,7 +92,7 @@ export interface RowEdit {
 /** Changes to whole databases, which have the numbers that clients use. */
 export interface DatabaseChanges {
   /** Deletes all keys of one database, or of all if `database` is undefined. */
-  flush(database: number | undefined): void;
+  clear(database: number | undefined): void;
   swap(one: number, other: number): void;
 }
 
@@ -108,7 +108,7 @@ export interface CommandContext {
    * Returns the key's row, null if the key is missing or expired, or undefined if the row is not in memory. With
    * `toChange`, the caller promises that it will put the payload neither into a reply nor into another row.
    */
-  get(slot: Slot, key: Uint8Array, toChange?: boolean): Row | null | undefined;
+  get(slot: Slot, key: Uint8Array, isForUpdate?: boolean): Row | null | undefined;
   /**
    * Payloads that earlier commands of the same transaction created and that nothing else refers to. These may be
    * changed in place. All other payloads are immutable and must be copied.
@@ -162,7 +162,7 @@ export interface CommandContext {
   versionOffsetOf?(slot: Slot): number;
   /**
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
-   * automatically. If this returns false, the work limit is exceeded and the handler must return `CACHE_MISS`.
+   * automatically. If this returns false, the work limit is exceeded and the handler must return `ABORTED`.
    */
   charge(bytes: number): boolean;
   /**
@@ -188,7 +188,7 @@ export interface CommandContext {
   readonly databases?: DatabaseChanges | undefined;
   /**
    * Ends the command without effect, so that its node sends it to the coordinator. If this returns true, the handler
-   * must return `CACHE_MISS`. It returns false below level 3, where there is no coordinator.
+   * must return `ABORTED`. It returns false below level 3, where there is no coordinator.
    */
   escalate?(): boolean;
   readonly slices?: TransactionSlices | undefined;
@@ -200,7 +200,7 @@ export interface CommandContext {
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
    * call this. Returns undefined if the keys are not in memory.
    */
-  keysOf(slot: Slot): readonly FoundKey[] | undefined;
+  keysOf(slot: Slot): readonly ScannedKey[] | undefined;
   /** Returns the number of those keys, including expired keys that have not been deleted yet. */
   keyCount(slot: Slot): number | undefined;
 }
@@ -224,7 +224,7 @@ export interface TransactionProgress {
   isComplete: boolean;
   /** The next command to run. `left` yields the commands after it. */
   next: IteratorResult<QueuedCommand, void> | undefined;
-  readonly left: Iterator<QueuedCommand, void>;
+  readonly remaining: Iterator<QueuedCommand, void>;
 }
 
 /** Lets a long transaction, or a command with `runsInSlices`, run in several time slices. */
@@ -234,13 +234,13 @@ export interface TransactionSlices {
   /** Undefined until the transaction has been suspended for the first time. */
   progress: TransactionProgress | undefined;
   /** True if the last time slice ended before the transaction did. */
-  readonly isStopped: boolean;
+  readonly isSuspended: boolean;
   /**
-   * Call before each command. If it returns true, the time slice is over and the handler must return `CACHE_MISS`.
+   * Call before each command. If it returns true, the time slice is over and the handler must return `ABORTED`.
    */
-  stop(workLeft: number): boolean;
-  /** Call before committing. If it returns false, rows have been evicted and the handler must return `CACHE_MISS`. */
-  mayChange(changes: Iterable<RowChange>): boolean;
+  shouldSuspend(workLeft: number): boolean;
+  /** Call before committing. If it returns false, rows have been evicted and the handler must return `ABORTED`. */
+  mayCommit(changes: Iterable<RowChange>): boolean;
 }
 
 /** A script and its inputs. */
@@ -259,7 +259,7 @@ export interface ScriptCall {
 /** The script engine and script cache of a shard. `scripting/` implements this interface. */
 export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS;
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array, level: Level): Reply;
   textOf(sha: Uint8Array): Uint8Array | undefined;
@@ -268,7 +268,7 @@ export interface Scripts {
   clear(): void;
   readonly libraries: LibraryStore;
   /** Runs the top level of a library to find its functions, and stores nothing. */
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof CACHE_MISS;
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof ABORTED;
 }
 
 export type CommandFlag =
@@ -378,7 +378,7 @@ export interface CostEstimate {
  * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
  * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
  */
-export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof CACHE_MISS;
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof ABORTED;
 
 /**
  * Everything that the server knows about one command. Specs are created only by the functions of `define.ts`. COMMAND,

@@ -1,7 +1,6 @@
 import {
   type GroupId,
   hashSlotOf,
-  inAnySlots,
   KEY_BYTES_MAX,
   LEVEL_2_REQUEST_LIMITS,
   LEVEL_3,
@@ -10,6 +9,7 @@ import {
   requestLimitsAt,
   type Slot,
   slot as toSlot,
+  withMultiSlotFlag,
 } from "../../base/index.ts";
 import { slotWithDerivedKeys } from "./derived-keys.ts";
 import { crossShard, crossSlot, keyTooLong, wrongArity } from "./errors.ts";
@@ -23,13 +23,13 @@ export const arityFits = (spec: CommandSpec, args: number): boolean =>
   spec.arity >= 0 ? args + 1 === spec.arity : args + 1 >= -spec.arity;
 
 /** Returns the index of the last key among `args` arguments, which exclude the command name. */
-export const lastKey = ({ last }: KeyPositions, args: number): number => (last < 0 ? args + last : last - 1);
+export const lastKeyIndex = ({ last }: KeyPositions, args: number): number => (last < 0 ? args + last : last - 1);
 
 /** Returns the arguments at the given positions. */
 export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Uint8Array[] {
   const keys: Uint8Array[] = [];
   if (positions.first === 0) return keys;
-  const last = lastKey(positions, args.length);
+  const last = lastKeyIndex(positions, args.length);
   for (let at = positions.first - 1; at <= last; at += positions.step) keys.push(args[at] as Uint8Array);
   return keys;
 }
@@ -71,7 +71,7 @@ export function crossKeyError(first: KeyLocation, other: KeyLocation, shardOf: S
 const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
 
 /** Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. */
-function slotOfAll(
+function slotOfKeys(
   args: readonly Uint8Array[],
   positions: KeyPositions,
   shardOf: ShardOf | undefined,
@@ -81,8 +81,8 @@ function slotOfAll(
   if (first === undefined) return SLOT_WITHOUT_KEYS;
   if (first.length > keyBytesMax) return keyTooLong(first.length, keyBytesMax);
   const slot = slotOfKey(first);
-  const last = lastKey(positions, args.length);
-  let isSpread = false;
+  const last = lastKeyIndex(positions, args.length);
+  let spansSlots = false;
   for (let at = positions.first - 1 + positions.step; at <= last; at += positions.step) {
     const key = args[at] as Uint8Array;
     if (key.length > keyBytesMax) return keyTooLong(key.length, keyBytesMax);
@@ -90,9 +90,9 @@ function slotOfAll(
     if (other === slot) continue;
     const refusal = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
     if (refusal !== undefined) return refusal;
-    isSpread = true;
+    spansSlots = true;
   }
-  return isSpread ? inAnySlots(slot) : slot;
+  return spansSlots ? withMultiSlotFlag(slot) : slot;
 }
 
 /**
@@ -128,8 +128,8 @@ export function validateCommand(
   const refusal = checkArguments(spec, args, level, limits);
   if (refusal !== undefined) return refusal;
   const keyBytesMax = limits?.keyBytesMax ?? KEY_BYTES_MAX;
-  if (spec.keysIn === undefined) return slotOfAll(args, spec.keys, shardOf, keyBytesMax);
-  const slot = slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
+  if (spec.keysIn === undefined) return slotOfKeys(args, spec.keys, shardOf, keyBytesMax);
+  const slot = slotOfKeys(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
   if (spec.derivedKeysIn === undefined || typeof slot !== "number") return slot;
   return slotWithDerivedKeys(slot, spec.derivedKeysIn(args), shardOf);
 }

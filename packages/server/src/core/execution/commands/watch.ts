@@ -1,11 +1,11 @@
 import { LEVEL_3, type Slot } from "../../base/index.ts";
-import { nextExpiryOf, PageMissing } from "../../storage/btree/index.ts";
+import { CommandAborted, nextExpiryOf } from "../../storage/btree/index.ts";
 import { RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { Hash } from "./collections/hash-value.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
-import { CACHE_MISS, type CommandContext, type Reply } from "./types.ts";
+import { ABORTED, type CommandContext, type Reply } from "./types.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
@@ -30,7 +30,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
   try {
     return new Hash(context, slot, key, row).nextLiveExpiryMs;
   } catch (error) {
-    if (error instanceof PageMissing) return undefined;
+    if (error instanceof CommandAborted) return undefined;
     throw error;
   }
 }
@@ -40,7 +40,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
  * are needed: the earliest time at which a field of the keys expires, or 0; an LSN since which the absent keys have
  * been absent, or 0 if that is unknown; and the total number of moves of their slots.
  */
-export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof ABORTED {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;
@@ -65,7 +65,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   if (absentSince !== undefined) items.push(integer(Number.isFinite(untilMs) ? untilMs : 0), integer(absentSince));
   else if (Number.isFinite(untilMs)) items.push(integer(untilMs));
   if (moves > 0) items.push(integer(moves));
-  return isComplete ? { type: "array", items } : CACHE_MISS;
+  return isComplete ? { type: "array", items } : ABORTED;
 }
 
 /** Returns true if no watched key has changed, or undefined if that depends on rows that are not in memory. */

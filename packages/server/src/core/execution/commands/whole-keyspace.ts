@@ -1,12 +1,12 @@
 import {
   databaseOf,
   Glob,
-  inDatabase,
   LEVEL_3,
   latin1,
   latin1Bytes,
   PATTERN_BYTES_MAX,
   type Slot,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 import { databaseNamed } from "./databases.ts";
 import { defineInternalCommand, type InternalCommand } from "./define.ts";
@@ -17,7 +17,7 @@ import { word } from "./keywords.ts";
 import { array, bulk, bulkText, integer } from "./replies.ts";
 import { selectedDatabase } from "./slots.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type CommandSpec,
   type DatabaseChanges,
@@ -47,7 +47,7 @@ const TOO_MANY_BELOW_LEVEL_3 = err(
 );
 const NOT_ON_SHARD = err("only the coordinator can flush or swap databases in a transaction or script");
 
-type Result = Reply | typeof CACHE_MISS;
+type Result = Reply | typeof ABORTED;
 type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
@@ -68,7 +68,7 @@ export const wholeKeyspace: Readonly<
     flags: ["readonly"],
     run(context, slot) {
       const count = context.keyCount(slot);
-      return count === undefined ? CACHE_MISS : integer(count);
+      return count === undefined ? ABORTED : integer(count);
     },
   }),
   keys: define({
@@ -102,7 +102,7 @@ export const wholeKeyspace: Readonly<
     arity: -1,
     flags: ["write"],
     check: checkFlushMode,
-    run: (context) => change(context, (databases) => databases.flush(undefined)),
+    run: (context) => change(context, (databases) => databases.clear(undefined)),
   }),
   flushdb: define({
     name: "flushdb",
@@ -110,7 +110,7 @@ export const wholeKeyspace: Readonly<
     arity: -1,
     flags: ["write"],
     check: checkFlushMode,
-    run: (context, slot) => change(context, (databases) => databases.flush(selectedDatabase(context, slot))),
+    run: (context, slot) => change(context, (databases) => databases.clear(selectedDatabase(context, slot))),
   }),
   swapdb: define({
     name: "swapdb",
@@ -156,11 +156,11 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
 
 function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Result): Result {
   const count = context.keyCount(slot);
-  if (count === undefined) return CACHE_MISS;
+  if (count === undefined) return ABORTED;
   if (count > LISTED_KEYS_MAX) return context.level < LEVEL_3 ? TOO_MANY_BELOW_LEVEL_3 : TOO_MANY;
-  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return CACHE_MISS;
+  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return ABORTED;
   const keys = context.keysOf(slot);
-  return keys === undefined ? CACHE_MISS : run(keys);
+  return keys === undefined ? ABORTED : run(keys);
 }
 
 /** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
@@ -181,7 +181,7 @@ const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Byte
 
 function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Result {
   const matches = found(context, keys, pattern);
-  if (matches === undefined) return CACHE_MISS;
+  if (matches === undefined) return ABORTED;
   return "type" in matches ? matches : names(matches);
 }
 
@@ -203,18 +203,18 @@ function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...optio
     }
   }
   const matches = found(context, keys, pattern);
-  if (matches === undefined) return CACHE_MISS;
+  if (matches === undefined) return ABORTED;
   if ("type" in matches) return matches;
   const those = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
-  return those === undefined ? CACHE_MISS : array([bulkText("0"), names(those)]);
+  return those === undefined ? ABORTED : array([bulkText("0"), names(those)]);
 }
 
 function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {
   const those: Keys[number][] = [];
   let missed = false;
   for (const one of keys) {
-    const type = TYPE.run?.(context, inDatabase(database, one.slot), [latin1Bytes(one.key)]);
-    if (type === CACHE_MISS) missed = true;
+    const type = TYPE.run?.(context, withDatabaseNumber(database, one.slot), [latin1Bytes(one.key)]);
+    if (type === ABORTED) missed = true;
     else if (type?.type === "simple" && type.text === kind) those.push(one);
   }
   return missed ? undefined : those;

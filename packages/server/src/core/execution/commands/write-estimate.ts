@@ -9,7 +9,7 @@ import { valueKeyPositions } from "./costs.ts";
 import { estimatedRestoredBytes, RESTORE_OPCODE } from "./serialization/limits.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 import type { CommandSpec, TransactionBody } from "./types.ts";
-import { lastKey } from "./validate.ts";
+import { lastKeyIndex } from "./validate.ts";
 
 /** Predicts the lengths of values in the future state to which a pending write will be applied. */
 export interface FutureLengths {
@@ -39,7 +39,7 @@ export function estimatedCostOf(
   const values = valueKeyPositions(spec, args);
   if (values.first === 0) return 0;
   let looked = 0;
-  for (let at = values.first - 1, last = lastKey(values, args.length); at <= last; at += values.step)
+  for (let at = values.first - 1, last = lastKeyIndex(values, args.length); at <= last; at += values.step)
     looked += lengths.longest(slot, args[at] as Uint8Array);
   if (movesValues(spec, args)) lengths.moves();
   return Math.min(COMMAND_VALUES_BYTES_MAX, looked);

@@ -1,7 +1,7 @@
 import { DATABASES, databaseOf, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
-import type { FoundKey } from "../../storage/store/index.ts";
+import type { ScannedKey } from "../../storage/store/index.ts";
 import type { DatabaseChanges, Scripts } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { Databases, NO_WRITER, type PageBudget, RowContext, ShardPages } from "../state-machine/index.ts";
@@ -65,7 +65,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   override readonly databases: DatabaseChanges = this;
   readonly swaps: (readonly [number, number])[] = [];
   readonly #deps: Dependencies;
-  readonly #numbers: Databases;
+  readonly #databaseNumbers: Databases;
 
   constructor(deps: Dependencies, scripts: Scripts) {
     const numbers = new Databases();
@@ -79,7 +79,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
       (budget) => new BatchPages(deps, budget),
     );
     this.#deps = deps;
-    this.#numbers = numbers;
+    this.#databaseNumbers = numbers;
     this.level = LEVEL_NEWEST;
   }
 
@@ -95,18 +95,18 @@ export class BatchContext extends RowContext implements DatabaseChanges {
     return this.#deps.whole.keyCount(databaseOf(slot));
   }
 
-  override keysOf(slot: Slot): readonly FoundKey[] | undefined {
+  override keysOf(slot: Slot): readonly ScannedKey[] | undefined {
     if (!this.#chargeWritten()) return undefined;
     const keys = this.#deps.whole.keysOf(databaseOf(slot));
     return keys === null ? this.failOnLongKeys() : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
-  flush(database: number | undefined): void {
+  clear(database: number | undefined): void {
     if (!this.#changeAllShards()) return;
     for (let number = 0; number < DATABASES; number += 1) {
-      if (database !== undefined && number !== this.#numbers.numberOf(database)) continue;
+      if (database !== undefined && number !== this.#databaseNumbers.physicalNumberOf(database)) continue;
       this.#chargeWritten();
-      this.#deps.rows.flush(number);
+      this.#deps.rows.clearDatabase(number);
     }
   }
 
@@ -116,7 +116,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
 
   swap(one: number, other: number): void {
     if (!this.#changeAllShards()) return;
-    const exchange = (): void => this.#numbers.swap(one, other, 0, this.level);
+    const exchange = (): void => this.#databaseNumbers.swap(one, other, 0, this.level);
     exchange();
     this.#deps.undo.add(exchange);
     this.#deps.undo.push(this.swaps, [one, other]);
@@ -124,7 +124,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
 
   #changeAllShards(): boolean {
     const { whole, shards, running } = this.#deps;
-    for (const group of shards.all) running.written.add(group);
-    return whole.require();
+    for (const group of shards.all) running.writtenShards.add(group);
+    return whole.requireLock();
   }
 }

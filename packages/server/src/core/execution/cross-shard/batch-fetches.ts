@@ -1,7 +1,7 @@
-import { type GroupId, mark } from "../../base/index.ts";
+import { coverageProbe, type GroupId } from "../../base/index.ts";
 import { newRow } from "../../storage/store/index.ts";
 import { type Fetch, type FetchedKey, type FetchReply, hasPayload, type KeyQuery } from "../state-machine/index.ts";
-import type { Batch, BatchDependencies } from "./batch.ts";
+import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
 import { BatchScripts, type ScriptSearch } from "./batch-scripts.ts";
 import { prefetchPages } from "./page-prefetch.ts";
 import type { CachedKey } from "./row-cache.ts";
@@ -14,20 +14,20 @@ const FETCH_PAGES_MAX = 1_024;
 export interface ShardFetch {
   readonly group: GroupId;
   readonly message: Fetch;
-  readonly entries: readonly CachedKey[];
+  readonly cachedKeys: readonly CachedKey[];
   readonly searches: readonly ScriptSearch[];
 }
 
 /** Decides what a batch must fetch after each pass, and puts the replies into the cache. */
 export class BatchFetches {
   readonly #deps: BatchDependencies;
-  readonly #batch: Batch;
+  readonly #batch: CrossShardBatch;
   /** A number that no earlier attempt had, so that no row counts as confirmed at first. */
   readonly #attempt: number;
   /** The keys of this round that may still need something. */
-  #open: Map<GroupId, CachedKey[]> = new Map();
+  #keysToFetch: Map<GroupId, CachedKey[]> = new Map();
 
-  constructor(deps: BatchDependencies, batch: Batch, attempt: number) {
+  constructor(deps: BatchDependencies, batch: CrossShardBatch, attempt: number) {
     this.#deps = deps;
     this.#batch = batch;
     this.#attempt = attempt;
@@ -35,73 +35,77 @@ export class BatchFetches {
 
   /** Call this after each pass. Rounds are counted from 1. */
   beginRound(round: number): void {
-    this.#open = new Map(this.#deps.shards.all.map((group) => [group, []]));
+    this.#keysToFetch = new Map(this.#deps.shards.all.map((group) => [group, []]));
     this.#batch.reportWork();
     const { cache, cacheBytesMax } = this.#deps;
-    const wanted = this.#batch.rows.used.filter((entry) => this.#isWanted(entry));
+    const wanted = this.#batch.rows.used.filter((cachedKey) => this.#needsFetch(cachedKey));
     prefetchPages(wanted, round, cacheBytesMax - cache.bytes);
-    for (const entry of wanted) this.#open.get(entry.group)?.push(entry);
+    for (const cachedKey of wanted) this.#keysToFetch.get(cachedKey.group)?.push(cachedKey);
   }
 
-  #isWanted({ confirmedIn, needsValue, hasValue, wantedPages }: CachedKey): boolean {
-    return confirmedIn !== this.#attempt || (needsValue && !hasValue) || (wantedPages?.size ?? 0) > 0;
+  #needsFetch({ confirmedInAttempt, needsValue, hasValue, wantedPages }: CachedKey): boolean {
+    return confirmedInAttempt !== this.#attempt || (needsValue && !hasValue) || (wantedPages?.size ?? 0) > 0;
   }
 
   /** The next fetches of the round, at most one for each shard. The round is over when there are none. */
-  next(): ShardFetch[] {
+  nextFetches(): ShardFetch[] {
     const fetches: ShardFetch[] = [];
-    for (const [group, open] of this.#open) {
-      const entries = open.splice(-FETCH_KEYS_MAX);
+    for (const [group, open] of this.#keysToFetch) {
+      const cachedKeys = open.splice(-FETCH_KEYS_MAX);
       const searches = this.#deps.shards.isDown(group) ? [] : this.#batch.scripts.searchesAt(group);
-      if (entries.length === 0 && searches.length === 0) continue;
-      const message = { keys: entries.map(queryOf), scripts: searches.map((search) => BatchScripts.queryOf(search)) };
-      fetches.push({ group, message, entries, searches });
+      if (cachedKeys.length === 0 && searches.length === 0) continue;
+      const message = {
+        keys: cachedKeys.map(queryOf),
+        scripts: searches.map((search) => BatchScripts.queryOf(search)),
+      };
+      fetches.push({ group, message, cachedKeys, searches });
     }
     return fetches;
   }
 
   /** Returns false if a row has changed that the shard had confirmed earlier in this attempt. */
-  take({ group, entries, searches }: ShardFetch, reply: FetchReply): boolean {
+  acceptReply({ group, cachedKeys, searches }: ShardFetch, reply: FetchReply): boolean {
     const batch = this.#batch;
     for (const [at, search] of searches.entries()) {
-      if (!batch.scripts.takeAnswer(search, group, reply.scripts[at] ?? null)) batch.invalidateFrom(search.firstUser);
+      if (!batch.scripts.acceptAnswer(search, group, reply.scripts[at] ?? null))
+        batch.invalidateFrom(search.firstUsedBy);
     }
     let isStable = true;
-    for (const [at, entry] of entries.entries()) {
+    for (const [at, cachedKey] of cachedKeys.entries()) {
       const fetched = reply.keys[at];
-      if (fetched !== undefined && !this.#takeKey(entry, fetched)) isStable = false;
-      if (this.#isWanted(entry)) this.#open.get(group)?.push(entry);
+      if (fetched !== undefined && !this.#acceptKey(cachedKey, fetched)) isStable = false;
+      if (this.#needsFetch(cachedKey)) this.#keysToFetch.get(group)?.push(cachedKey);
     }
     return isStable;
   }
 
   /** The reply's bytes are copied, because a view would keep the whole reply in memory. */
-  #takeKey(entry: CachedKey, { row, pages }: FetchedKey): boolean {
+  #acceptKey(cachedKey: CachedKey, { row, pages }: FetchedKey): boolean {
     const { cache } = this.#deps;
-    const wasConfirmed = entry.confirmedIn === this.#attempt;
-    const isChanged = row !== undefined && (row?.version ?? 0) !== entry.version;
-    if (isChanged && entry.isGuess) this.#batch.noteWrongGuess(entry.firstUser);
-    entry.confirmedIn = this.#attempt;
-    entry.isGuess = false;
+    const wasConfirmed = cachedKey.confirmedInAttempt === this.#attempt;
+    const isChanged = row !== undefined && (row?.version ?? 0) !== cachedKey.version;
+    if (isChanged && cachedKey.isGuess) this.#batch.noteWrongGuess(cachedKey.firstUsedBy);
+    cachedKey.confirmedInAttempt = this.#attempt;
+    cachedKey.isGuess = false;
     if (row !== undefined) {
       const copy = row && hasPayload(row) ? newRow(row.kind, row.expiresAtMs, row.version, row.payload.slice()) : row;
-      cache.setRow(entry, copy);
+      cache.setRow(cachedKey, copy);
     }
     if (isChanged) {
-      mark("coordinator: cached row was wrong");
-      entry.wantedPages = undefined;
-      this.#batch.invalidateFrom(entry.firstUser);
+      coverageProbe("coordinator: cached row was wrong");
+      cachedKey.wantedPages = undefined;
+      this.#batch.invalidateFrom(cachedKey.firstUsedBy);
     }
     for (const [number, bytes] of pages) {
-      cache.addPage(entry, number, bytes?.slice() ?? null);
-      entry.wantedPages?.delete(number);
+      cache.addPage(cachedKey, number, bytes?.slice() ?? null);
+      cachedKey.wantedPages?.delete(number);
     }
     return !(isChanged && wasConfirmed);
   }
 }
 
-function queryOf(entry: CachedKey): KeyQuery {
-  const { slot, key, version, needsValue, hasValue, wantedPages } = entry;
+function queryOf(cachedKey: CachedKey): KeyQuery {
+  const { slot, key, version, needsValue, hasValue, wantedPages } = cachedKey;
   const pages: number[] = [];
   for (const page of wantedPages ?? []) {
     if (pages.push(page) >= FETCH_PAGES_MAX) break;

@@ -1,6 +1,11 @@
 import type { GroupId } from "../../base/index.ts";
 import { Libraries, type LibraryStore } from "../commands/index.ts";
-import { type LibraryUpdate, updated, updateTo, type VersionedLibraries } from "../scripting/index.ts";
+import {
+  applyLibraryUpdate,
+  type LibraryUpdate,
+  libraryUpdateTo,
+  type VersionedLibraries,
+} from "../scripting/index.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
 import type { WholeKeyspace } from "./whole-keyspace.ts";
@@ -26,7 +31,7 @@ interface Dependencies {
 /** The function libraries as the requests of a batch see and change them. */
 export class BatchLibraries implements LibraryStore {
   /** The shard that must be asked for its libraries before the next pass. */
-  wantedFrom: GroupId | undefined;
+  shardToAsk: GroupId | undefined;
   readonly #deps: Dependencies;
   /** The libraries after each change of the batch. */
   readonly #changes: Libraries[] = [];
@@ -37,7 +42,7 @@ export class BatchLibraries implements LibraryStore {
 
   read(): Libraries | undefined {
     const { libraryCache, running } = this.#deps;
-    return this.#changes.at(-1) ?? libraryCache.current?.libraries ?? this.#miss(running.home);
+    return this.#changes.at(-1) ?? libraryCache.current?.libraries ?? this.#miss(running.homeShard);
   }
 
   /**
@@ -47,7 +52,7 @@ export class BatchLibraries implements LibraryStore {
   readToReplace(): Libraries | undefined {
     const { whole, libraryCache } = this.#deps;
     if (libraryCache.areShardsEqual === true && !whole.isLocked) return this.read();
-    if (!whole.require()) return undefined;
+    if (!whole.requireLock()) return undefined;
     const [group, version] = [...whole.libraryVersions].reduce((newest, one) => (one[1] > newest[1] ? one : newest));
     const cached = libraryCache.current?.version ?? -1;
     if (cached < version) return this.#miss(group);
@@ -58,22 +63,22 @@ export class BatchLibraries implements LibraryStore {
   replace(libraries: Libraries): boolean {
     const { shards, running, undo, whole, libraryCache } = this.#deps;
     if (libraryCache.areShardsEqual === true && this.read()?.equals(libraries) === true) return true;
-    if (!whole.require()) return false;
-    for (const group of shards.all) running.written.add(group);
+    if (!whole.requireLock()) return false;
+    for (const group of shards.all) running.writtenShards.add(group);
     undo.push(this.#changes, libraries);
     return true;
   }
 
   #miss(source: GroupId): undefined {
     this.#deps.running.hasMissed = true;
-    this.wantedFrom = source;
+    this.shardToAsk = source;
     return undefined;
   }
 
-  /** Takes the reply of the shard `wantedFrom`. */
-  take(all: LibraryUpdate): void {
-    this.wantedFrom = undefined;
-    this.#deps.libraryCache.current = updated(Libraries.NONE, all);
+  /** Takes the reply of the shard `shardToAsk`. */
+  acceptLibraries(all: LibraryUpdate): void {
+    this.shardToAsk = undefined;
+    this.#deps.libraryCache.current = applyLibraryUpdate(Libraries.NONE, all);
   }
 
   /** The libraries after the batch, if it changes them. */
@@ -86,7 +91,7 @@ export class BatchLibraries implements LibraryStore {
     const { whole, libraryCache } = this.#deps;
     const [result, base] = [this.#result, libraryCache.current];
     if (result === undefined) return undefined;
-    return updateTo(result, whole.libraryVersions.get(group) === base?.version ? base?.libraries : undefined);
+    return libraryUpdateTo(result, whole.libraryVersions.get(group) === base?.version ? base?.libraries : undefined);
   }
 
   /** Call this once, when the batch has committed. */

@@ -9,7 +9,7 @@ import {
   valueIdOfPage,
   type WriterId,
 } from "../state-machine/index.ts";
-import { type CachedKey, type RowCache, valueIdOf } from "./row-cache.ts";
+import { type CachedKey, type RemoteRowCache, valueIdOf } from "./row-cache.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -25,7 +25,7 @@ export interface WrittenValue {
 export const valueName = (slot: Slot, valueId: number): string => `${slot} ${valueId}`;
 
 interface Dependencies {
-  readonly cache: RowCache;
+  readonly cache: RemoteRowCache;
   readonly shards: Shards;
   readonly running: RunningRequest;
   readonly undo: UndoLog;
@@ -45,9 +45,9 @@ export class BatchRows implements CommandKeyspace {
   /** See `ShardChanges.writers`. */
   readonly writers: Map<CachedKey, WriterId> = new Map();
   readonly values: Map<string, WrittenValue> = new Map();
-  readonly flushed: number[] = [];
+  readonly clearedDatabases: number[] = [];
   /** By database, the keys that the batch has created minus those that it has deleted, since its last flush. */
-  readonly addedKeys: Map<number, number> = new Map();
+  readonly keyCountDeltas: Map<number, number> = new Map();
   /** The size of all writes so far, including those that have been overwritten. */
   writtenBytes = 0;
   readonly #deps: Dependencies;
@@ -56,7 +56,7 @@ export class BatchRows implements CommandKeyspace {
   /** The reverse of `#owners`. A fetch may replace a key's row before its use is forgotten. */
   readonly #ownedValues: Map<CachedKey, string> = new Map();
   /** The used keys whose cached row names a value that another used key owns. They count as not in memory. */
-  readonly #rivals: Set<CachedKey> = new Set();
+  readonly #disputedKeys: Set<CachedKey> = new Set();
   /** The pairs of rows that shards have been asked about for that reason. */
   readonly #checkedPairs: Set<string> = new Set();
 
@@ -66,14 +66,18 @@ export class BatchRows implements CommandKeyspace {
 
   /** Forgets the keys that the requests from `index` on have used. */
   forgetUsesFrom(index: number): void {
-    for (let entry = this.used.at(-1); entry !== undefined && entry.firstUser >= index; entry = this.used.at(-1)) {
+    for (
+      let cachedKey = this.used.at(-1);
+      cachedKey !== undefined && cachedKey.firstUsedBy >= index;
+      cachedKey = this.used.at(-1)
+    ) {
       this.used.pop();
-      entry.firstUser = -1;
-      entry.needsValue = false;
-      entry.wantedPages = undefined;
-      this.#rivals.delete(entry);
-      const name = this.#ownedValues.get(entry);
-      this.#ownedValues.delete(entry);
+      cachedKey.firstUsedBy = -1;
+      cachedKey.needsValue = false;
+      cachedKey.wantedPages = undefined;
+      this.#disputedKeys.delete(cachedKey);
+      const name = this.#ownedValues.get(cachedKey);
+      this.#ownedValues.delete(cachedKey);
       if (name !== undefined) this.#owners.delete(name);
     }
   }
@@ -84,23 +88,23 @@ export class BatchRows implements CommandKeyspace {
 
   #lookUp(slot: Slot, key: Uint8Array, needsValue: boolean): Row | RowMetadata | null | undefined {
     const { cache, shards, running, cacheBytesMax } = this.#deps;
-    const entry = cache.bytes > cacheBytesMax ? cache.find(slot, key) : cache.entryOf(slot, key);
-    if (entry === undefined) return this.#miss();
-    const written = this.written.get(entry);
+    const cachedKey = cache.bytes > cacheBytesMax ? cache.find(slot, key) : cache.findOrAdd(slot, key);
+    if (cachedKey === undefined) return this.#miss();
+    const written = this.written.get(cachedKey);
     if (written !== undefined) return written;
-    if (this.flushed.includes(databaseOf(slot))) return null;
-    if (entry.firstUser < 0) this.#use(entry);
-    if (shards.isDown(entry.group)) running.downShard = entry.group;
-    entry.needsValue ||= needsValue;
-    const isUnknown = (entry.isGuess && !running.mayGuess) || (needsValue && !entry.hasValue);
-    return isUnknown || this.#rivals.has(entry) ? this.#miss() : entry.row;
+    if (this.clearedDatabases.includes(databaseOf(slot))) return null;
+    if (cachedKey.firstUsedBy < 0) this.#use(cachedKey);
+    if (shards.isDown(cachedKey.group)) running.downShard = cachedKey.group;
+    cachedKey.needsValue ||= needsValue;
+    const isUnknown = (cachedKey.isGuess && !running.mayGuess) || (needsValue && !cachedKey.hasValue);
+    return isUnknown || this.#disputedKeys.has(cachedKey) ? this.#miss() : cachedKey.row;
   }
 
-  #use(entry: CachedKey): void {
-    entry.firstUser = this.#deps.running.index;
-    this.used.push(entry);
-    const valueId = valueIdOf(entry.row);
-    if (valueId !== 0) this.#claimValue(entry, valueName(entry.slot, valueId));
+  #use(cachedKey: CachedKey): void {
+    cachedKey.firstUsedBy = this.#deps.running.index;
+    this.used.push(cachedKey);
+    const valueId = valueIdOf(cachedKey.row);
+    if (valueId !== 0) this.#claimValue(cachedKey, valueName(cachedKey.slot, valueId));
   }
 
   /**
@@ -108,19 +112,19 @@ export class BatchRows implements CommandKeyspace {
    * the pages of the other, so both are fetched again first. If they stay as they are, format level 2 has given them
    * one id.
    */
-  #claimValue(entry: CachedKey, name: string): void {
+  #claimValue(cachedKey: CachedKey, name: string): void {
     const owner = this.#owners.get(name);
     if (owner === undefined) {
-      this.#owners.set(name, entry);
-      this.#ownedValues.set(entry, name);
+      this.#owners.set(name, cachedKey);
+      this.#ownedValues.set(cachedKey, name);
       return;
     }
-    const pair = `${name} ${owner.version} ${entry.version}`;
+    const pair = `${name} ${owner.version} ${cachedKey.version}`;
     if (this.#checkedPairs.has(pair)) return;
     this.#checkedPairs.add(pair);
-    this.#rivals.add(entry);
-    owner.confirmedIn = -1;
-    entry.confirmedIn = -1;
+    this.#disputedKeys.add(cachedKey);
+    owner.confirmedInAttempt = -1;
+    cachedKey.confirmedInAttempt = -1;
   }
 
   #miss(): undefined {
@@ -157,20 +161,21 @@ export class BatchRows implements CommandKeyspace {
 
   #write(slot: Slot, key: Uint8Array, row: Row | null): void {
     const { cache, running, undo } = this.#deps;
-    const entry = cache.entryOf(slot, key);
+    const cachedKey = cache.findOrAdd(slot, key);
     // A prepare names the key twice: as read and as written.
     this.writtenBytes += 2 * key.length;
-    running.written.add(entry.group);
+    running.writtenShards.add(cachedKey.group);
     const database = databaseOf(slot);
-    const before = this.written.get(entry);
-    const existed = before === undefined ? entry.row !== null && !this.flushed.includes(database) : before !== null;
+    const before = this.written.get(cachedKey);
+    const existed =
+      before === undefined ? cachedKey.row !== null && !this.clearedDatabases.includes(database) : before !== null;
     if (existed !== (row !== null))
-      undo.set(this.addedKeys, database, (this.addedKeys.get(database) ?? 0) + (existed ? -1 : 1));
-    if (before === undefined ? running.writer !== NO_WRITER : this.writers.has(entry)) {
-      const isOnlyWriter = before === undefined || this.writers.get(entry) === running.writer;
-      undo.set(this.writers, entry, isOnlyWriter ? running.writer : undefined);
+      undo.set(this.keyCountDeltas, database, (this.keyCountDeltas.get(database) ?? 0) + (existed ? -1 : 1));
+    if (before === undefined ? running.writer !== NO_WRITER : this.writers.has(cachedKey)) {
+      const isOnlyWriter = before === undefined || this.writers.get(cachedKey) === running.writer;
+      undo.set(this.writers, cachedKey, isOnlyWriter ? running.writer : undefined);
     }
-    undo.set(this.written, entry, row);
+    undo.set(this.written, cachedKey, row);
   }
 
   page(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
@@ -207,18 +212,18 @@ export class BatchRows implements CommandKeyspace {
   }
 
   /** All shards must be locked. */
-  flush(database: number): void {
+  clearDatabase(database: number): void {
     const { undo } = this.#deps;
-    for (const entry of this.written.keys()) {
-      if (databaseOf(entry.slot) !== database) continue;
-      undo.set(this.written, entry, undefined);
-      undo.set(this.writers, entry, undefined);
+    for (const cachedKey of this.written.keys()) {
+      if (databaseOf(cachedKey.slot) !== database) continue;
+      undo.set(this.written, cachedKey, undefined);
+      undo.set(this.writers, cachedKey, undefined);
     }
     for (const [name, { slot }] of this.values) {
       if (databaseOf(slot) === database) undo.set(this.values, name, undefined);
     }
-    undo.set(this.addedKeys, database, undefined);
-    if (!this.flushed.includes(database)) undo.push(this.flushed, database);
+    undo.set(this.keyCountDeltas, database, undefined);
+    if (!this.clearedDatabases.includes(database)) undo.push(this.clearedDatabases, database);
   }
 
   // The shards maintain their indexes and statistics when they apply the changes.

@@ -32,13 +32,13 @@ export class ScriptTextCache {
 /** The search for a script that a request has named by its SHA-1. */
 export interface ScriptSearch {
   readonly sha: string;
-  readonly home: GroupId;
+  readonly homeShard: GroupId;
   /** The text that requests run. It is a guess while `unasked` is not empty. */
   text: Uint8Array | undefined;
-  unasked: Set<GroupId>;
+  shardsToAsk: Set<GroupId>;
   /** The home shard lacks the script, so the other shards are asked. */
   isMissingAtHome: boolean;
-  firstUser: number;
+  firstUsedBy: number;
 }
 
 interface Dependencies {
@@ -67,27 +67,27 @@ export class BatchScripts implements ScriptSources {
     const last = this.#changes.findLast((one) => one.action === ScriptAction.clear || (one.sha === sha && one.text));
     if (last !== undefined) return last.text ?? undefined;
     const { textCache, running } = this.#deps;
-    const { home, index } = running;
-    const name = `${home} ${sha}`;
+    const { homeShard, index } = running;
+    const name = `${homeShard} ${sha}`;
     let search = this.#searches.get(name);
     if (search === undefined) {
       search = {
         sha,
-        home,
+        homeShard,
         text: textCache.get(sha),
-        unasked: new Set([home]),
+        shardsToAsk: new Set([homeShard]),
         isMissingAtHome: false,
-        firstUser: index,
+        firstUsedBy: index,
       };
       this.#searches.set(name, search);
     }
-    search.firstUser = Math.min(search.firstUser, index);
+    search.firstUsedBy = Math.min(search.firstUsedBy, index);
     return search.text;
   }
 
   used(sha: string, text: Uint8Array | undefined): void {
     const { running, undo } = this.#deps;
-    const group = running.home;
+    const group = running.homeShard;
     const last = this.#changes.findLast((one) => one.group === undefined || (one.sha === sha && one.group === group));
     const isRepeated = last?.group === group && (last.text !== null || text === undefined);
     if (!isRepeated) undo.push(this.#changes, { group, action: ScriptAction.use, sha, text: text?.slice() ?? null });
@@ -95,7 +95,7 @@ export class BatchScripts implements ScriptSources {
 
   pin(sha: string, text: Uint8Array): boolean {
     const { whole, undo } = this.#deps;
-    if (!whole.require()) return true;
+    if (!whole.requireLock()) return true;
     let bytes = text.length;
     for (const one of this.#changes) if (one.action === ScriptAction.pin) bytes += one.text?.length ?? 0;
     if (bytes > whole.scriptBytesLeft) return false;
@@ -105,7 +105,7 @@ export class BatchScripts implements ScriptSources {
 
   clear(): void {
     const { whole, undo } = this.#deps;
-    if (whole.require())
+    if (whole.requireLock())
       undo.push(this.#changes, { group: undefined, action: ScriptAction.clear, sha: "", text: null });
   }
 
@@ -116,7 +116,7 @@ export class BatchScripts implements ScriptSources {
 
   /** The searches that still have to ask this shard. */
   searchesAt(group: GroupId): ScriptSearch[] {
-    return [...this.#searches.values()].filter(({ unasked }) => unasked.has(group));
+    return [...this.#searches.values()].filter(({ shardsToAsk }) => shardsToAsk.has(group));
   }
 
   static queryOf({ sha, text }: ScriptSearch): ScriptQuery {
@@ -124,19 +124,19 @@ export class BatchScripts implements ScriptSources {
   }
 
   /** Takes a shard's answer. Returns false if it contradicts the guess with which requests have run. */
-  takeAnswer(search: ScriptSearch, group: GroupId, answer: Uint8Array | null): boolean {
+  acceptAnswer(search: ScriptSearch, group: GroupId, answer: Uint8Array | null): boolean {
     const { shards, textCache } = this.#deps;
-    if (!search.unasked.delete(group)) return true;
+    if (!search.shardsToAsk.delete(group)) return true;
     const guess = search.text;
     if (answer !== null) {
-      search.unasked.clear();
+      search.shardsToAsk.clear();
       search.text ??= answer.slice();
       if (guess === undefined) textCache.add(search.sha, search.text);
     } else if (!search.isMissingAtHome) {
       search.isMissingAtHome = true;
-      search.unasked = new Set(shards.all.filter((other) => other !== group && !shards.isDown(other)));
+      search.shardsToAsk = new Set(shards.all.filter((other) => other !== group && !shards.isDown(other)));
     }
-    if (answer === null && search.unasked.size === 0) search.text = undefined;
+    if (answer === null && search.shardsToAsk.size === 0) search.text = undefined;
     return search.text === guess;
   }
 

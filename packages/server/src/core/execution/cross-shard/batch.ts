@@ -1,7 +1,14 @@
-import { assert, batchWorkOf, type GroupId, inAnySlots, META_GROUP, mark } from "../../base/index.ts";
+import {
+  assert,
+  coverageProbe,
+  type GroupId,
+  META_GROUP,
+  twoPhaseCommitWorkOf,
+  withMultiSlotFlag,
+} from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type ErrorReply,
   err,
   errorReply,
@@ -11,13 +18,13 @@ import {
   replyBytes,
   runCommand,
 } from "../commands/index.ts";
-import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
+import { type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
 import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
 import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
-import type { RowCache } from "./row-cache.ts";
+import type { RemoteRowCache } from "./row-cache.ts";
 import { type BatchRequest, type RequestResult, RunningRequest, type Shards } from "./types.ts";
 import { UndoLog } from "./undo-log.ts";
 import { WholeKeyspace } from "./whole-keyspace.ts";
@@ -32,7 +39,7 @@ const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
 /** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
 const FIRST_BATCH_VERSION: number = 2 ** 52;
 /** A request stops assuming that unknown keys are absent when that has misled this many of its runs. */
-const MISLED_RUNS_MAX = 4;
+const WRONG_GUESSES_MAX = 4;
 /**
  * In each pass, a script may look for twice as many missing rows as in the previous one, up to this factor. Every pass
  * starts the script again, so with a fixed number its total time would be quadratic.
@@ -48,13 +55,13 @@ const shardDown = (group: GroupId): ErrorReply =>
     `The request needs ${group === META_GROUP ? "a shard" : `shard ${group}`}, which does not answer; it had no effect`,
   );
 
-const NO_EFFECTS: readonly Effect[] = [];
+const NO_EFFECTS: readonly ScriptEffect[] = [];
 const NO_SHARDS: readonly GroupId[] = [];
 
 export interface BatchDependencies {
   readonly env: Env;
   readonly shards: Shards;
-  readonly cache: RowCache;
+  readonly cache: RemoteRowCache;
   readonly textCache: ScriptTextCache;
   readonly libraryCache: LibraryCache;
   readonly cacheBytesMax: number;
@@ -75,7 +82,7 @@ interface Savepoint {
  * whose results are not valid, even after one has missed something, so that one round can fetch for all of them.
  * `BatchFetches` then confirms the beliefs, and invalidates the requests from the first one that relied on a wrong one.
  */
-export class Batch {
+export class CrossShardBatch {
   readonly rows: BatchRows;
   readonly whole: WholeKeyspace;
   readonly scripts: BatchScripts;
@@ -87,16 +94,16 @@ export class Batch {
   /** The time by which all requests judge expiry. */
   timeMs: number;
   /** The results of this many requests are valid, provided that the shards confirm the rows that they have used. */
-  valid = 0;
+  validCount = 0;
   readonly #deps: BatchDependencies;
   readonly #undo: UndoLog = new UndoLog();
   readonly #running: RunningRequest = new RunningRequest();
-  readonly #engine: ShardScripts;
+  readonly #scriptRunner: ShardScripts;
   readonly #savepoints: Savepoint[] = [];
   /** How often each request has run again, as the first one that is not valid, because it had guessed wrongly. */
-  readonly #misledRuns: number[] = [];
+  readonly #wrongGuessCounts: number[] = [];
   /** The requests that have guessed wrongly in the last pass. */
-  readonly #misled: Set<number> = new Set();
+  readonly #guessedWrongly: Set<number> = new Set();
   #replyBytes = 0;
   #lookahead = 1;
 
@@ -110,21 +117,25 @@ export class Batch {
     this.scripts = new BatchScripts({ ...shared, whole: this.whole });
     this.libraries = new BatchLibraries({ ...shared, whole: this.whole });
     // To a script, the coordinator is a single shard that owns all slots.
-    this.#engine = new ShardScripts({ ...deps.scripts, shardOf: () => 0 as GroupId }, this.scripts, this.libraries);
-    this.context = new BatchContext({ ...shared, rows: this.rows, whole: this.whole }, this.#engine);
+    this.#scriptRunner = new ShardScripts(
+      { ...deps.scripts, shardOf: () => 0 as GroupId },
+      this.scripts,
+      this.libraries,
+    );
+    this.context = new BatchContext({ ...shared, rows: this.rows, whole: this.whole }, this.#scriptRunner);
   }
 
   get isComplete(): boolean {
-    return this.valid === this.requests.length;
+    return this.validCount === this.requests.length;
   }
 
   invalidateFrom(index: number): void {
-    this.valid = Math.min(this.valid, index);
+    this.validCount = Math.min(this.validCount, index);
   }
 
   /** A key exists that the request has assumed to be absent. */
   noteWrongGuess(index: number): void {
-    this.#misled.add(index);
+    this.#guessedWrongly.add(index);
   }
 
   /**
@@ -135,17 +146,17 @@ export class Batch {
     const { env } = this.#deps;
     const untilMs = env.monotonicMs() + passMs;
     let pauseAtMs = env.monotonicMs() + SLICE_MS;
-    const first = this.valid;
+    const first = this.validCount;
     this.#rollBackTo(first);
-    if (this.#misled.has(first)) this.#misledRuns[first] = (this.#misledRuns[first] ?? 0) + 1;
-    this.#misled.clear();
-    this.valid = this.requests.length;
+    if (this.#guessedWrongly.has(first)) this.#wrongGuessCounts[first] = (this.#wrongGuessCounts[first] ?? 0) + 1;
+    this.#guessedWrongly.clear();
+    this.validCount = this.requests.length;
     for (let index = first; index < this.requests.length; index += 1) {
       if (env.monotonicMs() >= pauseAtMs) {
         yield;
         pauseAtMs = env.monotonicMs() + SLICE_MS;
       }
-      this.#running.mayGuess = (this.#misledRuns[index] ?? 0) < MISLED_RUNS_MAX;
+      this.#running.mayGuess = (this.#wrongGuessCounts[index] ?? 0) < WRONG_GUESSES_MAX;
       this.results.push(this.#runRequest(index));
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
       // The versions that WATCH compares do not show a swap before the shards have applied it.
@@ -156,21 +167,21 @@ export class Batch {
   }
 
   /** Drops the requests that are not valid, except the first request. */
-  cut(): void {
-    mark("coordinator: batch cut");
-    this.#rollBackTo(this.valid);
-    this.requests.length = Math.max(this.valid, 1);
+  dropInvalidRequests(): void {
+    coverageProbe("coordinator: batch cut");
+    this.#rollBackTo(this.validCount);
+    this.requests.length = Math.max(this.validCount, 1);
   }
 
   /** Call this before visiting all keys of the batch, so that other nodes do not take this one for failed meanwhile. */
   reportWork(): void {
-    this.context.meter.add(batchWorkOf(this.rows.used.length + this.rows.written.size));
+    this.context.meter.add(twoPhaseCommitWorkOf(this.rows.used.length + this.rows.written.size));
   }
 
   /** Must be called when the batch is over, whatever its outcome. */
   close(): void {
     this.reportWork();
-    for (const entry of this.rows.used) this.#deps.cache.markUsed(entry);
+    for (const cachedKey of this.rows.used) this.#deps.cache.markUsed(cachedKey);
     this.rows.forgetUsesFrom(0);
   }
 
@@ -196,63 +207,64 @@ export class Batch {
     const { writtenBytes } = this.rows;
     this.#savepoints[index] = { undoLength: this.#undo.length, writtenBytes, replyBytes: this.#replyBytes };
     running.begin(index, shards.shardOf(request.slot), FIRST_BATCH_VERSION + request.seed);
-    if (shards.isDown(running.home)) return this.#withoutEffect(request.fixedReply ?? shardDown(running.home), false);
-    if (request.fixedReply !== undefined) return this.#withoutEffect(request.fixedReply, true);
+    if (shards.isDown(running.homeShard))
+      return this.#undoAndReply(request.fixedReply ?? shardDown(running.homeShard), false);
+    if (request.fixedReply !== undefined) return this.#undoAndReply(request.fixedReply, true);
 
     const reply = this.#execute(request);
     if (running.downShard !== undefined) {
-      mark("coordinator: request needs a shard that is down");
+      coverageProbe("coordinator: request needs a shard that is down");
       this.rows.forgetUsesFrom(index);
-      return this.#withoutEffect(shardDown(running.downShard), false);
+      return this.#undoAndReply(shardDown(running.downShard), false);
     }
     if (running.hasMissed) this.invalidateFrom(index);
-    if (reply === CACHE_MISS) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
+    if (reply === ABORTED) return this.#undoAndReply(running.hasMissed ? NOT_RUN : this.#abortError(), true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
     // The reply of a write is stored for retries, so it counts as written.
     const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
     const refusal = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
-    if (refusal !== undefined) return this.#withoutEffect(refusal, true);
+    if (refusal !== undefined) return this.#undoAndReply(refusal, true);
     // An EXEC that was aborted does not reply with an array.
-    if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#withoutEffect(reply, true);
+    if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#undoAndReply(reply, true);
     this.#replyBytes += bytes;
     // Events fill the batch, but they have a limit of their own and never make a request fail.
     this.rows.writtenBytes += events?.bytes ?? 0;
-    const effects = this.#engine.ran ? this.#engine.commit() : NO_EFFECTS;
+    const effects = this.#scriptRunner.ran ? this.#scriptRunner.commit() : NO_EFFECTS;
     if (events !== undefined && events.dropped > 0) this.#deps.scripts.events?.send([], events.dropped);
     return {
       reply,
       effects,
       events: events?.list,
-      written: [...running.written],
+      writtenShards: [...running.writtenShards],
       validUntilMs: running.validUntilMs,
       isFinal: true,
     };
   }
 
-  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof CACHE_MISS {
+  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof ABORTED {
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);
     context.version = this.#running.version;
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
-    this.#engine.begin(false, this.#lookahead);
+    this.#scriptRunner.begin(false, this.#lookahead);
     context.events = recorderFor(this.#deps.scripts.events);
     this.#running.writer = writer;
-    return runCommand(spec, context, inAnySlots(slot), args);
+    return runCommand(spec, context, withMultiSlotFlag(slot), args);
   }
 
   /** The error of a request that has stopped although it had all its rows. */
-  #failure(): Reply {
+  #abortError(): Reply {
     const reply = this.context.outcomeOfAbort();
-    assert(reply !== CACHE_MISS, "the batch knows of every row that a command has missed");
+    assert(reply !== ABORTED, "the batch knows of every row that a command has missed");
     return reply;
   }
 
   #diskFullError({ spec }: BatchRequest): ErrorReply | undefined {
     if (!spec.flags.includes("denyoom")) return undefined;
-    for (const group of this.#running.written) {
+    for (const group of this.#running.writtenShards) {
       const error = this.#deps.shards.diskFullError(group);
       if (error !== undefined) return error;
     }
@@ -260,12 +272,12 @@ export class Batch {
   }
 
   /** The reply still depends on the rows that the request has read, so they stay in use. */
-  #withoutEffect(reply: Reply, isFinal: boolean): RequestResult {
+  #undoAndReply(reply: Reply, isFinal: boolean): RequestResult {
     const { index, validUntilMs } = this.#running;
     this.#undoEffectsFrom(index);
-    return { reply, effects: NO_EFFECTS, written: NO_SHARDS, validUntilMs, isFinal };
+    return { reply, effects: NO_EFFECTS, writtenShards: NO_SHARDS, validUntilMs, isFinal };
   }
 }
 
 /** Stands in for the reply of a request that has missed rows. Such a result is never valid. */
-const SPECULATIVE = err("the request has not run");
+const NOT_RUN = err("the request has not run");

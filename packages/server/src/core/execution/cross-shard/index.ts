@@ -10,10 +10,10 @@
  *
  * This folder sends no messages and knows no leaders. `replication/coordinator` does that.
  */
-export { Batch, type BatchDependencies } from "./batch.ts";
-export { cacheWrites, partsOf, type ShardPart, setVersions } from "./batch-changes.ts";
+export { type BatchDependencies, CrossShardBatch } from "./batch.ts";
+export { cacheWrites, type ShardPart, setVersions, splitByShard } from "./batch-changes.ts";
 export { BatchFetches, type ShardFetch } from "./batch-fetches.ts";
 export { BatchRows } from "./batch-rows.ts";
 export { ScriptTextCache } from "./batch-scripts.ts";
-export { type CachedKey, ROW_CACHE_BYTES, RowCache } from "./row-cache.ts";
+export { type CachedKey, REMOTE_ROW_CACHE_BYTES, RemoteRowCache } from "./row-cache.ts";
 export type { BatchRequest, RequestResult, Shards } from "./types.ts";

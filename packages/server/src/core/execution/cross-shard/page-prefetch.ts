@@ -1,4 +1,4 @@
-import { pagesBelow, valuePages } from "../../storage/btree/index.ts";
+import { pagesBelow, topPagesOf } from "../../storage/btree/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
 import type { CachedKey } from "./row-cache.ts";
 
@@ -13,13 +13,13 @@ const PAGE_BYTES_MIN = 4_096;
  * Prefetches pages of the values that have had a page miss. Some commands find only one missing page per run.
  * The prefetch doubles in each round while there is memory, so such commands need a logarithmic number of rounds.
  */
-export function prefetchPages(entries: readonly CachedKey[], round: number, freeBytes: number): void {
+export function prefetchPages(cachedKeys: readonly CachedKey[], round: number, freeBytes: number): void {
   if (round < FIRST_ROUND) return;
-  const missing = entries.filter(({ wantedPages }) => wantedPages !== undefined);
-  for (const entry of missing) {
-    const pageBytes = Math.max(PAGE_BYTES_MIN, entry.bytes / (entry.pages?.size || 1));
+  const missing = cachedKeys.filter(({ wantedPages }) => wantedPages !== undefined);
+  for (const cachedKey of missing) {
+    const pageBytes = Math.max(PAGE_BYTES_MIN, cachedKey.bytes / (cachedKey.pages?.size || 1));
     const fitting = (freeBytes * FREE_MEMORY_SHARE) / missing.length / pageBytes;
-    addWantedPages(entry, Math.max(round * PAGES_PER_ROUND_MIN, Math.min(2 ** (round + 2), fitting)));
+    addWantedPages(cachedKey, Math.max(round * PAGES_PER_ROUND_MIN, Math.min(2 ** (round + 2), fitting)));
   }
 }
 
@@ -27,11 +27,11 @@ export function prefetchPages(entries: readonly CachedKey[], round: number, free
 function addWantedPages({ row, pages, wantedPages }: CachedKey, count: number): void {
   if (row === null || !hasPayload(row) || wantedPages === undefined) return;
   const wantedMax = wantedPages.size + count;
-  const queue = valuePages(row.payload);
-  for (const { page, hasMore, hasOverflowPages } of queue) {
+  const queue = topPagesOf(row.payload);
+  for (const { page, mayHaveLinks, hasOverflowPages } of queue) {
     if (wantedPages.size >= wantedMax) return;
     const bytes = pages?.get(page);
     if (bytes === undefined) wantedPages.add(page);
-    else if (bytes !== null && hasMore) for (const below of pagesBelow(bytes, hasOverflowPages)) queue.push(below);
+    else if (bytes !== null && mayHaveLinks) for (const below of pagesBelow(bytes, hasOverflowPages)) queue.push(below);
   }
 }

@@ -4,9 +4,9 @@ import { type Row, RowKind, type RowMetadata } from "../../storage/store/index.t
 import { hasPayload } from "../state-machine/index.ts";
 
 /** The size of the cache between batches. A running batch may exceed it. */
-export const ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
+export const REMOTE_ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
 /** The memory that an entry takes beyond its key, row and pages. */
-const ENTRY_OVERHEAD_BYTES = 384;
+const KEY_OVERHEAD_BYTES = 384;
 
 /** The id of the value whose pages a row names, or 0. */
 export const valueIdOf = (row: Row | RowMetadata | null): number =>
@@ -33,9 +33,9 @@ export class CachedKey {
   // --- The state of the running batch, which `BatchRows` maintains.
 
   /** The first request that has looked the key up, or -1. */
-  firstUser = -1;
+  firstUsedBy = -1;
   /** The number of the attempt in which the shard has last confirmed `row`. */
-  confirmedIn = -1;
+  confirmedInAttempt = -1;
   needsValue = false;
   wantedPages: Set<number> | undefined;
 
@@ -60,9 +60,9 @@ export class CachedKey {
 }
 
 /** The rows and pages that recent batches have used, evicted in LRU order. */
-export class RowCache {
+export class RemoteRowCache {
   bytes = 0;
-  readonly #entries: Map<string, CachedKey> = new Map();
+  readonly #keys: Map<string, CachedKey> = new Map();
   readonly #latin1: (bytes: Uint8Array) => string;
   readonly #shardOf: (slot: Slot) => GroupId;
 
@@ -72,7 +72,7 @@ export class RowCache {
   }
 
   find(slot: Slot, key: Uint8Array): CachedKey | undefined {
-    return this.#entries.get(mapKeyOf(this.#nameOf(slot, key)));
+    return this.#keys.get(mapKeyOf(this.#nameOf(slot, key)));
   }
 
   #nameOf(slot: Slot, key: Uint8Array): string {
@@ -80,48 +80,48 @@ export class RowCache {
   }
 
   /** Adds the key if it is unknown. */
-  entryOf(slot: Slot, key: Uint8Array): CachedKey {
+  findOrAdd(slot: Slot, key: Uint8Array): CachedKey {
     const name = this.#nameOf(slot, key);
     const mapKey = mapKeyOf(name);
-    let entry = this.#entries.get(mapKey);
-    if (entry === undefined) {
-      entry = new CachedKey(name, slot, this.#shardOf(slot));
-      this.#entries.set(mapKey, entry);
-      this.bytes += ENTRY_OVERHEAD_BYTES + name.length;
+    let cachedKey = this.#keys.get(mapKey);
+    if (cachedKey === undefined) {
+      cachedKey = new CachedKey(name, slot, this.#shardOf(slot));
+      this.#keys.set(mapKey, cachedKey);
+      this.bytes += KEY_OVERHEAD_BYTES + name.length;
     }
-    return entry;
+    return cachedKey;
   }
 
   /** Replaces the row. `pages` are those of the new row that are known. */
-  setRow(entry: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
+  setRow(cachedKey: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
     let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
     for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
-    this.bytes += bytes - entry.bytes;
-    entry.bytes = bytes;
-    entry.row = row;
-    entry.pages = pages;
-    entry.isGuess = false;
+    this.bytes += bytes - cachedKey.bytes;
+    cachedKey.bytes = bytes;
+    cachedKey.row = row;
+    cachedKey.pages = pages;
+    cachedKey.isGuess = false;
   }
 
-  addPage(entry: CachedKey, number: number, page: Uint8Array | null): void {
-    entry.pages ??= new Map();
-    const added = (page?.length ?? 0) - (entry.pages.get(number)?.length ?? 0);
-    entry.pages.set(number, page);
-    entry.bytes += added;
+  addPage(cachedKey: CachedKey, number: number, page: Uint8Array | null): void {
+    cachedKey.pages ??= new Map();
+    const added = (page?.length ?? 0) - (cachedKey.pages.get(number)?.length ?? 0);
+    cachedKey.pages.set(number, page);
+    cachedKey.bytes += added;
     this.bytes += added;
   }
 
-  markUsed(entry: CachedKey): void {
-    const mapKey = mapKeyOf(entry.name);
-    if (this.#entries.delete(mapKey)) this.#entries.set(mapKey, entry);
+  markUsed(cachedKey: CachedKey): void {
+    const mapKey = mapKeyOf(cachedKey.name);
+    if (this.#keys.delete(mapKey)) this.#keys.set(mapKey, cachedKey);
   }
 
   /** Evicts entries until the cache has at most `bytesMax`. Call this only between batches. */
   shrink(bytesMax: number): void {
-    for (const [mapKey, entry] of this.#entries) {
+    for (const [mapKey, cachedKey] of this.#keys) {
       if (this.bytes <= bytesMax) return;
-      this.#entries.delete(mapKey);
-      this.bytes -= ENTRY_OVERHEAD_BYTES + entry.name.length + entry.bytes;
+      this.#keys.delete(mapKey);
+      this.bytes -= KEY_OVERHEAD_BYTES + cachedKey.name.length + cachedKey.bytes;
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { GroupId, Slot } from "../../base/index.ts";
 import { type CommandSpec, type ErrorReply, type KeyEvent, type Reply } from "../commands/index.ts";
-import type { Effect } from "../scripting/index.ts";
-import { type CommandOrigin, NO_WRITER, type WriterId } from "../state-machine/index.ts";
+import type { ScriptEffect } from "../scripting/index.ts";
+import { NO_WRITER, type SessionHeader, type WriterId } from "../state-machine/index.ts";
 
 /** One command, script or transaction of a batch. */
 export interface BatchRequest {
@@ -14,7 +14,7 @@ export interface BatchRequest {
    */
   readonly seed: number;
   /** The client's own session, which the shard of `slot` keeps. */
-  readonly clientOrigin: CommandOrigin | undefined;
+  readonly clientSessionHeader: SessionHeader | undefined;
   readonly writer?: WriterId | undefined;
   /** If this is set, the request does not run and gets this reply. */
   readonly fixedReply: Reply | undefined;
@@ -23,10 +23,10 @@ export interface BatchRequest {
 export interface RequestResult {
   readonly reply: Reply;
   /** The messages and log lines of scripts, which must wait until the batch has committed. */
-  readonly effects: readonly Effect[];
+  readonly effects: readonly ScriptEffect[];
   readonly events?: readonly KeyEvent[] | undefined;
   /** The shards in which the request has changed keys. */
-  readonly written: readonly GroupId[];
+  readonly writtenShards: readonly GroupId[];
   /** The earliest expiry of a key or field that the request has seen alive. */
   readonly validUntilMs: number;
   /** False for a reply that is not final, so that the client's session must not keep it. */
@@ -49,7 +49,7 @@ export interface Shards {
 export class RunningRequest {
   index = 0;
   /** The shard of the request's first key. */
-  home: GroupId = 0 as GroupId;
+  homeShard: GroupId = 0 as GroupId;
   /** The version of the rows that it writes. */
   version = 0;
   /** It becomes NO_WRITER when the request sees an expired key or field, of which its own client must be told too. */
@@ -60,15 +60,15 @@ export class RunningRequest {
   hasMissed = false;
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;
-  readonly written: Set<GroupId> = new Set();
+  readonly writtenShards: Set<GroupId> = new Set();
 
-  begin(index: number, home: GroupId, version: number): void {
+  begin(index: number, homeShard: GroupId, version: number): void {
     this.index = index;
-    this.home = home;
+    this.homeShard = homeShard;
     this.version = version;
     this.hasMissed = false;
     this.downShard = undefined;
     this.validUntilMs = Number.MAX_SAFE_INTEGER;
-    this.written.clear();
+    this.writtenShards.clear();
   }
 }

@@ -16,7 +16,7 @@ export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {
   type AuthState,
   INLINE_BYTES_MAX,
-  INPUT_BYTES_FREE,
+  INPUT_BYTES_EXEMPT,
   type InputBudget,
   type LimitsSource,
   Parsed,

@@ -27,7 +27,7 @@ test("a streamed reply has the same bytes as one that is written at once, in pie
         writer.resp = resp;
         writer.reply(reply);
         const whole: Uint8Array[] = [];
-        writer.drain((bytes) => whole.push(bytes) === 0);
+        writer.sendTo((bytes) => whole.push(bytes) === 0);
         const pieces = piecesOf(reply, resp, pieceBytes);
         expect(Buffer.concat(pieces).equals(Buffer.concat(whole))).toBe(true);
         for (const piece of pieces) expect(piece.length).toBeLessThan(2 * pieceBytes + 100);

@@ -24,13 +24,13 @@ export class ReplyStream {
   /** Passes the next piece to `send`, as `ReplyWriter.drain` does. Returns true if that was the last piece. */
   sendPiece(send: (bytes: Uint8Array) => boolean): boolean {
     const { done } = this.#steps.next();
-    this.#out.drain(send);
+    this.#out.sendTo(send);
     return done === true;
   }
 
   *#item(reply: Reply): Generator<void, void> {
     const out = this.#out;
-    if (reply instanceof Packed && (out.resp === 2 || !reply.isOfResp2)) {
+    if (reply instanceof Packed && (out.resp === 2 || !reply.differsInResp3)) {
       out.aggregateHeader(reply.type, reply.count);
       for (const chunk of reply.chunks) yield* this.#bytes(chunk);
     } else if (isAggregate(reply)) {

@@ -11,7 +11,7 @@ function wireOf(resp: RespVersion, ...replies: Reply[]): Uint8Array {
   for (const reply of replies) writer.reply(reply);
   const parts: Uint8Array[] = [];
   const length = writer.length;
-  writer.drain((bytes) => {
+  writer.sendTo((bytes) => {
     parts.push(bytes.slice());
     return true;
   });
@@ -80,7 +80,7 @@ test("a large value is given to the socket as it is, between what was gathered b
   writer.reply({ type: "bulk", bytes: large });
   writer.reply(OK);
   const parts: Uint8Array[] = [];
-  writer.drain((bytes) => parts.push(bytes) > 0);
+  writer.sendTo((bytes) => parts.push(bytes) > 0);
   expect(parts).toHaveLength(3);
   expect(parts[1]).toBe(large);
   expect(latin1(parts[0] as Uint8Array)).toBe(`+OK\r\n$${large.length}\r\n`);
@@ -91,7 +91,7 @@ test("a buffer that the socket keeps is not written into again", () => {
   const writer = new ReplyWriter();
   writer.reply(OK);
   let kept: Uint8Array = new Uint8Array(0);
-  writer.drain((bytes) => {
+  writer.sendTo((bytes) => {
     kept = bytes;
     return false;
   });

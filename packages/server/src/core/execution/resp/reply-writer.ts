@@ -33,87 +33,88 @@ export type RespVersion = 2 | 3;
 /** Encodes one connection's replies as RESP, and buffers them until the connection is flushed. */
 export class ReplyWriter {
   resp: RespVersion = 2;
-  #tail: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
+  #buffer: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
   /** The finished buffers that precede the tail: views of large values, and the output that came before each. */
   #finished: Uint8Array[] = [];
   #finishedBytes = 0;
 
   get length(): number {
-    return this.#finishedBytes + this.#tail.length;
+    return this.#finishedBytes + this.#buffer.length;
   }
 
   /** The allocated size of the output buffers, of which `length` bytes are used. */
   get capacityBytes(): number {
-    return this.#finishedBytes + this.#tail.raw.length;
+    return this.#finishedBytes + this.#buffer.raw.length;
   }
 
   /**
    * Passes all output to `send`, in order. `send` returns true if the buffer may be reused, and false if it keeps the
    * buffer. A large value is a view of a row's bytes, which is safe either way because those bytes never change.
    */
-  drain(send: (bytes: Uint8Array) => boolean): void {
+  sendTo(send: (bytes: Uint8Array) => boolean): void {
     if (this.#finished.length > 0) {
       const finished = this.#finished;
       this.#finished = [];
       this.#finishedBytes = 0;
       for (const bytes of finished) send(bytes);
     }
-    if (this.#tail.length === 0) return;
-    const done = send(this.#tail.view());
-    const capacity = this.#tail.raw.length;
-    if (done && capacity <= SPARE_BYTES_MAX) {
-      this.#tail.reset();
+    if (this.#buffer.length === 0) return;
+    const done = send(this.#buffer.view());
+    const capacity = this.#buffer.raw.length;
+    if (done && capacity <= POOLED_BYTES_MAX) {
+      this.#buffer.reset();
       if (capacity <= OUTPUT_BYTES_KEPT) return;
-      if (spares.length < SPARES_MAX) spares.push(this.#tail);
+      if (bufferPool.length < POOLED_BUFFERS_MAX) bufferPool.push(this.#buffer);
     }
-    this.#tail = new ByteWriter(OUTPUT_BYTES_INITIAL);
+    this.#buffer = new ByteWriter(OUTPUT_BYTES_INITIAL);
   }
 
   /** Takes a buffer from the pool, if that avoids growing the current one. */
   #takePooledBuffer(bytes: number): void {
-    const needed = this.#tail.length + bytes;
-    const spare = needed <= this.#tail.raw.length ? undefined : spares.at(-1);
-    if (spare === undefined || needed > spare.raw.length) return;
-    spares.pop();
-    spare.bytes(this.#tail.view());
-    this.#tail = spare;
+    const needed = this.#buffer.length + bytes;
+    const pooled = needed <= this.#buffer.raw.length ? undefined : bufferPool.at(-1);
+    if (pooled === undefined || needed > pooled.raw.length) return;
+    bufferPool.pop();
+    pooled.bytes(this.#buffer.view());
+    this.#buffer = pooled;
   }
 
   reply(reply: Reply): void {
-    if (reply === OK) this.#tail.bytes(WIRE_OK);
+    if (reply === OK) this.#buffer.bytes(WIRE_OK);
     else if (reply.type === "bulk") this.#bulk(reply.bytes);
     else if (reply === NIL) this.#nil();
-    else if (reply === ONE) this.#tail.bytes(WIRE_ONE);
-    else if (reply === ZERO) this.#tail.bytes(WIRE_ZERO);
-    else if (reply instanceof Packed && (this.resp === 2 || !reply.isOfResp2)) this.#packed(reply);
-    else if (reply instanceof Packed && reply.type === "pairs" && reply.before.length === 0) this.#packedPairs(reply);
-    else this.#rare(reply);
+    else if (reply === ONE) this.#buffer.bytes(WIRE_ONE);
+    else if (reply === ZERO) this.#buffer.bytes(WIRE_ZERO);
+    else if (reply instanceof Packed && (this.resp === 2 || !reply.differsInResp3)) this.#packed(reply);
+    else if (reply instanceof Packed && reply.type === "pairs" && reply.leadingChunks.length === 0)
+      this.#packedPairs(reply);
+    else this.#otherReply(reply);
   }
 
-  #packed({ type, count, before, bytes }: Packed): void {
-    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEAD_BYTES_MAX);
+  #packed({ type, count, leadingChunks, bytes }: Packed): void {
+    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEADER_BYTES_MAX);
     this.aggregateHeader(type, count);
-    for (const part of before) this.encoded(part);
+    for (const part of leadingChunks) this.encoded(part);
     this.encoded(bytes);
   }
 
   /** Starts an aggregate of `count` items, in which a key and its value count as two. The caller adds the items. */
   aggregateHeader(type: Aggregate["type"], count: number): void {
-    if (this.resp === 2) this.#head(STAR, type === "named" ? count / 2 : count);
-    else if (type === "array") this.#head(STAR, count);
-    else if (type === "set") this.#head(TILDE, count);
-    else this.#head(type === "pairs" ? STAR : PERCENT, count / 2);
+    if (this.resp === 2) this.#header(STAR, type === "named" ? count / 2 : count);
+    else if (type === "array") this.#header(STAR, count);
+    else if (type === "set") this.#header(TILDE, count);
+    else this.#header(type === "pairs" ? STAR : PERCENT, count / 2);
   }
 
   /** Starts a bulk string. The caller adds its bytes and the line ending. */
   bulkHeader(length: number): void {
-    this.#head(DOLLAR, length);
+    this.#header(DOLLAR, length);
   }
 
   /** In RESP3, each member and its score form an array of their own, and the score is a double. */
   #packedPairs({ count, bytes }: Packed): void {
-    const out = this.#tail;
-    this.#head(STAR, count / 2);
+    const out = this.#buffer;
+    this.#header(STAR, count / 2);
     // A double's prefix is never longer than the bulk string header that it replaces.
     const first = out.skip(bytes.length + (count / 2) * WIRE_PAIR.length);
     const { raw } = out;
@@ -129,21 +130,21 @@ export class ReplyWriter {
     out.rewind(to);
   }
 
-  #head(type: number, value: number): void {
-    const out = this.#tail;
+  #header(type: number, value: number): void {
+    const out = this.#buffer;
     const digits = digitsOf(value);
     const at = out.skip(digits + 3);
     out.raw[at] = type;
-    lineAt(out.raw, at + 1, digits, value);
+    putNumberLine(out.raw, at + 1, digits, value);
   }
 
   /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
   encoded(bytes: Uint8Array): void {
-    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#tail.bytes(bytes);
-    else this.#finishChunk(bytes);
+    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#buffer.bytes(bytes);
+    else this.#appendUncopied(bytes);
   }
 
-  #rare(reply: Reply): void {
+  #otherReply(reply: Reply): void {
     switch (reply.type) {
       case "simple":
         return this.#line(PLUS, reply.text);
@@ -153,7 +154,7 @@ export class ReplyWriter {
       case "nil":
         return this.#nil();
       case "nilArray":
-        return this.#tail.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_ARRAY_2);
+        return this.#buffer.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_ARRAY_2);
       case "integer":
         return this.#integer(reply.value);
       case "bulk":
@@ -177,7 +178,7 @@ export class ReplyWriter {
       case "pairs":
         return this.#pairs(reply.entries);
       case "named":
-        if (this.resp === 3) return this.#rare({ type: "map", entries: reply.entries });
+        if (this.resp === 3) return this.#otherReply({ type: "map", entries: reply.entries });
         this.#text(`*${reply.entries.length}\r\n`);
         for (const items of reply.entries) this.#items("*", items);
         return;
@@ -192,7 +193,7 @@ export class ReplyWriter {
         const text = utf8Bytes(reply.text);
         if (this.resp === 2) return this.#bulk(text);
         this.#text(`=${text.length + 4}\r\n${reply.format}:`);
-        this.#tail.bytes(text);
+        this.#buffer.bytes(text);
         return this.#text("\r\n");
       }
       default:
@@ -201,7 +202,7 @@ export class ReplyWriter {
   }
 
   #nil(): void {
-    this.#tail.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_2);
+    this.#buffer.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_2);
   }
 
   #items(type: string, items: readonly Reply[]): void {
@@ -212,12 +213,12 @@ export class ReplyWriter {
   #bulk(bytes: Uint8Array): void {
     const length = bytes.length;
     if (length >= REPLY_UNCOPIED_BYTES_MIN) return this.#largeBulk(bytes);
-    const out = this.#tail;
+    const out = this.#buffer;
     const digits = digitsOf(length);
     let at = out.skip(digits + length + 5);
     const raw = out.raw;
     raw[at] = DOLLAR;
-    at = lineAt(raw, at + 1, digits, length);
+    at = putNumberLine(raw, at + 1, digits, length);
     raw.set(bytes, at);
     at += length;
     raw[at] = CR;
@@ -226,19 +227,19 @@ export class ReplyWriter {
 
   #largeBulk(bytes: Uint8Array): void {
     this.bulkHeader(bytes.length);
-    this.#finishChunk(bytes);
+    this.#appendUncopied(bytes);
     this.#text("\r\n");
   }
 
-  #finishChunk(bytes: Uint8Array): void {
-    this.#finished.push(this.#tail.copy(), bytes);
-    this.#finishedBytes += this.#tail.length + bytes.length;
-    this.#tail.reset();
+  #appendUncopied(bytes: Uint8Array): void {
+    this.#finished.push(this.#buffer.copy(), bytes);
+    this.#finishedBytes += this.#buffer.length + bytes.length;
+    this.#buffer.reset();
   }
 
   #integer(value: number | bigint): void {
     if (typeof value === "bigint" || value < 0 || value > 0xffff_ffff) return this.#text(`:${value}\r\n`);
-    this.#head(COLON, value);
+    this.#header(COLON, value);
   }
 
   #pairs(entries: readonly (readonly [Reply, Reply])[]): void {
@@ -253,28 +254,28 @@ export class ReplyWriter {
     if (Number.isSafeInteger(value) && value >= 0) return this.#integralDouble(value);
     const text = doubleText(value, decimals);
     if (this.resp === 3) return this.#text(`,${text}\r\n`);
-    this.#head(DOLLAR, text.length);
+    this.#header(DOLLAR, text.length);
     this.#text(`${text}\r\n`);
   }
 
   #integralDouble(value: number): void {
-    if (this.resp === 3) return this.#head(COMMA, value);
+    if (this.resp === 3) return this.#header(COMMA, value);
     const digits = digitsOf(value);
-    this.#head(DOLLAR, digits);
-    const out = this.#tail;
+    this.#header(DOLLAR, digits);
+    const out = this.#buffer;
     const at = out.skip(digits + 2);
-    lineAt(out.raw, at, digits, value);
+    putNumberLine(out.raw, at, digits, value);
   }
 
   /** Replaces line breaks in the text, because the client would read whatever follows one as another reply. */
   #line(type: number, text: string): void {
-    this.#tail.u8(type);
+    this.#buffer.u8(type);
     this.#text(text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text);
     this.#text("\r\n");
   }
 
   #text(text: string): void {
-    const out = this.#tail;
+    const out = this.#buffer;
     if (text.length > SHORT_TEXT_MAX) return out.bytes(utf8Bytes(text));
     const before = out.length;
     const at = out.skip(text.length);
@@ -300,11 +301,11 @@ const OUTPUT_BYTES_KEPT = 16 * 1024;
 /**
  * Released buffers up to this size are pooled, because growing a buffer step by step costs as much as many commands.
  */
-const SPARE_BYTES_MAX = 64 * 1024;
-const SPARES_MAX = 32;
-const spares: ByteWriter[] = [];
+const POOLED_BYTES_MAX = 64 * 1024;
+const POOLED_BUFFERS_MAX = 32;
+const bufferPool: ByteWriter[] = [];
 /** The maximum length of an array header. */
-const HEAD_BYTES_MAX = 16;
+const HEADER_BYTES_MAX = 16;
 
 /** For the bulk string at `at`, returns the start of its text and the end of its line. */
 function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
@@ -315,7 +316,7 @@ function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonl
 }
 
 /** Writes the number and a line ending, and returns the position after them. */
-function lineAt(raw: Uint8Array, at: number, digits: number, value: number): number {
+function putNumberLine(raw: Uint8Array, at: number, digits: number, value: number): number {
   const end = putDigits(raw, at, digits, value);
   raw[end] = CR;
   raw[end + 1] = LF;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { bytesEqual, LEVEL_2_REQUEST_LIMITS, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
 import {
   INLINE_BYTES_MAX,
-  INPUT_BYTES_FREE,
+  INPUT_BYTES_EXEMPT,
   type InputBudget,
   Parsed,
   RequestParser,
@@ -41,14 +41,14 @@ function drain(parser: RequestParser): Found[] {
   const found: Found[] = [];
   for (;;) {
     const parsed = parser.next();
-    if (parsed === Parsed.more) return found;
+    if (parsed === Parsed.needsInput) return found;
     if (parsed === Parsed.command) {
       found.push(Array.from({ length: parser.argCount }, (_, i) => latin1(parser.arg(i))));
-      expect(latin1(parser.source.subarray(parser.from(0), parser.to(0)))).toBe(latin1(parser.arg(0)));
+      expect(latin1(parser.source.subarray(parser.argStart(0), parser.argEnd(0)))).toBe(latin1(parser.arg(0)));
     } else if (parsed === Parsed.overLimit) {
-      found.push({ refused: parser.problem });
+      found.push({ refused: parser.errorText });
     } else {
-      found.push({ broken: parser.problem });
+      found.push({ broken: parser.errorText });
       return found;
     }
   }
@@ -178,7 +178,7 @@ test("the refusal comes before the value does, and the value is never kept", () 
   const chunk = new Uint8Array(64 * 1024);
   for (let sent = 0; sent < bytes; sent += chunk.length) {
     parser.push(chunk);
-    expect(parser.next()).toBe(Parsed.more);
+    expect(parser.next()).toBe(Parsed.needsInput);
     expect(budget.taken).toBe(0);
   }
   parser.push(latin1Bytes("\r\n*1\r\n$4\r\nPING\r\n"));
@@ -215,7 +215,7 @@ test("when the input budget is exhausted, the growing command is rejected and it
     found.push(...drain(parser));
     highest = Math.max(highest, budget.taken);
   }
-  expect(highest).toBeGreaterThan(INPUT_BYTES_FREE);
+  expect(highest).toBeGreaterThan(INPUT_BYTES_EXEMPT);
   expect(found).toEqual([
     {
       refused:
@@ -224,7 +224,7 @@ test("when the input budget is exhausted, the growing command is rejected and it
   ]);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([["PING"]]);
-  parser.push(encodeCommand(["SET", "k", new Uint8Array(INPUT_BYTES_FREE / 2)]));
+  parser.push(encodeCommand(["SET", "k", new Uint8Array(INPUT_BYTES_EXEMPT / 2)]));
   expect(drain(parser)).toHaveLength(1);
   parser.close();
   expect(budget.taken).toBe(0);
@@ -238,7 +238,7 @@ test("the unused capacity of a partial command's buffer counts against the budge
     parser.push(wire.slice(at, at + 64 * 1024));
     parser.next();
     const held = parser.spareBytes === 0 ? 0 : parser.bufferedBytes + parser.spareBytes;
-    expect(budget.taken).toBeGreaterThanOrEqual(held - INPUT_BYTES_FREE);
+    expect(budget.taken).toBeGreaterThanOrEqual(held - INPUT_BYTES_EXEMPT);
   }
 });
 
@@ -250,12 +250,12 @@ test("a large command that was parsed holds no memory while its client is idle",
   for (let at = 0; at < wire.length; at += 64 * 1024) {
     parser.push(wire.slice(at, at + 64 * 1024));
     highest = Math.max(highest, budget.taken);
-    expect(parser.next()).toBe(at + 64 * 1024 < wire.length ? Parsed.more : Parsed.command);
+    expect(parser.next()).toBe(at + 64 * 1024 < wire.length ? Parsed.needsInput : Parsed.command);
   }
   expect(highest).toBeGreaterThan(VALUE_BYTES_MAX / 2);
   const value = parser.arg(2);
-  expect(parser.next()).toBe(Parsed.more);
-  expect([budget.taken, parser.spareBytes, parser.empty]).toEqual([0, 0, true]);
+  expect(parser.next()).toBe(Parsed.needsInput);
+  expect([budget.taken, parser.spareBytes, parser.isEmpty]).toEqual([0, 0, true]);
   expect(value).toHaveLength(VALUE_BYTES_MAX);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([["PING"]]);
@@ -269,7 +269,7 @@ test("a large value in small chunks takes linear time", () => {
   const step = 1_000;
   for (let at = 0; at < wire.length; at += step) {
     parser.push(wire.slice(at, at + step));
-    if (at + step < wire.length) expect(parser.next()).toBe(Parsed.more);
+    if (at + step < wire.length) expect(parser.next()).toBe(Parsed.needsInput);
   }
   expect(parser.next()).toBe(Parsed.command);
   expect(bytesEqual(parser.arg(2), value)).toBe(true);
@@ -284,9 +284,9 @@ test("a command of many arguments is copied a few times, not once for each chunk
   const parser = parserOf(budget);
   const bytes = encodeCommand(Array.from({ length: 8_000 }, () => new Uint8Array(1_000)));
   const buffers = new Set<number>();
-  for (let at = 0; at < bytes.length; at += INPUT_BYTES_FREE) {
-    expect(parser.next()).toBe(Parsed.more);
-    parser.push(bytes.slice(at, at + INPUT_BYTES_FREE));
+  for (let at = 0; at < bytes.length; at += INPUT_BYTES_EXEMPT) {
+    expect(parser.next()).toBe(Parsed.needsInput);
+    parser.push(bytes.slice(at, at + INPUT_BYTES_EXEMPT));
     buffers.add(budget.taken);
   }
   expect([parser.next(), parser.argCount]).toEqual([Parsed.command, 8_000]);
@@ -338,9 +338,9 @@ test("nothing that alternates can exhaust the stack", () => {
 test("rejecting a command whose last argument has arrived does not skip the next command", () => {
   const parser = parserOf(new Budget(1));
   parser.push(latin1Bytes("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$10\r\nabc"));
-  expect(parser.next()).toBe(Parsed.more);
+  expect(parser.next()).toBe(Parsed.needsInput);
   parser.push(latin1Bytes("defghij\r\n*1\r\n$4\r\nPING\r\n"));
-  const large = "x".repeat(INPUT_BYTES_FREE);
+  const large = "x".repeat(INPUT_BYTES_EXEMPT);
   parser.push(encodeCommand(["ECHO", large]));
   expect(drain(parser)).toEqual([
     {

@@ -32,12 +32,12 @@ export const UNAUTHENTICATED_ARG_BYTES_MAX: number = 16 * KIB;
  * Each connection may buffer this much of a partial command outside the shared budget. It is the size of one socket
  * read.
  */
-export const INPUT_BYTES_FREE: number = 64 * KIB;
+export const INPUT_BYTES_EXEMPT: number = 64 * KIB;
 
 /** The results of `RequestParser.next`. */
 export const Parsed = {
   /** More input is needed. */
-  more: 0,
+  needsInput: 0,
   /** A complete command. `argCount`, `source`, `from`, `to` and `arg` describe it until the next call of `next`. */
   command: 1,
   /** A command that exceeds a limit, and is skipped. `problem` names the limit. The connection stays usable. */
@@ -61,10 +61,10 @@ export interface InputBudget {
 /** Tells the parser whether authentication is known to be required. */
 export interface AuthState {
   /** The ACL users are still loading, and may turn out to allow clients without a password. */
-  readonly mayBeOpen: boolean;
+  readonly isAnonymousAccessUnknown: boolean;
 }
 
-const STRICT: AuthState = { mayBeOpen: false };
+const AUTH_REQUIRED: AuthState = { isAnonymousAccessUnknown: false };
 
 /** Provides the limits, which rise when the cluster's format level does. */
 export interface LimitsSource {
@@ -95,16 +95,16 @@ export class RequestParser {
   readonly #budget: InputBudget;
   readonly #auth: AuthState;
   readonly #limits: LimitsSource;
-  #charged = 0;
+  #reservedBytes = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
   /** The command's first byte. `#at` is the first unparsed byte, and `#end` is the end of the input. */
   #start = 0;
   #at = 0;
   #end = 0;
   /** The parser allocated `#bytes`, so there may be spare capacity after `#end`. */
-  #owned = false;
+  #isOwnBuffer = false;
   /** The number of arguments still expected. It is 0 between commands. */
-  #missing = 0;
+  #argsLeft = 0;
   /** The length of the argument whose header has been read, or -1. */
   #bulkBytes = -1;
   /**
@@ -121,18 +121,22 @@ export class RequestParser {
   /** The bytes of the current argument that are still to be skipped, including its line ending. */
   #skipBytes = 0;
   /** An error that `push` found and that `next` has yet to report. */
-  #refusal: string | undefined;
-  #problem = "";
+  #pendingError: string | undefined;
+  #errorText = "";
 
-  constructor(budget: InputBudget, auth: AuthState = STRICT, limits: LimitsSource = { requestLimits: REQUEST_LIMITS }) {
+  constructor(
+    budget: InputBudget,
+    auth: AuthState = AUTH_REQUIRED,
+    limits: LimitsSource = { requestLimits: REQUEST_LIMITS },
+  ) {
     this.#limits = limits;
     this.#budget = budget;
     this.#auth = auth;
   }
 
   /** Whether no part of another command has arrived. */
-  get empty(): boolean {
-    return this.#start === this.#end && this.#missing === 0;
+  get isEmpty(): boolean {
+    return this.#start === this.#end && this.#argsLeft === 0;
   }
 
   /** The size of the input that has not been returned as commands yet. */
@@ -142,7 +146,7 @@ export class RequestParser {
 
   /** The buffer capacity in addition to `bufferedBytes`. */
   get spareBytes(): number {
-    return this.#owned ? this.#bytes.length - (this.#end - this.#start) : 0;
+    return this.#isOwnBuffer ? this.#bytes.length - (this.#end - this.#start) : 0;
   }
 
   get argCount(): number {
@@ -167,8 +171,8 @@ export class RequestParser {
     this.push(rest);
   }
 
-  get problem(): string {
-    return this.#problem;
+  get errorText(): string {
+    return this.#errorText;
   }
 
   /** The bytes that `from` and `to` point into. */
@@ -176,19 +180,19 @@ export class RequestParser {
     return this.#source;
   }
 
-  from(arg: number): number {
+  argStart(arg: number): number {
     return this.#base + (this.#bounds[arg * 2] as number);
   }
 
-  to(arg: number): number {
+  argEnd(arg: number): number {
     return this.#base + (this.#bounds[arg * 2 + 1] as number);
   }
 
   /** Returns a view of the argument, which stays valid. */
   arg(arg: number): Uint8Array {
-    const from = this.from(arg);
+    const from = this.argStart(arg);
     this.#sourceBuffer ??= this.#source.buffer;
-    return new Uint8Array(this.#sourceBuffer, this.#source.byteOffset + from, this.to(arg) - from);
+    return new Uint8Array(this.#sourceBuffer, this.#source.byteOffset + from, this.argEnd(arg) - from);
   }
 
   #pointInto(source: Uint8Array): void {
@@ -207,15 +211,15 @@ export class RequestParser {
       this.#end = chunk.length;
       return;
     }
-    if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
+    if (!this.#isOwnBuffer || this.#end + chunk.length > this.#bytes.length) {
       let capacity = this.#capacityFor(chunk);
       // Between commands there is nothing to reject. The connection keeps further input in its backlog.
-      if (!this.#charge(capacity) && this.#missing > 0) {
-        this.#refuse(INPUT_MEMORY_FULL_TEXT);
-        this.#refusal = this.#problem;
+      if (!this.#reserve(capacity) && this.#argsLeft > 0) {
+        this.#rejectAndSkip(INPUT_MEMORY_FULL_TEXT);
+        this.#pendingError = this.#errorText;
         this.#skipArrived();
         capacity = this.#capacityFor(chunk);
-        this.#charge(capacity);
+        this.#reserve(capacity);
       }
       this.#grow(capacity);
     }
@@ -233,13 +237,13 @@ export class RequestParser {
   }
 
   next(): Parsed {
-    if (this.#refusal !== undefined) {
-      this.#problem = this.#refusal;
-      this.#refusal = undefined;
+    if (this.#pendingError !== undefined) {
+      this.#errorText = this.#pendingError;
+      this.#pendingError = undefined;
       return Parsed.overLimit;
     }
     for (;;) {
-      if (this.#missing === 0) {
+      if (this.#argsLeft === 0) {
         // `push` may have rejected a command whose last argument had already arrived, which leaves nothing to skip.
         this.#skipping = false;
         if (this.#at === this.#end) {
@@ -247,28 +251,28 @@ export class RequestParser {
           this.close();
           this.#pointInto(EMPTY_BYTES);
           if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
-          return Parsed.more;
+          return Parsed.needsInput;
         }
         if (this.#bytes[this.#at] !== STAR) {
-          const parsed = this.#inline();
+          const parsed = this.#parseInline();
           if (parsed === undefined) continue;
           return parsed;
         }
-        const count = this.#header();
-        if (count === INCOMPLETE) return Parsed.more;
-        if (count === MALFORMED || count > SKIPPED_ARGS_MAX) return this.#broken("invalid multibulk length");
+        const count = this.#parseLength();
+        if (count === INCOMPLETE) return Parsed.needsInput;
+        if (count === MALFORMED || count > SKIPPED_ARGS_MAX) return this.#protocolError("invalid multibulk length");
         if (count <= 0) {
           this.#start = this.#at;
           continue;
         }
-        this.#missing = count;
+        this.#argsLeft = count;
         this.#argCount = 0;
         if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX)
-          return this.#refuseUnauthenticated("unauthenticated multibulk length");
+          return this.#rejectUnauthenticated("unauthenticated multibulk length");
         const limits = this.#limits.requestLimits;
-        if (count > limits.argumentsMax) return this.#refuse(tooManyArguments(count, limits));
+        if (count > limits.argumentsMax) return this.#rejectAndSkip(tooManyArguments(count, limits));
       }
-      const parsed = this.#skipping ? this.#skip() : this.#args();
+      const parsed = this.#skipping ? this.#skipArgs() : this.#parseArgs();
       if (parsed !== Parsed.command) return parsed;
       this.#base = this.#start;
       this.#start = this.#at;
@@ -280,21 +284,21 @@ export class RequestParser {
   }
 
   /** Parses arguments until the command is complete. */
-  #args(): Parsed {
-    while (this.#missing > 0) {
+  #parseArgs(): Parsed {
+    while (this.#argsLeft > 0) {
       if (this.#bulkBytes < 0) {
-        const parsed = this.#bulkHeader();
+        const parsed = this.#parseBulkHeader();
         if (parsed !== Parsed.command) return parsed;
       }
       const end = this.#at + this.#bulkBytes;
-      if (end + 2 > this.#end) return Parsed.more;
+      if (end + 2 > this.#end) return Parsed.needsInput;
       if (this.#bytes[end] !== CR || this.#bytes[end + 1] !== LF)
-        return this.#broken("expected CRLF after an argument");
+        return this.#protocolError("expected CRLF after an argument");
       const pair = this.#argCount * 2;
       this.#bounds[pair] = this.#at - this.#start;
       this.#bounds[pair + 1] = end - this.#start;
       this.#argCount += 1;
-      this.#missing -= 1;
+      this.#argsLeft -= 1;
       this.#bulkBytes = -1;
       this.#at = end + 2;
     }
@@ -302,15 +306,15 @@ export class RequestParser {
   }
 
   /** Skips the remainder of a rejected command without buffering it. */
-  #skip(): Parsed {
-    while (this.#missing > 0) {
+  #skipArgs(): Parsed {
+    while (this.#argsLeft > 0) {
       if (this.#skipBytes === 0) {
-        const parsed = this.#bulkHeader();
+        const parsed = this.#parseBulkHeader();
         if (parsed !== Parsed.command) return parsed;
         this.#skipBytes = this.#bulkBytes + 2;
         this.#bulkBytes = -1;
       }
-      if (!this.#skipArrived()) return Parsed.more;
+      if (!this.#skipArrived()) return Parsed.needsInput;
     }
     return Parsed.command;
   }
@@ -322,32 +326,32 @@ export class RequestParser {
     this.#start = this.#at;
     this.#skipBytes -= available;
     if (available === 0 || this.#skipBytes > 0) return false;
-    this.#missing -= 1;
+    this.#argsLeft -= 1;
     return true;
   }
 
-  #bulkHeader(): Parsed {
-    if (this.#at === this.#end) return Parsed.more;
+  #parseBulkHeader(): Parsed {
+    if (this.#at === this.#end) return Parsed.needsInput;
     const type = this.#bytes[this.#at] as number;
     if (type !== DOLLAR) {
       const shown = type >= 0x20 && type < 0x7f ? String.fromCharCode(type) : " ";
-      return this.#broken(`expected '$', got '${shown}'`);
+      return this.#protocolError(`expected '$', got '${shown}'`);
     }
-    const length = this.#header();
-    if (length === INCOMPLETE) return Parsed.more;
-    if (length < 0 || length > SKIPPED_BYTES_MAX) return this.#broken("invalid bulk length");
+    const length = this.#parseLength();
+    if (length === INCOMPLETE) return Parsed.needsInput;
+    if (length < 0 || length > SKIPPED_BYTES_MAX) return this.#protocolError("invalid bulk length");
     this.#bulkBytes = length;
     if (this.#skipping) return Parsed.command;
     if (this.unauthenticated && length > UNAUTHENTICATED_ARG_BYTES_MAX)
-      return this.#refuseUnauthenticated("unauthenticated bulk length");
+      return this.#rejectUnauthenticated("unauthenticated bulk length");
     const limits = this.#limits.requestLimits;
-    if (length > limits.argumentBytesMax) return this.#refuse(argumentTooLong(length, limits));
-    if (this.#at - this.#start + length > limits.commandBytesMax) return this.#refuse(commandTooLong(limits));
+    if (length > limits.argumentBytesMax) return this.#rejectAndSkip(argumentTooLong(length, limits));
+    if (this.#at - this.#start + length > limits.commandBytesMax) return this.#rejectAndSkip(commandTooLong(limits));
     return Parsed.command;
   }
 
   /** Parses the number after the type byte at `#at`, and advances past the line. */
-  #header(): number {
+  #parseLength(): number {
     const bytes = this.#bytes;
     const first = this.#at + 1;
     const end = Math.min(this.#end, first + DIGITS_MAX + 1);
@@ -360,7 +364,7 @@ export class RequestParser {
     }
     if (at - first > DIGITS_MAX) return MALFORMED;
     if (at === this.#end) return INCOMPLETE;
-    if (at === first) return this.#negativeHeader(at);
+    if (at === first) return this.#parseNegativeLength(at);
     if (bytes[at] !== CR) return MALFORMED;
     if (at + 1 === this.#end) return INCOMPLETE;
     if (bytes[at + 1] !== LF) return MALFORMED;
@@ -369,7 +373,7 @@ export class RequestParser {
   }
 
   /** Redis ignores a negative argument count, like a count of 0. The caller rejects a negative bulk length. */
-  #negativeHeader(at: number): number {
+  #parseNegativeLength(at: number): number {
     if (this.#bytes[at] !== MINUS) return MALFORMED;
     const line = this.#bytes.subarray(at, Math.min(this.#end, at + INT64_TEXT_BYTES_MAX + 2));
     const end = line.indexOf(CR);
@@ -382,24 +386,24 @@ export class RequestParser {
   }
 
   /** Parses an inline command. Returns undefined for an empty line. */
-  #inline(): Parsed | undefined {
+  #parseInline(): Parsed | undefined {
     const lineEnd = this.#bytes.subarray(0, this.#end).indexOf(LF, this.#start);
     const length = (lineEnd < 0 ? this.#end : lineEnd) - this.#start;
-    if (length > INLINE_BYTES_MAX) return this.#broken("too big inline request");
-    if (lineEnd < 0) return Parsed.more;
+    if (length > INLINE_BYTES_MAX) return this.#protocolError("too big inline request");
+    if (lineEnd < 0) return Parsed.needsInput;
     const args = splitInline(this.#bytes.subarray(this.#start, lineEnd));
-    if (args === undefined) return this.#broken("unbalanced quotes in request");
+    if (args === undefined) return this.#protocolError("unbalanced quotes in request");
     this.#at = lineEnd + 1;
     this.#start = this.#at;
     const first = args[0];
     if (first === undefined) return undefined;
     if (args.length > this.#limits.requestLimits.argumentsMax) {
-      this.#problem = tooManyArguments(args.length, this.#limits.requestLimits);
+      this.#errorText = tooManyArguments(args.length, this.#limits.requestLimits);
       return Parsed.overLimit;
     }
     // Protects against cross-protocol scripting: a browser can be made to send an HTTP request with commands in its
     // body.
-    if (HTTP.test(latin1(first))) return this.#broken("this is not an HTTP server");
+    if (HTTP.test(latin1(first))) return this.#protocolError("this is not an HTTP server");
     this.#pointInto(new Uint8Array(first.buffer));
     this.#base = 0;
     this.#argCount = args.length;
@@ -411,8 +415,8 @@ export class RequestParser {
   }
 
   /** Rejects the current command, and starts to skip it. */
-  #refuse(problem: string): Parsed {
-    this.#problem = problem;
+  #rejectAndSkip(problem: string): Parsed {
+    this.#errorText = problem;
     this.#skipping = true;
     this.#skipBytes = this.#bulkBytes < 0 ? 0 : this.#bulkBytes + 2;
     this.#bulkBytes = -1;
@@ -424,23 +428,23 @@ export class RequestParser {
    * Rejects an oversized command from an unauthenticated client. While the ACL users are loading, the client keeps its
    * connection and may try again.
    */
-  #refuseUnauthenticated(problem: string): Parsed {
-    if (!this.#auth.mayBeOpen) return this.#broken(problem);
-    this.#refuse(problem);
+  #rejectUnauthenticated(problem: string): Parsed {
+    if (!this.#auth.isAnonymousAccessUnknown) return this.#protocolError(problem);
+    this.#rejectAndSkip(problem);
     return Parsed.tooLargeWhileLoading;
   }
 
-  #broken(problem: string): Parsed {
-    this.#problem = `Protocol error: ${problem}`;
+  #protocolError(problem: string): Parsed {
+    this.#errorText = `Protocol error: ${problem}`;
     return Parsed.protocolError;
   }
 
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
-  #charge(capacity: number): boolean {
-    const charge = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_FREE);
-    if (charge > this.#charged && !this.#budget.reserve(charge - this.#charged)) return false;
-    if (charge < this.#charged) this.#budget.release(this.#charged - charge);
-    this.#charged = charge;
+  #reserve(capacity: number): boolean {
+    const charge = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_EXEMPT);
+    if (charge > this.#reservedBytes && !this.#budget.reserve(charge - this.#reservedBytes)) return false;
+    if (charge < this.#reservedBytes) this.#budget.release(this.#reservedBytes - charge);
+    this.#reservedBytes = charge;
     return true;
   }
 
@@ -449,9 +453,9 @@ export class RequestParser {
     const needed = this.#end - this.#start + chunk.length;
     const parsed = this.#at - this.#start;
     // A buffer that ended with the current argument would be copied again for each of many arguments.
-    const endsHere = this.#bulkBytes >= 0 && (this.#missing === 1 || this.#bulkBytes > parsed);
+    const endsHere = this.#bulkBytes >= 0 && (this.#argsLeft === 1 || this.#bulkBytes > parsed);
     // Options or the next command may follow, and a large argument must not be copied again for them.
-    const spare = this.#bulkBytes > COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_FREE : 0;
+    const spare = this.#bulkBytes > COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_EXEMPT : 0;
     const whole = endsHere ? parsed + this.#bulkBytes + 2 + spare : this.#limits.requestLimits.commandBytesMax;
     // Doubling keeps the copying linear. A length in a header is not enough to reserve memory: the bytes must arrive.
     return Math.max(needed, Math.min(whole, needed * 2));
@@ -465,13 +469,13 @@ export class RequestParser {
     this.#at -= this.#start;
     this.#end -= this.#start;
     this.#start = 0;
-    this.#owned = true;
+    this.#isOwnBuffer = true;
   }
 
   #release(): void {
-    if (this.#charged > 0) this.#budget.release(this.#charged);
-    this.#charged = 0;
-    this.#owned = false;
+    if (this.#reservedBytes > 0) this.#budget.release(this.#reservedBytes);
+    this.#reservedBytes = 0;
+    this.#isOwnBuffer = false;
   }
 }
 

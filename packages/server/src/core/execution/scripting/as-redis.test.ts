@@ -3,7 +3,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
-import { CACHE_MISS, commandByName } from "../commands/index.ts";
+import { ABORTED, commandByName } from "../commands/index.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
 import { Rows } from "../commands/testing/rows.ts";
 import { ReplyWriter } from "../resp/index.ts";
@@ -52,12 +52,12 @@ function ours(script: string, resp: 2 | 3): string {
   const rows = new Rows();
   rows.nowMs = Date.now();
   const reply = rows.run("eval", script, ...ARGUMENTS);
-  if (reply === CACHE_MISS) throw new Error("all rows are in memory");
+  if (reply === ABORTED) throw new Error("all rows are in memory");
   const writer = new ReplyWriter();
   writer.resp = resp;
   writer.reply(reply);
   let text = "";
-  writer.drain((bytes) => {
+  writer.sendTo((bytes) => {
     text += latin1(bytes);
     return true;
   });

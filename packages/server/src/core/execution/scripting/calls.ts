@@ -3,21 +3,21 @@ import {
   BumpAllocator,
   CHANNEL_BYTES_MAX,
   databaseOf,
-  inDatabase,
   LEVEL_3,
   type Level,
   requestLimitsAt,
   type Slot,
   u32At,
   VALUE_BYTES_MAX,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
+  ABORTED,
   arityFits,
   array,
   bulk,
   bulkText,
-  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   databaseNamed,
@@ -47,7 +47,7 @@ import type { LuaInstance } from "./instance.ts";
 import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
 import { commandKnownAt } from "./level-2-commands.ts";
 import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX } from "./limits.ts";
-import type { Commands } from "./runtime.ts";
+import type { CallHandler } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";
 
 /** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
@@ -69,7 +69,7 @@ const blockOption = (name: Uint8Array): ErrorReply =>
   err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
 
 /** A side effect of a script other than a write. It is performed once, on the node that proposed the script. */
-export type Effect =
+export type ScriptEffect =
   | { readonly type: "log"; readonly level: number; readonly text: Uint8Array }
   | {
       readonly type: "publish";
@@ -79,7 +79,7 @@ export type Effect =
     };
 
 /** The parameters of one run. */
-export interface Run {
+export interface ScriptRun {
   /** An overlay, which buffers the writes until the run has finished. */
   readonly context: CommandContext;
   /** The slot of a key in the script's shard. */
@@ -98,19 +98,19 @@ export interface Run {
 }
 
 /** Executes a script's `redis.call` requests through the command table. One instance serves all runs of a shard. */
-export class Calls implements Commands {
-  effects: Effect[] = [];
+export class RedisCalls implements CallHandler {
+  effects: ScriptEffect[] = [];
   /**
    * The number of calls that needed rows that were not in memory. The run continues speculatively, without effect.
    */
-  missed = 0;
+  missedCalls = 0;
   /**
    * The latest reply of each command in this run. A call that misses its rows returns that, or else nil. A loop that
    * would fail on nil then goes on, and finds the rows of its further steps.
    */
   readonly #lastReplies: Map<CommandSpec, Reply> = new Map();
   readonly #speculation: Speculation = new Speculation();
-  #current: Run | undefined;
+  #current: ScriptRun | undefined;
   /** The run's slot, in the currently selected database. */
   #slot!: Slot;
   readonly #writer: ReplyWriter = new ReplyWriter();
@@ -124,8 +124,8 @@ export class Calls implements Commands {
     return !this.#hasOtherShards;
   }
 
-  get #run(): Run {
-    return this.#current as Run;
+  get #run(): ScriptRun {
+    return this.#current as ScriptRun;
   }
 
   /** Releases the run's buffered writes and its instance, which can be large. */
@@ -134,12 +134,12 @@ export class Calls implements Commands {
     this.#lastReplies.clear();
   }
 
-  begin(run: Run, budget: number): void {
+  begin(run: ScriptRun, budget: number): void {
     this.#current = run;
     this.#slot = run.slot;
     this.#budget = budget;
     this.#hasOtherShards = undefined;
-    this.missed = 0;
+    this.missedCalls = 0;
     this.#speculation.reset();
     if (this.effects.length > 0) this.effects = [];
   }
@@ -151,12 +151,12 @@ export class Calls implements Commands {
     writer.resp = resp;
     writer.reply(reply);
     const parts: Uint8Array[] = [];
-    writer.drain((bytes) => {
+    writer.sendTo((bytes) => {
       parts.push(bytes);
       // The writer may reuse its buffer, because Lua copies the bytes before the next reply is written.
       return true;
     });
-    this.#limit();
+    this.#capBudget();
     return parts;
   }
 
@@ -173,7 +173,7 @@ export class Calls implements Commands {
   }
 
   /** Lowers the instruction budget to what remains of the command's cost limit. */
-  #limit(): void {
+  #capBudget(): void {
     const { instance, context } = this.#run;
     const left = Math.floor(context.workLeft / INSTRUCTION_WORK_BYTES);
     if (left >= this.#budget) return;
@@ -184,9 +184,9 @@ export class Calls implements Commands {
   #execute(given: readonly Uint8Array[]): Reply {
     const name = given[0];
     const args = given.slice(1);
-    const found = commandKnownAt(this.#run.context.level, name as Uint8Array);
-    if (found === undefined) return UNKNOWN;
-    const spec = shardCommandOf(found, args);
+    const command = commandKnownAt(this.#run.context.level, name as Uint8Array);
+    if (command === undefined) return UNKNOWN;
+    const spec = shardCommandOf(command, args);
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
     const { readOnly, user, context, trace } = this.#run;
     const isForbidden = spec.flags.includes("noscript") && !(mayBlock(spec) && context.level >= LEVEL_3);
@@ -209,7 +209,7 @@ export class Calls implements Commands {
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
     // After SWAPDB, the selected database has other rows.
     this.#slot = context.slotIn(database, this.#slot);
-    return reply === CACHE_MISS ? this.#miss(args) : reply;
+    return reply === ABORTED ? this.#miss(args) : reply;
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
@@ -221,8 +221,8 @@ export class Calls implements Commands {
       return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
-    const reply = runCommand(spec, context, inDatabase(databaseOf(this.#slot), at), args);
-    if (reply === CACHE_MISS) return this.#miss(args, this.#lastReplies.get(spec));
+    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), at), args);
+    if (reply === ABORTED) return this.#miss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;
   }
@@ -236,9 +236,9 @@ export class Calls implements Commands {
   #miss(args: readonly Uint8Array[], standIn: Reply = NIL): Reply {
     const { instance, context, lookahead } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
-    this.missed += 1;
-    if (!context.charge(0) || !this.#speculation.mayGoOn(args, standIn, lookahead)) throw ABANDONED;
-    if (this.missed === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
+    this.missedCalls += 1;
+    if (!context.charge(0) || !this.#speculation.recordMiss(args, standIn, lookahead)) throw ABANDONED;
+    if (this.missedCalls === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
       this.#budget = lookahead * SPECULATIVE_INSTRUCTIONS_MAX;
       instance.budget = this.#budget;
     }
@@ -292,11 +292,11 @@ export class Calls implements Commands {
 
   allowed(request: Uint8Array): boolean | undefined {
     const [name, ...args] = argumentsOf(request);
-    const found = commandKnownAt(this.#run.context.level, name as Uint8Array);
-    if (found === undefined) return undefined;
+    const command = commandKnownAt(this.#run.context.level, name as Uint8Array);
+    if (command === undefined) return undefined;
     const { user } = this.#run;
     return (
-      user === undefined || denialIn(user, shardCommandOf(found, args), args, this.#run.context.level) === undefined
+      user === undefined || denialIn(user, shardCommandOf(command, args), args, this.#run.context.level) === undefined
     );
   }
 
@@ -344,14 +344,14 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[], le
 }
 
 /** The chunks are small, because the key of each written row can keep one alive until the script finishes. */
-const pieces = new BumpAllocator(2_048);
+const argumentBuffers = new BumpAllocator(2_048);
 
 /**
  * Decodes the arguments from a single copy of the request. The copy is needed because the next request overwrites this
  * one, and rows retain the bytes that they are given.
  */
 function argumentsOf(request: Uint8Array): Uint8Array[] {
-  const bytes = pieces.copy(request);
+  const bytes = argumentBuffers.copy(request);
   const args = new Array<Uint8Array>(u32At(bytes, 0));
   for (let i = 0, at = 4; i < args.length; i += 1) {
     const length = u32At(bytes, at);

@@ -3,7 +3,7 @@ import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3, type LuaBuild } from "./limits.ts";
 import { LuaRuntime } from "./runtime.ts";
 
 /** The Lua engine that all shards of a node share. A script can observe its build of Lua, so each level has its own. */
-export class ScriptEngine {
+export class LuaRuntimes {
   readonly #level2: LuaRuntime;
   readonly #level3: LuaRuntime;
 

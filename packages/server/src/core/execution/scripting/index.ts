@@ -13,14 +13,14 @@
  * This folder knows nothing about log entries. The state machine decides which node publishes and logs on behalf of a
  * script.
  */
-export type { Effect } from "./calls.ts";
-export { ScriptEngine } from "./engine.ts";
+export type { ScriptEffect } from "./calls.ts";
+export { LuaRuntimes } from "./engine.ts";
 export {
+  applyLibraryUpdate,
   type LibraryUpdate,
+  libraryUpdateTo,
   NEVER_LOADED,
   readLibraryUpdate,
-  updated,
-  updateTo,
   type VersionedLibraries,
   writeLibraryUpdate,
 } from "./library-format.ts";

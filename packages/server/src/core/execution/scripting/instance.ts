@@ -39,8 +39,8 @@ export interface LuaHost {
 }
 
 /** The reason why a run was aborted, which is the same on every replica. `depth` means that the C stack overflowed. */
-export type Stopped = "budget" | "memory" | "depth";
-const STOPS: readonly Stopped[] = ["depth", "budget", "memory"];
+export type StopReason = "budget" | "memory" | "depth";
+const STOP_REASONS: readonly StopReason[] = ["depth", "budget", "memory"];
 
 /** A snapshot of Lua's memory, taken right after a script was compiled. */
 export type Image = Uint8Array;
@@ -57,7 +57,7 @@ export class LuaInstance {
   readonly #io: Int32Array;
   /** The C stack occupies [0, stackTop). Static data and the heap are above it. */
   readonly #stackTop: number;
-  readonly #empty: Image;
+  readonly #initialImage: Image;
 
   constructor(module: WebAssembly.Module, host: LuaHost, memoryBytesMax: number) {
     const given = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
@@ -80,7 +80,7 @@ export class LuaInstance {
     this.#io[Io.limit] = memoryBytesMax;
     this.#bytes.fill(0, 0, this.#stackTop);
     this.#io[Io.low] = this.#stackTop;
-    this.#empty = this.#snapshot();
+    this.#initialImage = this.#captureImage();
   }
 
   /** The number of instructions that the run has left. */
@@ -99,12 +99,12 @@ export class LuaInstance {
 
   /** A copy of all memory that the last run used, except for the C stack. */
   get touched(): Uint8Array {
-    return this.#snapshot();
+    return this.#captureImage();
   }
 
   /** Returns the SHA-1 of `text` in hex. */
   sha1(text: Uint8Array): string {
-    this.#restore(this.#empty);
+    this.#restore(this.#initialImage);
     this.budget = 2 ** 31 - 1;
     this.#exports.digest(this.#writeInput([text]));
     let hex = "";
@@ -113,15 +113,15 @@ export class LuaInstance {
   }
 
   /** Compiles `text` without its first `skipped` bytes. Returns the image, or the compile error as RESP. */
-  compile(text: Uint8Array, skipped: number, budget: number): { readonly image: Image } | Uint8Array | Stopped {
-    this.#restore(this.#empty);
+  compile(text: Uint8Array, skipped: number, budget: number): { readonly image: Image } | Uint8Array | StopReason {
+    this.#restore(this.#initialImage);
     this.budget = budget;
     let failed = 0;
-    const stopped = this.#guard(() => {
+    const stopped = this.#catchTrap(() => {
       failed = this.#exports.load(this.#writeInput([text]), skipped);
     });
     if (stopped !== undefined) return stopped;
-    return failed === 0 ? { image: this.#snapshot() } : this.#output();
+    return failed === 0 ? { image: this.#captureImage() } : this.#output();
   }
 
   /**
@@ -133,16 +133,16 @@ export class LuaInstance {
     skipped: number,
     budget: number,
     imageBytesMax: number,
-  ): { readonly image: Image; readonly registered: Uint8Array } | Uint8Array | Stopped {
-    this.#restore(this.#empty);
+  ): { readonly image: Image; readonly registered: Uint8Array } | Uint8Array | StopReason {
+    this.#restore(this.#initialImage);
     this.budget = budget;
     let failed = 0;
-    const stopped = this.#guard(() => {
+    const stopped = this.#catchTrap(() => {
       failed = this.#exports.load_library(this.#writeInput([code]), skipped);
     });
     if (stopped !== undefined) return stopped;
     if (this.touchedBytes - this.#stackTop > imageBytesMax) return "memory";
-    return failed === 0 ? { image: this.#snapshot(), registered: this.#output() } : this.#output();
+    return failed === 0 ? { image: this.#captureImage(), registered: this.#output() } : this.#output();
   }
 
   /**
@@ -156,10 +156,10 @@ export class LuaInstance {
     seed: number,
     budget: number,
     index?: number,
-  ): Uint8Array | Stopped {
+  ): Uint8Array | StopReason {
     this.#restore(image);
     this.budget = budget;
-    const stopped = this.#guard(() => {
+    const stopped = this.#catchTrap(() => {
       this.#writeLists(keys, args);
       if (index === undefined) this.#exports.run(seed);
       else this.#exports.run_function(seed, index);
@@ -177,19 +177,19 @@ export class LuaInstance {
    * replica. An overflow of V8's own stack is local to this process, so it is thrown as an error instead. Replicas with
    * the default stack size are unaffected, because the deepest possible script needs a third of it.
    */
-  #guard(step: () => void): Stopped | undefined {
+  #catchTrap(step: () => void): StopReason | undefined {
     this.#io[Io.stopped] = 0;
     try {
       step();
       return undefined;
     } catch (cause) {
-      if (cause instanceof WebAssembly.RuntimeError) return STOPS[this.#io[Io.stopped] as number] as Stopped;
+      if (cause instanceof WebAssembly.RuntimeError) return STOP_REASONS[this.#io[Io.stopped] as number] as StopReason;
       if (!(cause instanceof RangeError)) throw cause;
       throw new SherdError("SHERD_STACK_TOO_SMALL", "A script came to the end of the process' stack.", { cause });
     }
   }
 
-  #snapshot(): Image {
+  #captureImage(): Image {
     return this.#bytes.slice(this.#stackTop, this.#io[Io.top]);
   }
 

@@ -1,6 +1,6 @@
 import { LEVEL_3, type Slot } from "../../base/index.ts";
 import {
-  type CACHE_MISS,
+  type ABORTED,
   type CommandContext,
   type CommandSpec,
   err,
@@ -30,7 +30,7 @@ export function runKeyspaceCommand(
   slot: Slot,
   args: readonly Uint8Array[],
   isRead: boolean,
-): Reply | typeof CACHE_MISS {
+): Reply | typeof ABORTED {
   // A read runs concurrently with applying, so it would not see all keys as of one point in time.
   if (isRead && spec !== wholeKeyspace.dbsize) return NOT_IN_READS;
   return spec.check?.(args) ?? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);

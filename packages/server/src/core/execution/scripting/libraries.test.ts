@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { bytesEqual, LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
 import { Libraries } from "../commands/index.ts";
-import { ScriptEngine } from "./engine.ts";
+import { LuaRuntimes } from "./engine.ts";
 import type { LoadedLibrary, LuaRuntime } from "./runtime.ts";
-import { readModule, testEngine } from "./testing/engine.ts";
+import { readModule, testLua } from "./testing/engine.ts";
 
-const newRuntime = (): LuaRuntime => new ScriptEngine(readModule, latin1).at(LEVEL_3);
+const newRuntime = (): LuaRuntime => new LuaRuntimes(readModule, latin1).at(LEVEL_3);
 
 function load(runtime: LuaRuntime, top: string, lines: string[] = []): LoadedLibrary["result"] {
   const code = latin1Bytes(`#!lua name=l\n${top}\nredis.register_function('f', function() end)`);
@@ -32,7 +32,7 @@ test("a library of 1 MiB loads", () => {
 });
 
 test("a library that loops or needs too much memory is refused", () => {
-  expect(load(testEngine.at(LEVEL_3), "while true do end")).toMatchObject({
+  expect(load(testLua.at(LEVEL_3), "while true do end")).toMatchObject({
     text: expect.stringContaining("FUNCTION LOAD timeout"),
   });
   const large = load(newRuntime(), "local t = {} for i = 1, 1.1e6 do t[i] = i end");
@@ -42,7 +42,7 @@ test("a library that loops or needs too much memory is refused", () => {
 test("a library whose name would not fit into the name of a system row is refused", () => {
   const named = (length: number): LoadedLibrary["result"] => {
     const code = `#!lua name=${"n".repeat(length)}\nredis.register_function('f', function() end)`;
-    return testEngine.at(LEVEL_3).loadLibrary(latin1Bytes(code), () => undefined).result;
+    return testLua.at(LEVEL_3).loadLibrary(latin1Bytes(code), () => undefined).result;
   };
   expect(named(240)).toHaveProperty("library");
   expect(named(241)).toMatchObject({ text: "Library names can be at most 240 characters long" });

@@ -20,13 +20,16 @@ export interface LibraryUpdate {
 }
 
 /** Returns the update that leads to `wanted` for a receiver that has `base`. With the default it suits any receiver. */
-export function updateTo({ version, libraries }: VersionedLibraries, base: Libraries = Libraries.NONE): LibraryUpdate {
+export function libraryUpdateTo(
+  { version, libraries }: VersionedLibraries,
+  base: Libraries = Libraries.NONE,
+): LibraryUpdate {
   const isKept = ({ name, sha }: Library): boolean => base.named(name)?.sha === sha;
   const kept = libraries.all.filter(isKept).map(({ name }) => name);
   return { version, kept, added: libraries.all.filter((library) => !isKept(library)) };
 }
 
-export function updated(base: Libraries, { version, kept, added }: LibraryUpdate): VersionedLibraries {
+export function applyLibraryUpdate(base: Libraries, { version, kept, added }: LibraryUpdate): VersionedLibraries {
   return { version, libraries: new Libraries([...kept.flatMap((name) => base.named(name) ?? []), ...added]) };
 }
 

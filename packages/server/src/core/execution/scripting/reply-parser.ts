@@ -4,7 +4,7 @@ import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
 const CR = 0x0d;
 
 /** Parses the reply of a script, which Lua returns as RESP3. The result does not reference `resp`. */
-export function replyOf(resp: Uint8Array): Reply {
+export function parseScriptReply(resp: Uint8Array): Reply {
   const reader = new ReplyReader(resp);
   return reader.next();
 }

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
-import { CACHE_MISS } from "../commands/index.ts";
+import { ABORTED } from "../commands/index.ts";
 import { Rows, shown } from "../commands/testing/rows.ts";
 import { ReplyWriter } from "../resp/index.ts";
-import { ScriptEngine } from "./index.ts";
+import { LuaRuntimes } from "./index.ts";
 import { LuaInstance } from "./instance.ts";
 import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3 } from "./limits.ts";
 import { readModule } from "./testing/engine.ts";
 
 function run(rows: Rows, script: string): string {
   const reply = rows.run("eval", script, "1", "k", "v");
-  return reply === CACHE_MISS ? "cache miss" : reply.type === "array" ? "array" : shown(reply);
+  return reply === ABORTED ? "cache miss" : reply.type === "array" ? "array" : shown(reply);
 }
 
 const BUDGET = /^\(error\) ERR the script was ended after 30000000 instructions, and nothing was done/;
@@ -134,7 +134,7 @@ test("a script that needs missing rows has no effect, and reports the other rows
     for i = 1, 5 do sum = sum + (tonumber(redis.call('get', '{k}' .. i) or 0)) end
     return sum`;
   for (const key of ["{k}2", "{k}4"]) rows.absent.add(key);
-  expect(rows.run("eval", script, "1", "{k}")).toBe(CACHE_MISS);
+  expect(rows.run("eval", script, "1", "{k}")).toBe(ABORTED);
   expect(rows.rows.size).toBe(0);
   expect(looked).toEqual(["{k}1", "{k}2", "{k}3", "{k}4", "{k}5"]);
   rows.absent.clear();
@@ -143,7 +143,7 @@ test("a script that needs missing rows has no effect, and reports the other rows
 });
 
 test("the cache of compiled scripts is bounded", () => {
-  const engine = new ScriptEngine(readModule, latin1).at(LEVEL_3);
+  const engine = new LuaRuntimes(readModule, latin1).at(LEVEL_3);
   const writer = new ReplyWriter();
   for (let n = 0; n < 400; n += 1) {
     const compiled = engine.compile(latin1Bytes(`return ${n}`));

@@ -1,7 +1,7 @@
 import { assert } from "../../base/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import { type ErrorReply, err, type Libraries, type Library, type Reply } from "../commands/index.ts";
-import { type Image, type LuaHost, LuaInstance, type Stopped } from "./instance.ts";
+import { type Image, type LuaHost, LuaInstance, type StopReason } from "./instance.ts";
 import { LibraryImages } from "./library-images.ts";
 import { libraryHeaderOf, registeredFunctions } from "./library-source.ts";
 import {
@@ -12,14 +12,14 @@ import {
   LIBRARY_INSTRUCTIONS_SHARE,
   type LuaBuild,
 } from "./limits.ts";
-import { replyOf } from "./reply-parser.ts";
+import { parseScriptReply } from "./reply-parser.ts";
 import { type Shebang, shebangOf } from "./shebang.ts";
 
 /** Sources up to this size are looked up by their text, which avoids hashing. Longer ones are looked up by SHA-1. */
 const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
 
 /** Handles the calls of a running script. */
-export type Commands = Omit<LuaHost, "progress">;
+export type CallHandler = Omit<LuaHost, "progress">;
 
 /** What a run starts from. */
 export interface Program {
@@ -28,7 +28,7 @@ export interface Program {
   readonly index?: number;
 }
 
-export interface Compiled extends Program {
+export interface CompiledScript extends Program {
   readonly sha: string;
   readonly shebang: Shebang;
   /** The source as a latin1 string, or undefined if the source is too long to be looked up by text. */
@@ -41,7 +41,7 @@ export interface LoadedLibrary {
   readonly instructions: number;
 }
 
-const LIBRARY_STOPPED: Readonly<Record<Stopped, ErrorReply>> = {
+const LIBRARY_STOP_ERRORS: Readonly<Record<StopReason, ErrorReply>> = {
   budget: err("Error registering functions: ERR FUNCTION LOAD timeout"),
   depth: err("Error registering functions: the library's calls are nested too deeply"),
   memory: err(
@@ -53,7 +53,7 @@ function cannotCall(): never {
   assert(false, "the top level of a library has no way to call commands");
 }
 
-const stopped = (instructionsMax: number): Readonly<Record<Stopped, ErrorReply>> => ({
+const stopErrorsFor = (instructionsMax: number): Readonly<Record<StopReason, ErrorReply>> => ({
   budget: err(
     `the script was ended after ${instructionsMax} instructions, and nothing was done. Do its work in several calls.`,
   ),
@@ -74,21 +74,21 @@ export class LuaRuntime {
   readonly #latin1: (bytes: Uint8Array) => string;
   readonly instructionsMax: number;
   /** The error replies for aborted scripts, by reason. */
-  readonly stopped: Readonly<Record<Stopped, ErrorReply>>;
+  readonly stopErrors: Readonly<Record<StopReason, ErrorReply>>;
   /** The handler for the calls of the running script. */
-  #host: Commands | undefined;
+  #host: CallHandler | undefined;
   /** The meter of the node that is compiling or running a script. */
   #meter: WorkMeter | undefined;
   readonly #imports: LuaHost = {
-    call: (request, resp) => (this.#host as Commands).call(request, resp),
-    allowed: (request) => (this.#host as Commands).allowed(request),
-    log: (level, text) => (this.#host as Commands).log(level, text),
+    call: (request, resp) => (this.#host as CallHandler).call(request, resp),
+    allowed: (request) => (this.#host as CallHandler).allowed(request),
+    log: (level, text) => (this.#host as CallHandler).log(level, text),
     progress: () => this.#meter?.step(),
   };
   #instance: LuaInstance | undefined;
   /** The cache of compiled scripts, with the least recently used one first. */
-  readonly #bySha: Map<string, Compiled> = new Map();
-  readonly #byText: Map<string, Compiled> = new Map();
+  readonly #bySha: Map<string, CompiledScript> = new Map();
+  readonly #byText: Map<string, CompiledScript> = new Map();
   readonly #libraryImages: LibraryImages = new LibraryImages();
   /** The total size of the cached images of scripts. */
   imageBytes = 0;
@@ -98,7 +98,7 @@ export class LuaRuntime {
     this.#latin1 = latin1;
     this.#build = build;
     this.instructionsMax = build.instructionsMax;
-    this.stopped = stopped(build.instructionsMax);
+    this.stopErrors = stopErrorsFor(build.instructionsMax);
   }
 
   get instance(): LuaInstance {
@@ -108,18 +108,18 @@ export class LuaRuntime {
   }
 
   /** Returns the compiled script if it is in the cache. */
-  cached(sha: string): Compiled | undefined {
+  cached(sha: string): CompiledScript | undefined {
     const compiled = this.#bySha.get(sha);
     if (compiled === undefined) return undefined;
-    this.#used(compiled);
+    this.#markRecentlyUsed(compiled);
     return compiled;
   }
 
   /** Compiles a library and runs its top level. This does not use the cache. */
-  loadLibrary(code: Uint8Array, log: Commands["log"], meter?: WorkMeter): LoadedLibrary {
+  loadLibrary(code: Uint8Array, log: CallHandler["log"], meter?: WorkMeter): LoadedLibrary {
     const header = libraryHeaderOf(code);
     if ("type" in header) return { result: header, instructions: 0 };
-    if (code.length > LIBRARY_IMAGE_BYTES_MAX) return { result: LIBRARY_STOPPED.memory, instructions: 0 };
+    if (code.length > LIBRARY_IMAGE_BYTES_MAX) return { result: LIBRARY_STOP_ERRORS.memory, instructions: 0 };
     const { instance } = this;
     this.#meter = meter;
     this.#host = { call: cannotCall, allowed: cannotCall, log };
@@ -128,9 +128,9 @@ export class LuaRuntime {
     const loaded = instance.loadLibrary(code, header.length, budget, LIBRARY_IMAGE_BYTES_MAX);
     const instructions = budget - instance.budget;
     this.#dropIfLarge();
-    if (typeof loaded === "string") return { result: LIBRARY_STOPPED[loaded], instructions };
-    if (!("image" in loaded)) return { result: replyOf(loaded), instructions };
-    const functions = registeredFunctions(replyOf(loaded.registered));
+    if (typeof loaded === "string") return { result: LIBRARY_STOP_ERRORS[loaded], instructions };
+    if (!("image" in loaded)) return { result: parseScriptReply(loaded), instructions };
+    const functions = registeredFunctions(parseScriptReply(loaded.registered));
     if ("type" in functions) return { result: functions, instructions };
     const { image } = loaded;
     const library = { name: header.name, code: code.slice(), sha, imageBytes: image.length, functions };
@@ -151,11 +151,11 @@ export class LuaRuntime {
   }
 
   /** Returns the compiled script, or the error that Redis returns for this source. */
-  compile(text: Uint8Array, meter?: WorkMeter): Compiled | Reply {
+  compile(text: Uint8Array, meter?: WorkMeter): CompiledScript | Reply {
     const short = text.length <= COMPARED_TEXT_BYTES_MAX ? this.#latin1(text) : undefined;
     const same = short === undefined ? undefined : this.#byText.get(short);
     if (same !== undefined) {
-      this.#used(same);
+      this.#markRecentlyUsed(same);
       return same;
     }
     const { instance } = this;
@@ -167,10 +167,10 @@ export class LuaRuntime {
     if ("type" in shebang) return shebang;
     const result = instance.compile(text, shebang.length, this.instructionsMax);
     this.#dropIfLarge();
-    if (typeof result === "string") return this.stopped[result];
-    if (!("image" in result)) return replyOf(result);
+    if (typeof result === "string") return this.stopErrors[result];
+    if (!("image" in result)) return parseScriptReply(result);
     const compiled = { sha, shebang, image: result.image, text: short };
-    this.#remember(compiled);
+    this.#addToCache(compiled);
     return compiled;
   }
 
@@ -181,9 +181,9 @@ export class LuaRuntime {
     args: readonly Uint8Array[],
     seed: number,
     budget: number,
-    host: Commands,
+    host: CallHandler,
     meter?: WorkMeter,
-  ): Uint8Array | Stopped {
+  ): Uint8Array | StopReason {
     this.#host = host;
     this.#meter = meter;
     try {
@@ -197,14 +197,14 @@ export class LuaRuntime {
     if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;
   }
 
-  #used(compiled: Compiled): void {
+  #markRecentlyUsed(compiled: CompiledScript): void {
     // The LRU order is not maintained while the cache is less than half full.
     if (this.imageBytes < IMAGES_BYTES_MAX / 2) return;
     this.#bySha.delete(compiled.sha);
     this.#bySha.set(compiled.sha, compiled);
   }
 
-  #remember(compiled: Compiled): void {
+  #addToCache(compiled: CompiledScript): void {
     this.#bySha.set(compiled.sha, compiled);
     if (compiled.text !== undefined) this.#byText.set(compiled.text, compiled);
     this.imageBytes += compiled.image.length;

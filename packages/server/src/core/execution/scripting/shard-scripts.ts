@@ -8,12 +8,12 @@ import {
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
-import { readUser, type User } from "../acl/index.ts";
+import { parseUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
+  ABORTED,
   array,
   bulk,
-  CACHE_MISS,
   type CommandContext,
   type EventSink,
   err,
@@ -31,8 +31,8 @@ import {
   type ShardOf,
   withScriptCalls,
 } from "../commands/index.ts";
-import { ABANDONED, Calls, type Effect } from "./calls.ts";
-import type { ScriptEngine } from "./engine.ts";
+import { ABANDONED, RedisCalls, type ScriptEffect } from "./calls.ts";
+import type { LuaRuntimes } from "./engine.ts";
 import {
   IMAGE_BYTES_PER_WORK_BYTE,
   INSTRUCTION_WORK_BYTES,
@@ -41,8 +41,8 @@ import {
   LIBRARY_LOG_LINES_MAX,
   SCRIPT_TEXTS_BYTES_MAX,
 } from "./limits.ts";
-import { isParsable, replyOf } from "./reply-parser.ts";
-import type { Compiled, Program } from "./runtime.ts";
+import { isParsable, parseScriptReply } from "./reply-parser.ts";
+import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
 
 export const NO_SCRIPT: Reply = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
@@ -56,18 +56,18 @@ const REPLY_TOO_LARGE = err(
 );
 const SHA_BYTES = 40;
 /** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
-const SCRIPT_PAGE_BYTES = 1024 * 1024;
+const SCRIPT_LIST_BYTES = 1024 * 1024;
 /** The number of EVAL_RO scripts that a node caches per shard, because clients try EVALSHA_RO first. */
-const READ_TEXTS_MAX = 100;
-const READ_TEXT_BYTES_MAX = 64 * 1024;
+const READ_ONLY_TEXTS_MAX = 100;
+const READ_ONLY_TEXT_BYTES_MAX = 64 * 1024;
 
 /** The scripting dependencies that all shards of a node share. */
 export interface ScriptDependencies {
-  readonly engine: ScriptEngine;
+  readonly engine: LuaRuntimes;
   /** Must be deterministic. A node passes the first assignment of slots, and the state machine adds its own moves. */
   readonly shardOf: ShardOf;
   /** Receives the side effects of the scripts that this node proposed or ran as reads. */
-  readonly onEffect: (effect: Effect) => void;
+  readonly onEffect: (effect: ScriptEffect) => void;
   /**
    * Returns whether replies should list the commands that their scripts called. This does not affect stored state or
    * charged cost.
@@ -80,7 +80,7 @@ export interface ScriptDependencies {
 }
 
 /** A script that a command has run. `text` is set if the command supplied the source. */
-interface Used {
+interface ScriptUse {
   readonly sha: string;
   readonly text: Uint8Array | undefined;
 }
@@ -88,8 +88,8 @@ interface Used {
 /** The uncommitted results of the scripts that a command has run so far. */
 export interface ScriptProgress {
   readonly runs: number;
-  readonly used: Used[];
-  readonly effects: Effect[];
+  readonly used: ScriptUse[];
+  readonly effects: ScriptEffect[];
 }
 
 /** Runs the scripts and functions of one shard, on behalf of the command that is currently being applied or read. */
@@ -97,16 +97,16 @@ export class ShardScripts implements Scripts {
   readonly libraries: LibraryStore;
   readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
   readonly #texts: ScriptSources;
-  readonly #calls: Calls = new Calls();
+  readonly #calls: RedisCalls = new RedisCalls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #isRead = false;
   #lookahead = 1;
   /** The scripts and side effects that are committed together with the command. */
-  #used: Used[] = [];
-  #effects: Effect[] = [];
+  #used: ScriptUse[] = [];
+  #effects: ScriptEffect[] = [];
   #runs = 0;
   /** The sources that EVAL_RO supplied. They are cached locally, because a read cannot change replicated state. */
-  readonly #read: Map<string, Uint8Array> = new Map();
+  readonly #readOnlyTexts: Map<string, Uint8Array> = new Map();
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
@@ -120,13 +120,13 @@ export class ShardScripts implements Scripts {
     this.#texts = texts;
   }
 
-  #lua(): Omit<ScriptDependencies, "onEffect"> {
+  #requireDependencies(): Omit<ScriptDependencies, "onEffect"> {
     assert(this.#dependencies !== undefined, "a shard that is asked for scripts was opened with Lua");
     return this.#dependencies;
   }
 
-  #compile(text: Uint8Array, level: Level): Compiled | Reply {
-    const { engine, meter } = this.#lua();
+  #compile(text: Uint8Array, level: Level): CompiledScript | Reply {
+    const { engine, meter } = this.#requireDependencies();
     return engine.at(level).compile(text, meter);
   }
 
@@ -162,7 +162,7 @@ export class ShardScripts implements Scripts {
   }
 
   /** The side effects of the command's scripts. */
-  get effects(): readonly Effect[] {
+  get effects(): readonly ScriptEffect[] {
     return this.#effects;
   }
 
@@ -170,56 +170,56 @@ export class ShardScripts implements Scripts {
    * Call when the command has finished. Adds the sources that it supplied to the replicated state, and returns the side
    * effects.
    */
-  commit(): readonly Effect[] {
+  commit(): readonly ScriptEffect[] {
     for (const { sha, text } of this.#used) this.#texts.used(sha, text);
     return this.#effects;
   }
 
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS {
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED {
     this.#runs += 1;
     if (call.source === "function") return this.#runFunction(context, slot, call);
     const bySha = call.source === "sha";
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script.
-    const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#lua().shardOf);
-    if (isElsewhere && context.escalate?.() === true) return CACHE_MISS;
+    const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#requireDependencies().shardOf);
+    if (isElsewhere && context.escalate?.() === true) return ABORTED;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
-    if (reply === CACHE_MISS) return reply;
+    if (reply === ABORTED) return reply;
     const text = bySha ? undefined : call.script;
     if (!this.#isRead) this.#used.push({ sha: script.sha, text });
-    else if (text !== undefined) this.#remember(script.sha, text);
+    else if (text !== undefined) this.#cacheReadOnlyText(script.sha, text);
     return reply;
   }
 
   /** Only the copy of the image is charged. A node builds it once, which FUNCTION LOAD has been charged for. */
-  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS {
+  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED {
     const libraries = this.libraries.read(slot);
-    if (libraries === undefined || !context.charge(call.script.length)) return CACHE_MISS;
+    if (libraries === undefined || !context.charge(call.script.length)) return ABORTED;
     const found =
       call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
     if (found === undefined) return NO_FUNCTION;
     const { library, index } = found;
     const noWrites = ((library.functions[index] as LibraryFunction).flags & NO_WRITES_FLAG) !== 0;
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
-    const { engine, meter } = this.#lua();
+    const { engine, meter } = this.#requireDependencies();
     const image = engine.at(context.level).imageOf(library, libraries, meter);
-    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return CACHE_MISS;
+    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return ABORTED;
     return this.#runTraced({ image, index }, context, slot, call, noWrites);
   }
 
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof CACHE_MISS {
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof ABORTED {
     this.#runs += 1;
-    const { engine, meter } = this.#lua();
-    const lines: Effect[] = [];
+    const { engine, meter } = this.#requireDependencies();
+    const lines: ScriptEffect[] = [];
     const log = (level: number, text: Uint8Array): void => {
       if (lines.length < LIBRARY_LOG_LINES_MAX)
         lines.push({ type: "log", level, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
     };
     const { result, instructions } = engine.at(context.level).loadLibrary(code, log, meter);
-    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return CACHE_MISS;
+    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return ABORTED;
     this.#effects.push(...lines);
     return "type" in result ? result : result.library;
   }
@@ -230,10 +230,10 @@ export class ShardScripts implements Scripts {
     slot: Slot,
     call: ScriptCall,
     readOnly: boolean,
-  ): Reply | typeof CACHE_MISS {
-    const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
+  ): Reply | typeof ABORTED {
+    const trace = this.#requireDependencies().isTracing?.() === true ? new ScriptCalls() : undefined;
     const reply = this.#execute(program, new Overlay(context), slot, call, readOnly, trace);
-    return reply === CACHE_MISS ? reply : withScriptCalls(reply, trace);
+    return reply === ABORTED ? reply : withScriptCalls(reply, trace);
   }
 
   #execute(
@@ -243,17 +243,17 @@ export class ShardScripts implements Scripts {
     call: ScriptCall,
     readOnly: boolean,
     trace: ScriptCalls | undefined,
-  ): Reply | typeof CACHE_MISS {
+  ): Reply | typeof ABORTED {
     const calls = this.#calls;
-    const { engine, meter } = this.#lua();
+    const { engine, meter } = this.#requireDependencies();
     const runtime = engine.at(overlay.level);
-    const { instance, instructionsMax, stopped } = runtime;
+    const { instance, instructionsMax, stopErrors } = runtime;
     const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
     calls.begin(
       {
         context: overlay,
         slot,
-        shardOf: this.#lua().shardOf,
+        shardOf: this.#requireDependencies().shardOf,
         readOnly,
         isRead: this.#isRead,
         lookahead: this.#lookahead,
@@ -265,25 +265,25 @@ export class ShardScripts implements Scripts {
     );
     try {
       const result = runtime.run(program, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
-      if (calls.missed > 0) return CACHE_MISS;
+      if (calls.missedCalls > 0) return ABORTED;
       if (result === "budget" && budget < instructionsMax) {
         // The command's cost limit was exceeded, not the script's instruction limit.
         overlay.charge(overlay.workLeft + 1);
-        return CACHE_MISS;
+        return ABORTED;
       }
       if (typeof result === "string") {
         // Otherwise a transaction could hold any number of scripts that run until their limit.
         if (overlay.level >= LEVEL_3) calls.charge(0);
-        return stopped[result];
+        return stopErrors[result];
       }
       calls.charge(result.length);
       if (overlay.replyBytesMax > REPLY_BYTES_MAX && !isParsable(result)) return REPLY_TOO_LARGE;
-      const reply = replyOf(result);
+      const reply = parseScriptReply(result);
       overlay.commit();
       for (const effect of calls.effects) this.#effects.push(effect);
       return reply;
     } catch (error) {
-      if (error === ABANDONED) return CACHE_MISS;
+      if (error === ABANDONED) return ABORTED;
       throw error;
     } finally {
       calls.end();
@@ -295,29 +295,31 @@ export class ShardScripts implements Scripts {
     return (Math.imul(version % 2 ** 32, 0x9e3779b1) ^ Math.imul(this.#runs, 0x85ebca6b)) >>> 0;
   }
 
-  #findBySha(name: Uint8Array, context: CommandContext): Compiled | Reply {
+  #findBySha(name: Uint8Array, context: CommandContext): CompiledScript | Reply {
     if (name.length !== SHA_BYTES) return NO_SCRIPT;
     const sha = context.latin1(name).toLowerCase();
     const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
     if (text === undefined) return NO_SCRIPT;
-    return this.#lua().engine.at(context.level).cached(sha) ?? this.#compile(text, context.level);
+    return this.#requireDependencies().engine.at(context.level).cached(sha) ?? this.#compile(text, context.level);
   }
 
   /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
   #suppliedText(sha: string): Uint8Array | undefined {
-    return this.#used.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#read.get(sha) : undefined);
+    return (
+      this.#used.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#readOnlyTexts.get(sha) : undefined)
+    );
   }
 
-  #remember(sha: string, text: Uint8Array): void {
-    if (text.length > READ_TEXT_BYTES_MAX || this.#read.has(sha)) return;
-    const [oldest] = this.#read.keys();
-    if (this.#read.size >= READ_TEXTS_MAX) this.#read.delete(oldest as string);
-    this.#read.set(sha, text.slice());
+  #cacheReadOnlyText(sha: string, text: Uint8Array): void {
+    if (text.length > READ_ONLY_TEXT_BYTES_MAX || this.#readOnlyTexts.has(sha)) return;
+    const [oldest] = this.#readOnlyTexts.keys();
+    if (this.#readOnlyTexts.size >= READ_ONLY_TEXTS_MAX) this.#readOnlyTexts.delete(oldest as string);
+    this.#readOnlyTexts.set(sha, text.slice());
   }
 
   #userOf(rules: string | undefined): User | undefined {
     if (rules === undefined) return undefined;
-    if (this.#user?.rules !== rules) this.#user = readUser({ name: "", rules });
+    if (this.#user?.rules !== rules) this.#user = parseUser({ name: "", rules });
     return this.#user;
   }
 
@@ -328,7 +330,7 @@ export class ShardScripts implements Scripts {
   }
 
   list(after: Uint8Array | undefined): Reply {
-    const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_PAGE_BYTES);
+    const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_LIST_BYTES);
     return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
   }
 
@@ -337,7 +339,7 @@ export class ShardScripts implements Scripts {
   }
 
   clear(): void {
-    this.#read.clear();
+    this.#readOnlyTexts.clear();
     this.#texts.clear();
   }
 }

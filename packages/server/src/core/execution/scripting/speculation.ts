@@ -20,7 +20,7 @@ export class Speculation {
   }
 
   /** Records a call that has missed its rows. Returns false if the run should be abandoned. */
-  mayGoOn(args: readonly Uint8Array[], standIn: Reply, lookahead: number): boolean {
+  recordMiss(args: readonly Uint8Array[], standIn: Reply, lookahead: number): boolean {
     const weight = 1 + Math.floor(replyBytes(standIn) / STAND_IN_BYTES_PER_MISS);
     const hash = hashOf(args);
     this.#misses += weight;

@@ -1,10 +1,10 @@
 import { ByteReader, ByteWriter } from "../../base/index.ts";
 import { Libraries } from "../commands/index.ts";
 import {
+  applyLibraryUpdate,
   type LibraryUpdate,
   NEVER_LOADED,
   readLibrary,
-  updated,
   type VersionedLibraries,
   writeLibrary,
 } from "./library-format.ts";
@@ -37,7 +37,7 @@ export class StoredLibraries {
 
   /** A handover of slots brings the libraries of the source, which the destination usually has already. */
   update(update: LibraryUpdate): void {
-    if (update.version > this.current.version) this.current = updated(this.current.libraries, update);
+    if (update.version > this.current.version) this.current = applyLibraryUpdate(this.current.libraries, update);
   }
 
   /** Writes or removes the rows of the libraries that have changed since the last call. */

@@ -8,12 +8,12 @@ import { EVICTABLE_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 const PREFIX = "script:";
 const FORMAT = 1;
 
-interface Text {
+interface StoredScript {
   readonly bytes: Uint8Array;
   /** True if SCRIPT LOAD stored the script, which then stays until SCRIPT FLUSH. */
   readonly pinned: boolean;
   /** The LRU position of an evictable script. A lower number means that the script was used less recently. */
-  readonly number: number;
+  readonly lruPosition: number;
 }
 
 /** What running and loading scripts needs of their storage. */
@@ -24,11 +24,11 @@ export type ScriptSources = Pick<ScriptTexts, "get" | "used" | "pin" | "pinnedAf
  * available to all clients under any leader, and all replicas evict the same scripts.
  */
 export class ScriptTexts {
-  readonly #pinned: Map<string, Text> = new Map();
+  readonly #pinned: Map<string, StoredScript> = new Map();
   /** The scripts that only EVAL stored, in LRU order. */
-  readonly #evictable: Map<string, Text> = new Map();
+  readonly #evictable: Map<string, StoredScript> = new Map();
   readonly #changed: Set<string> = new Set();
-  #number = 0;
+  #newestPosition = 0;
   #bytes = 0;
 
   static readonly rowPrefix: string = PREFIX;
@@ -58,7 +58,7 @@ export class ScriptTexts {
     if (this.#pinned.has(sha)) return true;
     if (bytes.length > this.pinnableBytes) return false;
     this.#remove(sha);
-    this.#add(sha, { bytes: bytes.slice(), pinned: true, number: 0 });
+    this.#add(sha, { bytes: bytes.slice(), pinned: true, lruPosition: 0 });
     this.#evict();
     return true;
   }
@@ -72,7 +72,7 @@ export class ScriptTexts {
     let left = bytes;
     for (const sha of [...this.#pinned.keys()].sort()) {
       if (sha <= after || left <= 0) continue;
-      const text = (this.#pinned.get(sha) as Text).bytes;
+      const text = (this.#pinned.get(sha) as StoredScript).bytes;
       left -= text.length;
       found.push([sha, text]);
     }
@@ -84,12 +84,12 @@ export class ScriptTexts {
     if (this.#pinned.has(sha)) return;
     const cached = this.#evictable.get(sha);
     // A script in the newer half is far from eviction. Skipping it avoids rewriting a hot script's row on every run.
-    if (cached !== undefined && cached.number > this.#number - EVICTABLE_SCRIPTS_MAX / 2) return;
+    if (cached !== undefined && cached.lruPosition > this.#newestPosition - EVICTABLE_SCRIPTS_MAX / 2) return;
     const text = cached?.bytes ?? bytes?.slice();
     if (text === undefined) return;
     this.#remove(sha);
-    this.#number += 1;
-    this.#add(sha, { bytes: text, pinned: false, number: this.#number });
+    this.#newestPosition += 1;
+    this.#add(sha, { bytes: text, pinned: false, lruPosition: this.#newestPosition });
     this.#evict();
   }
 
@@ -97,7 +97,7 @@ export class ScriptTexts {
     for (const sha of [...this.#pinned.keys(), ...this.#evictable.keys()]) this.#remove(sha);
   }
 
-  #add(sha: string, text: Text): void {
+  #add(sha: string, text: StoredScript): void {
     (text.pinned ? this.#pinned : this.#evictable).set(sha, text);
     this.#bytes += text.bytes.length;
     this.#changed.add(sha);
@@ -111,13 +111,13 @@ export class ScriptTexts {
     this.#bytes -= text.bytes.length;
     this.#changed.add(sha);
     // The counter must equal the one that a replica computes when it loads the rows after a restart.
-    if (text.number === this.#number) this.#number = this.#newest();
+    if (text.lruPosition === this.#newestPosition) this.#newestPosition = this.#findNewestPosition();
   }
 
-  #newest(): number {
-    let number = 0;
-    for (const text of this.#evictable.values()) number = text.number;
-    return number;
+  #findNewestPosition(): number {
+    let lruPosition = 0;
+    for (const text of this.#evictable.values()) lruPosition = text.lruPosition;
+    return lruPosition;
   }
 
   #evict(): void {
@@ -128,7 +128,7 @@ export class ScriptTexts {
   }
 
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
-    const evictable: [string, Text][] = [];
+    const evictable: [string, StoredScript][] = [];
     for (const name of names) {
       const bytes = row(name);
       if (bytes === undefined) continue;
@@ -138,9 +138,9 @@ export class ScriptTexts {
       else evictable.push([sha, text]);
       this.#bytes += text.bytes.length;
     }
-    evictable.sort(([, left], [, right]) => left.number - right.number);
+    evictable.sort(([, left], [, right]) => left.lruPosition - right.lruPosition);
     for (const [sha, text] of evictable) this.#evictable.set(sha, text);
-    this.#number = this.#newest();
+    this.#newestPosition = this.#findNewestPosition();
   }
 
   /** Writes or removes the rows of the scripts that changed since the last call. */
@@ -154,20 +154,20 @@ export class ScriptTexts {
   }
 }
 
-function encode({ bytes, pinned, number }: Text): Uint8Array {
+function encode({ bytes, pinned, lruPosition }: StoredScript): Uint8Array {
   const out = new ByteWriter(16 + bytes.length);
   out.u8(FORMAT);
   out.u8(pinned ? 1 : 0);
-  out.u64(number);
+  out.u64(lruPosition);
   out.bytes(bytes);
   return out.copy();
 }
 
-function decode(row: Uint8Array): Text {
+function decode(row: Uint8Array): StoredScript {
   const input = new ByteReader(row);
   const format = input.u8();
   if (format !== FORMAT) throw new RangeError(`script row of format ${format}`);
   const pinned = input.u8() === 1;
-  const number = input.u64();
-  return { bytes: row.slice(input.at), pinned, number };
+  const lruPosition = input.u64();
+  return { bytes: row.slice(input.at), pinned, lruPosition };
 }

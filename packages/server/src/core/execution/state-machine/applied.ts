@@ -17,7 +17,7 @@ const FORMAT = 1;
 /**
  * Like format 1, followed by the number of commands of the next entry that have been applied. That number is not zero.
  */
-const FORMAT_WITHIN = 2;
+const FORMAT_PARTLY_APPLIED = 2;
 
 /**
  * The log sequence number (LSN) of a command is the index of its Raft entry × LSNS_PER_ENTRY + its position in that
@@ -77,12 +77,12 @@ export class AppliedState {
   constructor(row: Uint8Array) {
     const input = new ByteReader(row);
     const format = input.u8();
-    if (format !== FORMAT && format !== FORMAT_WITHIN) throw new RangeError(`applied row of format ${format}`);
+    if (format !== FORMAT && format !== FORMAT_PARTLY_APPLIED) throw new RangeError(`applied row of format ${format}`);
     this.index = index(input.u64());
     this.term = term(input.u64());
     this.logTimeMs = input.u64();
     this.confState = decodeConfState(input);
-    if (format === FORMAT_WITHIN) this.commandsApplied = input.u16();
+    if (format === FORMAT_PARTLY_APPLIED) this.commandsApplied = input.u16();
   }
 
   static read(system: (name: string) => Uint8Array | undefined): AppliedState {
@@ -118,7 +118,7 @@ export class AppliedState {
 
 export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confState: ConfState, done = 0): Uint8Array {
   const out = new ByteWriter(64);
-  out.u8(done === 0 ? FORMAT : FORMAT_WITHIN);
+  out.u8(done === 0 ? FORMAT : FORMAT_PARTLY_APPLIED);
   out.u64(at);
   out.u64(inTerm);
   out.u64(logTimeMs);
@@ -134,7 +134,7 @@ export function initialSystemRows(voters: readonly ReplicaId[]): Map<string, Uin
 }
 
 /** The system rows of a replica that joins an existing group. It has no state and starts from a snapshot. */
-export function waitingSystemRows(): Map<string, Uint8Array> {
+export function joiningSystemRows(): Map<string, Uint8Array> {
   const confState: ConfState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   return new Map([[ROW, encodeApplied(index(0), term(0), 0, confState)]]);
 }

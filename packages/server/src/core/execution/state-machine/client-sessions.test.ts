@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
 import { SESSION_IDLE_MS, SESSION_STEP_MS_MAX, slot } from "../../base/index.ts";
 import type { Reply } from "../commands/index.ts";
-import { CLIENT_SESSION_LIMITS, type ClientSessionLimits, ClientSessions, FAR_AHEAD } from "./client-sessions.ts";
+import {
+  CLIENT_SESSION_LIMITS,
+  type ClientSessionLimits,
+  ClientSessions,
+  SEQUENCE_AHEAD_MAX,
+} from "./client-sessions.ts";
 
 const integer = (value: number): Reply => ({ type: "integer", value });
 const kindOf = (reply: Reply | undefined): string | undefined => (reply?.type === "error" ? reply.kind : reply?.type);
@@ -11,10 +16,10 @@ const BASE = 4_000_000_007;
 
 /** Runs a command as the state machine does. Returns its reply, and whether it ran. */
 function run(sessions: ClientSessions, number: number, ackedBelow = 1, effect = (): Reply => integer(number)) {
-  const known = sessions.admit(ID, BASE + number, BASE + ackedBelow, SLOT);
+  const known = sessions.check(ID, BASE + number, BASE + ackedBelow, SLOT);
   if (known !== undefined) return [known, false] as const;
   const reply = effect();
-  sessions.store(ID, BASE + number, reply);
+  sessions.storeReply(ID, BASE + number, reply);
   return [reply, true] as const;
 }
 
@@ -48,9 +53,11 @@ test("sequence numbers are accepted in any order, once each, also after a restar
 test("a sequence number of an unknown session is rejected", () => {
   const sessions = new ClientSessions(0);
   sessions.open(ID, BASE);
-  expect(kindOf(sessions.admit(ID, BASE, BASE, SLOT))).toBe("SESSIONUNKNOWN");
-  expect(kindOf(sessions.admit(ID, BASE + 2 + FAR_AHEAD, BASE + 2 + FAR_AHEAD, SLOT))).toBe("SESSIONUNKNOWN");
-  expect(kindOf(sessions.admit(ID + 1, BASE + 1, BASE + 1, SLOT))).toBe("SESSIONUNKNOWN");
+  expect(kindOf(sessions.check(ID, BASE, BASE, SLOT))).toBe("SESSIONUNKNOWN");
+  expect(kindOf(sessions.check(ID, BASE + 2 + SEQUENCE_AHEAD_MAX, BASE + 2 + SEQUENCE_AHEAD_MAX, SLOT))).toBe(
+    "SESSIONUNKNOWN",
+  );
+  expect(kindOf(sessions.check(ID + 1, BASE + 1, BASE + 1, SLOT))).toBe("SESSIONUNKNOWN");
   expect(run(sessions, 1)[1]).toBe(true);
 });
 
@@ -81,16 +88,16 @@ test("a full table refuses new sessions and evicts none; closing a session frees
 test("idle sessions expire, but not because of one entry with a wrong clock", () => {
   const rows = new Map<string, Uint8Array>();
   let sessions = new ClientSessions(0);
-  sessions.begin(1_000);
+  sessions.expire(1_000);
   sessions.open(ID, BASE);
-  sessions.begin(1_000 + 100 * SESSION_IDLE_MS);
+  sessions.expire(1_000 + 100 * SESSION_IDLE_MS);
   sessions = copyOf(sessions, rows, 0);
   expect(run(sessions, 1)[1]).toBe(true);
   const steps = SESSION_IDLE_MS / SESSION_STEP_MS_MAX;
   let nowMs = 1_000 + 100 * SESSION_IDLE_MS;
-  for (let step = 0; step < steps; step += 1) sessions.begin((nowMs += SESSION_STEP_MS_MAX));
+  for (let step = 0; step < steps; step += 1) sessions.expire((nowMs += SESSION_STEP_MS_MAX));
   expect(sessions.size).toBe(1);
-  sessions.begin(nowMs + 1);
+  sessions.expire(nowMs + 1);
   expect(sessions.size).toBe(0);
   copyOf(sessions, rows, 0);
   expect([...rows.keys()]).toEqual(["client-sessions"]);
@@ -100,10 +107,10 @@ test("a replica that restarted without sessions has the same rows as the others"
   const [rows, copied] = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()];
   const sessions = new ClientSessions(0);
   const later = 10 * SESSION_STEP_MS_MAX;
-  sessions.begin(later);
+  sessions.expire(later);
   const copy = copyOf(sessions, rows, later);
   for (const each of [sessions, copy]) {
-    each.begin(later + 1);
+    each.expire(later + 1);
     each.open(ID, BASE);
   }
   copyOf(sessions, rows, later);
@@ -125,7 +132,7 @@ test("replies beyond the total limit are not stored, and only the session that s
   ]);
   expect(run(sessions, 3, 1, large(950))[1]).toBe(true);
   expect(kindOf(run(sessions, 4)[0])).toBe("SESSIONFULL");
-  expect(sessions.admit(ID + 1, BASE + 1, BASE + 1, SLOT)).toBeUndefined();
+  expect(sessions.check(ID + 1, BASE + 1, BASE + 1, SLOT)).toBeUndefined();
   expect(run(sessions, 4, 4)[1]).toBe(true);
 });
 

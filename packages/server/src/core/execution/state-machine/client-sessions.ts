@@ -2,8 +2,8 @@ import {
   ByteReader,
   ByteWriter,
   CLIENT_SESSION_WINDOW,
+  coverageProbe,
   isInRange,
-  mark,
   SESSION_IDLE_MS,
   SESSION_REPLY_BYTES_MAX,
   type Slot,
@@ -29,7 +29,7 @@ const NONE: readonly never[] = [];
 
 const PREFIX = "client-session:";
 /** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
-export const FAR_AHEAD: number = 2 ** 24;
+export const SEQUENCE_AHEAD_MAX: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
 const CLOCK = "client-sessions";
 
@@ -68,7 +68,7 @@ export const CLIENT_SESSION_LIMITS: ClientSessionLimits = {
 };
 
 /** Stored instead of a reply for which there is no room. A retry learns at least that the command has run. */
-export const NOT_KEPT: Reply = errorReply(
+export const REPLY_NOT_KEPT: Reply = errorReply(
   SESSION_ERROR.acknowledged,
   "the command took effect; its reply was too large to be kept",
 );
@@ -91,7 +91,7 @@ export class ClientSessions {
   /** The sessions by the other ids that clients may use for them. */
   readonly #byAlias: Map<number, Set<ClientSession>> = new Map();
   /** Adopted sessions do not count against the limit, so that merging shards leaves room for the clients' new ones. */
-  #adopted = 0;
+  #adoptedCount = 0;
 
   static readonly rowPrefix: string = PREFIX;
 
@@ -110,19 +110,19 @@ export class ClientSessions {
   }
 
   /** Drops idle sessions. It is called before an entry with this log time is applied or continued. */
-  begin(logTimeMs: number): void {
+  expire(logTimeMs: number): void {
     this.#clock.follow(logTimeMs);
     for (const session of this.#sessions.values()) {
       if (this.#clock.nowMs - session.usedMs <= this.#limits.idleMs) return;
-      mark("client session: expired");
+      coverageProbe("client session: expired");
       this.#drop(session.id);
     }
   }
 
   open(id: number, base: number, openedMs = 0): Reply {
     const { sessionsMax } = this.#limits;
-    if (this.#sessions.size - this.#adopted >= sessionsMax) {
-      mark("client session: limit reached");
+    if (this.#sessions.size - this.#adoptedCount >= sessionsMax) {
+      coverageProbe("client session: limit reached");
       return errorReply(
         "SESSIONLIMIT",
         `the shard has ${sessionsMax} sessions of clients, each used within half an hour; nothing was done`,
@@ -147,7 +147,7 @@ export class ClientSessions {
   #add(session: ClientSession): void {
     this.#sessions.set(session.id, session);
     this.#replyBytes += session.replyBytes;
-    if (session.id >= FIRST_BASE_ID) this.#adopted += 1;
+    if (session.id >= FIRST_BASE_ID) this.#adoptedCount += 1;
     for (const alias of aliasesOf(session))
       this.#byAlias.set(alias, (this.#byAlias.get(alias) ?? new Set()).add(session));
   }
@@ -156,13 +156,13 @@ export class ClientSessions {
    * Returns the id under which this shard keeps a session. A client goes on using the id that another shard has given it
    * when its slots move. Ids repeat between shards, so the sequence number must fit as well.
    */
-  resolve(id: number, sequence: number): number {
+  localIdOf(id: number, sequence: number): number {
     const named = this.#sessions.get(id);
-    if (named !== undefined && isNumberOf(named, sequence)) return id;
+    if (named !== undefined && isSequenceOf(named, sequence)) return id;
     // The lowest id wins, because the order of a set differs between replicas.
     let found: number | undefined;
     for (const session of this.#byAlias.get(id) ?? NONE) {
-      if (isNumberOf(session, sequence)) found = Math.min(session.id, found ?? session.id);
+      if (isSequenceOf(session, sequence)) found = Math.min(session.id, found ?? session.id);
     }
     return found ?? id;
   }
@@ -204,10 +204,10 @@ export class ClientSessions {
    * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
    * `store` its reply.
    */
-  admit(id: number, sequence: number, ackedBelow: number, slot: Slot): Reply | undefined {
+  check(id: number, sequence: number, ackedBelow: number, slot: Slot): Reply | undefined {
     const session = this.#sessions.get(id);
-    if (session === undefined || !isNumberOf(session, sequence)) {
-      mark("client session: unknown");
+    if (session === undefined || !isSequenceOf(session, sequence)) {
+      coverageProbe("client session: unknown");
       return errorReply(SESSION_ERROR.unknown, `session ${id} is not open here, or has other numbers`);
     }
     // The order among sessions that were used in the same millisecond has no effect.
@@ -220,14 +220,14 @@ export class ClientSessions {
     this.#acknowledge(session, Math.min(ackedBelow, sequence));
     const stored = session.replies?.get(sequence);
     if (stored !== undefined) {
-      mark("client session: stored reply returned");
+      coverageProbe("client session: stored reply returned");
       return decodeReply(new ByteReader(stored));
     }
     if (sequence < session.ackedBelow) {
       return errorReply(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }
     if (session.unknownSlots.length > 0 && session.unknownSlots.some((range) => isInRange(range, slot))) {
-      mark("client session: unknown for a moved slot");
+      coverageProbe("client session: unknown for a moved slot");
       return errorReply(SESSION_ERROR.unknown, `session ${id} has expired for this key, or was not opened for it`);
     }
     return this.#isFull(session) || sequence >= session.ackedBelow + this.#limits.window
@@ -235,15 +235,15 @@ export class ClientSessions {
       : undefined;
   }
 
-  store(id: number, sequence: number, reply: Reply): void {
+  storeReply(id: number, sequence: number, reply: Reply): void {
     const session = this.#sessions.get(id) as ClientSession;
     this.#scratch.reset();
     encodeReply(this.#scratch, reply);
     const { length } = this.#scratch;
     if (length > CLIENT_SESSION_REPLY_BYTES_FREE && this.#replyBytes + length > this.#limits.replyBytesMax) {
-      mark("client session: reply not kept");
+      coverageProbe("client session: reply not kept");
       this.#scratch.reset();
-      encodeReply(this.#scratch, NOT_KEPT);
+      encodeReply(this.#scratch, REPLY_NOT_KEPT);
     }
     const bytes = this.#scratch.copy();
     this.#changed.add(id);
@@ -314,7 +314,7 @@ export class ClientSessions {
     this.#replyBytes -= session.replyBytes;
     this.#sessions.delete(id);
     this.#changed.add(id);
-    if (id >= FIRST_BASE_ID) this.#adopted -= 1;
+    if (id >= FIRST_BASE_ID) this.#adoptedCount -= 1;
     for (const alias of aliasesOf(session)) {
       const sharing = this.#byAlias.get(alias);
       if (sharing?.delete(session) === true && sharing.size === 0) this.#byAlias.delete(alias);
@@ -322,8 +322,8 @@ export class ClientSessions {
   }
 }
 
-const isNumberOf = ({ base, ackedBelow }: ClientSession, sequence: number): boolean =>
-  sequence > base && sequence <= ackedBelow + FAR_AHEAD;
+const isSequenceOf = ({ base, ackedBelow }: ClientSession, sequence: number): boolean =>
+  sequence > base && sequence <= ackedBelow + SEQUENCE_AHEAD_MAX;
 
 const aliasesOf = ({ base, formerIds }: ClientSession): readonly number[] =>
   base < RANDOM_BASE_MIN ? NONE : [sessionIdOfBase(base), ...formerIds];

@@ -33,12 +33,12 @@ import {
 export const SnapshotAction = { take: 1, renew: 2, close: 3 } as const;
 
 /** The argument of the log operation. A cluster snapshot has the id of the batch that has taken it. */
-export interface SnapshotStep {
+export interface ClusterSnapshotStep {
   readonly action: number;
   readonly id: BatchId;
 }
 
-export const SNAPSHOT_STEP_CODEC: Codec<SnapshotStep> = codec(
+export const SNAPSHOT_STEP_CODEC: Codec<ClusterSnapshotStep> = codec(
   (out, { action, id }) => {
     out.u8(action);
     writeBatchId(out, id);

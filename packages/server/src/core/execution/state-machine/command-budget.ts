@@ -1,11 +1,11 @@
 import {
-  HEAD_VALUE_BYTES_MAX,
   LEVEL_1,
   LEVEL_3,
   type Level,
   mapKeyOf,
   REPLY_BYTES_LEVEL_3_MAX,
   REPLY_BYTES_MAX,
+  SMALL_VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../admission/index.ts";
 import type { Reply } from "../commands/index.ts";
@@ -29,7 +29,7 @@ export class CommandBudget {
   workLeft = 0;
   replyBytesMax = 0;
   /** The values that have been charged and are not charged again, by database and key. */
-  large: Set<string> = new Set();
+  chargedValues: Set<string> = new Set();
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
   /** The format level of the shard, which the limits belong to. */
@@ -53,13 +53,13 @@ export class CommandBudget {
     this.replyBytesMax = level < LEVEL_3 ? REPLY_BYTES_MAX : REPLY_BYTES_LEVEL_3_MAX;
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
-    if (this.large.size > 0) this.large = new Set();
+    if (this.chargedValues.size > 0) this.chargedValues = new Set();
     this.shardLevel = level;
     this.#rememberBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - UNREMEMBERED_SHARE);
   }
 
   /** Lowers the limits of a read that has not passed admission control (see admission/limits.ts). */
-  shorten(workMax: number): void {
+  limitWork(workMax: number): void {
     this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;
     this.#rowsGranted = this.rowsLeft;
@@ -101,20 +101,20 @@ export class CommandBudget {
   /** `key` may also be the name of a page. */
   protected chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
     const remembersAll = this.valuesLeft < this.#rememberBelow;
-    if (bytes > HEAD_VALUE_BYTES_MAX || remembersAll) {
+    if (bytes > SMALL_VALUE_BYTES_MAX || remembersAll) {
       const name = `${database} ${mapKeyOf(this.latin1(key))}`;
-      if (this.large.has(name)) return this.valuesLeft >= 0;
-      this.large.add(name);
+      if (this.chargedValues.has(name)) return this.valuesLeft >= 0;
+      this.chargedValues.add(name);
       if (remembersAll) this.valuesLeft -= REMEMBERED_ROW_BYTES + key.length;
     }
     this.valuesLeft -= bytes;
     return this.valuesLeft >= 0;
   }
 
-  takePage(name: Uint8Array, bytes: number): boolean {
+  chargePage(name: Uint8Array, bytes: number): boolean {
     this.chargeRow();
     // A long page is an overflow page, which counts only as a value.
-    if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
+    if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
     if (this.shardLevel >= LEVEL_3) {
       const before = this.valuesLeft;
       this.chargeValue(name, bytes);

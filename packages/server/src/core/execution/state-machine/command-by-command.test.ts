@@ -118,7 +118,7 @@ test("an unknown opcode stops the replica after the earlier commands have been a
   const replica = new Replica(0);
   for (let tries = 0; tries < 2; tries += 1) {
     expect(() => replica.apply(log)).toThrow(SherdError);
-    replica.keyspace.applied(replica.machine.applied.index);
+    replica.keyspace.setAppliedIndex(replica.machine.applied.index);
     replica.flush();
     replica.crash();
     expect(replica.machine.applied.commandsApplied).toBe(1);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupId, LEVEL_2, LEVEL_3, latin1 } from "../../base/index.ts";
 import { WorkMeter } from "../admission/index.ts";
-import { ScriptEngine } from "../scripting/index.ts";
+import { LuaRuntimes } from "../scripting/index.ts";
 import { readModule } from "../scripting/testing/engine.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
@@ -9,7 +9,7 @@ import type { ShardLimits } from "./types.ts";
 
 const KIB = 1024;
 /** This engine has the production limits. */
-const engine = new ScriptEngine(readModule, latin1);
+const engine = new LuaRuntimes(readModule, latin1);
 /** A line is split at spaces, and Lua takes tabs for spaces. The key belongs to the test replica's slot. */
 const script = (source: string): string => `eval ${source.replaceAll(" ", "\t")} 1 {ccg}k`;
 const exec = (count: number, command: (at: number) => string): string =>

@@ -1,9 +1,9 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
-import { CACHE_MISS, type CommandSpec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { ABORTED, type CommandSpec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
-import type { CommandView } from "./entry.ts";
+import type { DecodedCommand } from "./entry.ts";
 import { Level1Check } from "./level-1/check.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
@@ -35,22 +35,22 @@ export class CommandRunner {
   }
 
   /**
-   * Runs one command. Returns CACHE_MISS, without any effect, if the command needs a row that is not in the cache. The
+   * Runs one command. Returns ABORTED, without any effect, if the command needs a row that is not in the cache. The
    * caller then fetches the row and runs the command again.
    */
-  run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof CACHE_MISS {
+  run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
-    const slot = databases.storedSlotOf(command.slot);
+    const slot = databases.physicalSlotOf(command.slot);
     // The version of the rows that the command writes is its log sequence number (LSN), which is unique and the same on
     // all replicas.
     context.version = index * LSNS_PER_ENTRY + position;
     context.seed = (index * LSNS_PER_ENTRY + position) | 0;
     context.begin(limits);
-    context.locks = this.#state.participant.held;
+    context.locks = this.#state.participant.lockingBatch;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
-    context.reports.beginWrite(context);
+    context.notifier.beginWrite(context);
     const { args } = command;
     // A handler parses all its arguments before it touches a row.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
@@ -60,27 +60,27 @@ export class CommandRunner {
         : this.transactions.run(spec, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
-    if (reply === CACHE_MISS) return context.outcomeOfAbort();
-    context.reports.send(context);
+    if (reply === ABORTED) return context.outcomeOfAbort();
+    context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
   }
 
   /** Runs a command by the rules of format level 1, the first version of the log and storage formats. */
-  #runAtLevel1(spec: RunnableSpec, { slot, args }: CommandView, index: Index, position: number): Reply {
+  #runAtLevel1(spec: RunnableSpec, { slot, args }: DecodedCommand, index: Index, position: number): Reply {
     const { context } = this.#state;
     if (this.level1.refuses(position)) return VALUES_TOO_LARGE;
     context.version = index;
     context.begin(NO_LIMITS);
     const reply = spec.run(context, slot, args);
-    assert(reply !== CACHE_MISS, "at level 1 all rows of an entry are in memory while it is applied");
+    assert(reply !== ABORTED, "at level 1 all rows of an entry are in memory while it is applied");
     return reply;
   }
 
   #commitScripts(spec: CommandSpec, reply: Reply): void {
     const effects = this.#state.scripts.commit();
     // An EXEC that was aborted does not reply with an array.
-    if (!this.#state.context.reports.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
+    if (!this.#state.context.notifier.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
     for (const effect of effects) this.#state.onScriptEffect?.(effect);
   }
 }

@@ -4,10 +4,10 @@ import {
   ByteWriter,
   databaseOf,
   hashSlotOf,
-  inDatabase,
   SLOT_COUNT,
   type Slot,
   slot as toSlot,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 
 /**
@@ -16,14 +16,14 @@ import {
  */
 const SLOTS_PER_ROW = 128;
 const ROWS_PER_DATABASE = SLOT_COUNT / SLOTS_PER_ROW;
-const PREFIX = "count:";
+const SLOT_ROW_PREFIX = "count:";
 /**
  * The row with the number of keys that have a TTL in database 0. The rows of other databases append the database's
  * number.
  */
-const EXPIRING = "expiring";
+const EXPIRING_ROW = "expiring";
 /** The row with the number of hashes in which a field has a TTL, named in the same way. */
-const WITH_ENDS = "with-ends";
+const FIELD_TTLS_ROW = "with-ends";
 
 /** The counters of one database, by the store's number for it. */
 class DatabaseCounts {
@@ -81,12 +81,12 @@ export class KeyCounts {
     return this.#databases[database]?.expiring ?? 0;
   }
 
-  of(slot: Slot): number {
+  keysInSlot(slot: Slot): number {
     if (this.#excludes(slot)) return 0;
     return this.#databases[databaseOf(slot)]?.slots[hashSlotOf(slot)] ?? 0;
   }
 
-  #at(database: number): DatabaseCounts {
+  #countersOf(database: number): DatabaseCounts {
     let counts = this.#databases[database];
     if (counts === undefined) {
       counts = new DatabaseCounts();
@@ -98,7 +98,7 @@ export class KeyCounts {
   change(slot: Slot, by: 1 | -1): void {
     const database = databaseOf(slot);
     const at = hashSlotOf(slot);
-    const counts = this.#at(database);
+    const counts = this.#countersOf(database);
     const count = (counts.slots[at] as number) + by;
     assert(count >= 0, "a slot's key count is not negative");
     counts.slots[at] = count;
@@ -107,13 +107,13 @@ export class KeyCounts {
   }
 
   /** The slot of the key with this rank in slot order. The rank must be below `keysIn`. */
-  slotOf(database: number, number: number): Slot {
-    const { slots } = this.#at(database);
+  slotOfRank(database: number, number: number): Slot {
+    const { slots } = this.#countersOf(database);
     let left = number;
     for (let at = 0; ; at += 1) {
       assert(at < SLOT_COUNT, "a key's number is below the number of keys");
       if (!this.#excludes(toSlot(at))) left -= slots[at] as number;
-      if (left < 0) return inDatabase(database, toSlot(at));
+      if (left < 0) return withDatabaseNumber(database, toSlot(at));
     }
   }
 
@@ -135,14 +135,14 @@ export class KeyCounts {
   }
 
   changeExpiring(slot: Slot, by: 1 | -1): void {
-    const counts = this.#at(databaseOf(slot));
+    const counts = this.#countersOf(databaseOf(slot));
     counts.expiring += by;
     assert(counts.expiring >= 0, "a shard's count of keys with a TTL is not negative");
     counts.expiringDirty = true;
   }
 
   changeHashesWithTtls(slot: Slot, by: 1 | -1): void {
-    const counts = this.#at(databaseOf(slot));
+    const counts = this.#countersOf(databaseOf(slot));
     counts.hashesWithTtls += by;
     assert(counts.hashesWithTtls >= 0, "a shard's count of hashes with field TTLs is not negative");
     counts.hashesWithTtlsDirty = true;
@@ -152,18 +152,18 @@ export class KeyCounts {
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
     for (const name of names) {
       const bytes = row(name) as Uint8Array;
-      if (name.startsWith(PREFIX)) this.#loadSlots(Number(name.slice(PREFIX.length)), bytes);
-      else if (name.startsWith(EXPIRING)) {
-        this.#at(Number(name.slice(EXPIRING.length))).expiring = new ByteReader(bytes).u64();
-      } else if (name.startsWith(WITH_ENDS)) {
-        this.#at(Number(name.slice(WITH_ENDS.length))).hashesWithTtls = new ByteReader(bytes).u64();
+      if (name.startsWith(SLOT_ROW_PREFIX)) this.#loadSlots(Number(name.slice(SLOT_ROW_PREFIX.length)), bytes);
+      else if (name.startsWith(EXPIRING_ROW)) {
+        this.#countersOf(Number(name.slice(EXPIRING_ROW.length))).expiring = new ByteReader(bytes).u64();
+      } else if (name.startsWith(FIELD_TTLS_ROW)) {
+        this.#countersOf(Number(name.slice(FIELD_TTLS_ROW.length))).hashesWithTtls = new ByteReader(bytes).u64();
       }
     }
   }
 
   #loadSlots(number: number, bytes: Uint8Array): void {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const counts = this.#at(Math.floor(number / ROWS_PER_DATABASE));
+    const counts = this.#countersOf(Math.floor(number / ROWS_PER_DATABASE));
     const first = (number % ROWS_PER_DATABASE) * SLOTS_PER_ROW;
     for (let i = 0; i < SLOTS_PER_ROW; i += 1) {
       const count = view.getUint32(i * 4, true);
@@ -174,19 +174,19 @@ export class KeyCounts {
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
     for (const number of this.#dirty) {
-      const { slots } = this.#at(Math.floor(number / ROWS_PER_DATABASE));
+      const { slots } = this.#countersOf(Math.floor(number / ROWS_PER_DATABASE));
       const first = (number % ROWS_PER_DATABASE) * SLOTS_PER_ROW;
       const bytes = new Uint8Array(SLOTS_PER_ROW * 4);
       const view = new DataView(bytes.buffer);
       for (let i = 0; i < SLOTS_PER_ROW; i += 1) view.setUint32(i * 4, slots[first + i] as number, true);
-      put(PREFIX + number, bytes);
+      put(SLOT_ROW_PREFIX + number, bytes);
     }
     this.#dirty.clear();
     for (const [number, counts] of this.#databases.entries()) {
       if (counts === undefined) continue;
       const name = number === 0 ? "" : String(number);
-      if (counts.expiringDirty) put(EXPIRING + name, encodeCount(counts.expiring));
-      if (counts.hashesWithTtlsDirty) put(WITH_ENDS + name, encodeCount(counts.hashesWithTtls));
+      if (counts.expiringDirty) put(EXPIRING_ROW + name, encodeCount(counts.expiring));
+      if (counts.hashesWithTtlsDirty) put(FIELD_TTLS_ROW + name, encodeCount(counts.hashesWithTtls));
       counts.expiringDirty = false;
       counts.hashesWithTtlsDirty = false;
     }

@@ -3,10 +3,10 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  inDatabase,
   LEVEL_3,
   type Level,
   type Slot,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 
 const ROW = "databases";
@@ -38,17 +38,17 @@ export class Databases {
   }
 
   /** The store's number for a client's database number. */
-  numberOf(database: number): number {
+  physicalNumberOf(database: number): number {
     return this.#numbers[database] as number;
   }
 
   /** The slot in the given client database, with the store's number of that database. */
   slotIn(database: number, slot: Slot): Slot {
-    return inDatabase(this.numberOf(database), slot);
+    return withDatabaseNumber(this.physicalNumberOf(database), slot);
   }
 
   /** Translates a command's slot from the client's database number to the store's. */
-  storedSlotOf(slot: Slot): Slot {
+  physicalSlotOf(slot: Slot): Slot {
     return this.#swapped ? this.slotIn(databaseOf(slot), slot) : slot;
   }
 
@@ -59,10 +59,10 @@ export class Databases {
 
   swap(one: number, other: number, lsn: number, level: Level): void {
     if (level >= LEVEL_3 && one !== other) {
-      for (const database of [one, other]) this.#lastSwaps[this.numberOf(database)] = lsn;
+      for (const database of [one, other]) this.#lastSwaps[this.physicalNumberOf(database)] = lsn;
     }
     const numbers = this.#numbers;
-    [numbers[one], numbers[other]] = [this.numberOf(other), this.numberOf(one)];
+    [numbers[one], numbers[other]] = [this.physicalNumberOf(other), this.physicalNumberOf(one)];
     this.#swapped = true;
     this.#dirty = true;
     this.swappedAt = lsn;

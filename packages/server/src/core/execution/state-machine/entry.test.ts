@@ -2,11 +2,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { inDatabase, SherdError, slot, utf8Bytes } from "../../base/index.ts";
-import { type CommandOrigin, EntryDecoder, EntryEncoder, NO_PIPELINE, PIPELINE_ID_MAX } from "./entry.ts";
+import { SherdError, slot, utf8Bytes, withDatabaseNumber } from "../../base/index.ts";
+import { EntryDecoder, EntryEncoder, NO_PIPELINE, PIPELINE_ID_MAX, type SessionHeader } from "./entry.ts";
 
 const golden = fileURLToPath(new URL("golden/entry.hex", import.meta.url));
-const origin: CommandOrigin = { session: 8193, sequence: 7, ackedBelow: 5 };
+const sessionHeader: SessionHeader = { session: 8193, sequence: 7, ackedBelow: 5 };
 
 function decode(bytes: Uint8Array) {
   const decoder = new EntryDecoder();
@@ -19,7 +19,7 @@ function decode(bytes: Uint8Array) {
 test("the bytes of an entry are those of the golden file", () => {
   const encoder = new EntryEncoder();
   encoder.add(2, slot(12182), undefined, [utf8Bytes("foo"), utf8Bytes("bar")]);
-  encoder.add(3, slot(5061), origin, [utf8Bytes("bar"), new Uint8Array([0, 255])]);
+  encoder.add(3, slot(5061), sessionHeader, [utf8Bytes("bar"), new Uint8Array([0, 255])]);
   const hex = Buffer.from(encoder.finish(1_700_000_000_123)).toString("hex");
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, `${hex}\n`);
   expect(`${hex}\n`).toBe(readFileSync(golden, "utf8"));
@@ -29,7 +29,7 @@ const bytes = fc.uint8Array({ maxLength: 60 });
 const command = fc.record({
   opcode: fc.integer({ min: 1, max: 0xffff }),
   slot: fc.integer({ min: 0, max: 16383 }),
-  origin: fc.option(
+  sessionHeader: fc.option(
     fc.record({
       session: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       sequence: fc.nat(),
@@ -46,7 +46,7 @@ test("commands are decoded in the order in which they were encoded", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 20 }), fc.nat(2 ** 42), (commands, timeMs) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.pipelineId);
+      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId);
       const back = decode(encoder.finish(timeMs));
       expect(encoder.count).toBe(0);
       expect(back.timeMs).toBe(timeMs);
@@ -54,10 +54,10 @@ test("commands are decoded in the order in which they were encoded", () => {
         commands.map((one) => ({
           opcode: one.opcode,
           slot: one.slot,
-          session: one.origin?.session ?? 0,
-          sequence: one.origin?.sequence ?? 0,
-          ackedBelow: one.origin?.ackedBelow ?? 0,
-          isFromClient: one.origin?.isFromClient ?? false,
+          session: one.sessionHeader?.session ?? 0,
+          sequence: one.sessionHeader?.sequence ?? 0,
+          ackedBelow: one.sessionHeader?.ackedBelow ?? 0,
+          isFromClient: one.sessionHeader?.isFromClient ?? false,
           pipelineId: one.pipelineId,
           args: one.args.map((arg) => [...arg]),
         })),
@@ -70,7 +70,7 @@ test("corrupt entries are rejected with an error code, and never read past their
   fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 5 }), fc.nat(), fc.boolean(), (commands, at, longer) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.pipelineId);
+      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId);
       const whole = encoder.finish(1);
       const damaged = longer ? new Uint8Array([...whole, 1]) : whole.slice(0, at % whole.length);
       expect(() => decode(damaged)).toThrow(SherdError);
@@ -84,10 +84,11 @@ function skimmed(data: Uint8Array, commandsMax: number) {
   decoder.open(data, "shard 1, index 1");
   decoder.next();
   const firsts: { opcode: number; slot: number; first: number[] }[] = [];
-  const count = decoder.skim(commandsMax, {
-    first: (opcode, at, all, from, to) => firsts.push({ opcode, slot: at, first: [...all.subarray(from, to)] }),
+  const count = decoder.peekFirstArguments(commandsMax, {
+    onFirstArgument: (opcode, at, all, from, to) =>
+      firsts.push({ opcode, slot: at, first: [...all.subarray(from, to)] }),
   });
-  return { count, firsts, left: decoder.left };
+  return { count, firsts, left: decoder.commandsLeft };
 }
 
 test("skimming yields the same first arguments as decoding, and stops where an entry is truncated", () => {
@@ -96,7 +97,13 @@ test("skimming yields the same first arguments as decoding, and stops where an e
     fc.property(fc.array(anywhere, { minLength: 1, maxLength: 20 }), fc.nat(25), fc.nat(), (commands, max, cut) => {
       const encoder = new EntryEncoder();
       const ends = commands.map(([one, database]) => {
-        encoder.add(one.opcode, inDatabase(database, slot(one.slot)), one.origin, one.args, one.pipelineId);
+        encoder.add(
+          one.opcode,
+          withDatabaseNumber(database, slot(one.slot)),
+          one.sessionHeader,
+          one.args,
+          one.pipelineId,
+        );
         return encoder.bytes;
       });
       const whole = encoder.finish(1);

@@ -3,7 +3,6 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  inDatabase,
   LEVEL_3,
   type Level,
   SherdError,
@@ -13,6 +12,7 @@ import {
   slot as toSlot,
   u16At,
   u32At,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 
 /**
@@ -55,32 +55,34 @@ export function decodeDatabase(input: ByteReader, field: number): Slot {
   if (field <= SLOT_BITS) return toSlot(field);
   const database = input.u8();
   if (database === 0 || database >= DATABASES) throw new RangeError(`database ${database}`);
-  return inDatabase(database, toSlot(field & SLOT_BITS));
+  return withDatabaseNumber(database, toSlot(field & SLOT_BITS));
 }
 
 /** Identifies a command for deduplication. `session` is NO_SESSION for a command that is never retried. */
-export interface CommandOrigin {
+export interface SessionHeader {
   readonly session: number;
   readonly sequence: number;
   /** The sender has received the replies of all lower sequence numbers, so the session may drop them. */
   readonly ackedBelow: number;
   /**
    * True if a client sent the session id. A client can send any id, so its command must never run in a session that a
-   * node uses for forwarding. Only format level 3 can encode this flag: see `originAt`.
+   * node uses for forwarding. Only format level 3 can encode this flag: see `sessionHeaderAt`.
    */
   readonly isFromClient?: boolean;
 }
 
 /** Returns the origin in the form that a node or group at format level `level` understands. */
-export function originAt(level: Level, origin: CommandOrigin | undefined): CommandOrigin | undefined {
-  return level < LEVEL_3 && origin?.isFromClient === true ? { ...origin, isFromClient: false } : origin;
+export function sessionHeaderAt(level: Level, sessionHeader: SessionHeader | undefined): SessionHeader | undefined {
+  return level < LEVEL_3 && sessionHeader?.isFromClient === true
+    ? { ...sessionHeader, isFromClient: false }
+    : sessionHeader;
 }
 
 /** The flag for `isFromClient`, which is stored in the highest bit of `ackedBelow`. */
 const FROM_CLIENT = 0x8000_0000;
 
 /** Writes the fields that follow a session id other than NO_SESSION. */
-export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromClient }: CommandOrigin): void {
+export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromClient }: SessionHeader): void {
   out.u64(sequence);
   out.u64(ackedBelow);
   if (isFromClient === true) out.patchU32(out.length - 4, Math.floor(ackedBelow / 2 ** 32) + FROM_CLIENT);
@@ -92,14 +94,15 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  */
 export function decodeSequence(
   input: ByteReader,
-  origin: Omit<CommandView, "opcode" | "slot" | "pipelineId" | "args">,
+  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "args">,
 ): void {
-  origin.sequence = input.u64();
+  sessionHeader.sequence = input.u64();
   const low = input.u32();
   const high = input.u32();
-  origin.isFromClient = high >= FROM_CLIENT;
-  origin.ackedBelow = (high % FROM_CLIENT) * 2 ** 32 + low;
-  if (!Number.isSafeInteger(origin.ackedBelow)) throw new ShortInput("The acknowledged sequence number is too large.");
+  sessionHeader.isFromClient = high >= FROM_CLIENT;
+  sessionHeader.ackedBelow = (high % FROM_CLIENT) * 2 ** 32 + low;
+  if (!Number.isSafeInteger(sessionHeader.ackedBelow))
+    throw new ShortInput("The acknowledged sequence number is too large.");
 }
 
 /** This count announces a u32 count. Only forwarded commands need it, because such a command is logged in parts. */
@@ -131,7 +134,7 @@ export class EntryEncoder {
   #count = 0;
 
   constructor() {
-    this.#begin();
+    this.#startEntry();
   }
 
   get count(): number {
@@ -145,12 +148,12 @@ export class EntryEncoder {
   add(
     opcode: number,
     slot: Slot,
-    origin: CommandOrigin | undefined,
+    sessionHeader: SessionHeader | undefined,
     args: readonly Uint8Array[],
     pipelineId: number = NO_PIPELINE,
   ): void {
     const out = this.#out;
-    const session = origin === undefined ? NO_SESSION : origin.session;
+    const session = sessionHeader === undefined ? NO_SESSION : sessionHeader.session;
     out.u16(opcode);
     out.u16(slotField(slot));
     if (pipelineId === NO_PIPELINE) out.u64(session);
@@ -159,7 +162,7 @@ export class EntryEncoder {
       out.u32(Math.floor(session / 2 ** 32) | HAS_PIPELINE_ID);
       out.u32(pipelineId);
     }
-    if (origin !== undefined && session !== NO_SESSION) encodeSequence(out, origin);
+    if (sessionHeader !== undefined && session !== NO_SESSION) encodeSequence(out, sessionHeader);
     encodeCommandArgs(out, args);
     encodeDatabase(out, slot);
     this.#count += 1;
@@ -175,11 +178,11 @@ export class EntryEncoder {
     out.patchU16(COUNT_AT, this.#count);
     const entry = isLarge ? out.view() : smallCopy(out.view());
     if (isLarge) this.#out = new ByteWriter(ENCODER_BYTES_FIRST);
-    this.#begin();
+    this.#startEntry();
     return entry;
   }
 
-  #begin(): void {
+  #startEntry(): void {
     this.#out.reset();
     this.#out.u8(VERSION);
     this.#out.u64(0);
@@ -189,7 +192,7 @@ export class EntryEncoder {
 }
 
 /** One decoded command. Its arguments are views of the entry's bytes. */
-export interface CommandView {
+export interface DecodedCommand {
   opcode: number;
   slot: Slot;
   session: number;
@@ -200,8 +203,8 @@ export interface CommandView {
   args: Uint8Array[];
 }
 
-export interface FirstArguments {
-  first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
+export interface FirstArgumentVisitor {
+  onFirstArgument(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
 }
 
 /**
@@ -210,10 +213,10 @@ export interface FirstArguments {
  */
 export class EntryDecoder {
   #input: ByteReader = new ByteReader(new Uint8Array(0));
-  #left = 0;
+  #commandsLeft = 0;
   #where = "";
   logTimeMs = 0;
-  readonly command: CommandView = {
+  readonly command: DecodedCommand = {
     opcode: 0,
     slot: toSlot(0),
     session: NO_SESSION,
@@ -232,25 +235,25 @@ export class EntryDecoder {
     const version = this.#input.u8();
     if (version !== VERSION) throw this.#unreadable(`version ${version}`);
     this.logTimeMs = this.#input.u64();
-    this.#left = this.#input.u16();
+    this.#commandsLeft = this.#input.u16();
   }
 
   /** Continues from the position of another decoder, which is not moved. */
-  follow(other: EntryDecoder): void {
+  copyPositionFrom(other: EntryDecoder): void {
     this.#where = other.#where;
     this.#input = new ByteReader(other.#input.bytes, other.#input.at);
-    this.#left = other.#left;
+    this.#commandsLeft = other.#commandsLeft;
     this.logTimeMs = other.logTimeMs;
   }
 
   next(): boolean {
-    if (this.#left === 0) {
+    if (this.#commandsLeft === 0) {
       if (this.#input.remaining > 0) throw this.#unreadable("bytes behind the last command");
       return false;
     }
-    this.#left -= 1;
+    this.#commandsLeft -= 1;
     try {
-      this.#command();
+      this.#decodeCommand();
     } catch (error) {
       if (error instanceof ShortInput || error instanceof RangeError) throw this.#unreadable(error.message);
       throw error;
@@ -262,9 +265,9 @@ export class EntryDecoder {
    * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder.
    * Returns how many commands it has seen. It stops silently at malformed bytes, because `next` reports them.
    */
-  skim(commandsMax: number, to: FirstArguments): number {
+  peekFirstArguments(commandsMax: number, to: FirstArgumentVisitor): number {
     const { bytes } = this.#input;
-    const count = Math.min(commandsMax, this.#left);
+    const count = Math.min(commandsMax, this.#commandsLeft);
     let { at } = this.#input;
     for (let done = 0; done < count; done += 1) {
       if (at + COMMAND_BYTES_MIN > bytes.length) return done;
@@ -280,18 +283,18 @@ export class EntryDecoder {
       const database = field > SLOT_BITS ? (bytes[at] ?? 0) : 0;
       if (field > SLOT_BITS) at += 1;
       if (at > bytes.length || database >= DATABASES) return done;
-      const slot = inDatabase(database, toSlot(field & SLOT_BITS));
-      if (args > 0) to.first(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
+      const slot = withDatabaseNumber(database, toSlot(field & SLOT_BITS));
+      if (args > 0) to.onFirstArgument(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
     }
     return count;
   }
 
   /** The number of commands after the current one. */
-  get left(): number {
-    return this.#left;
+  get commandsLeft(): number {
+    return this.#commandsLeft;
   }
 
-  #command(): void {
+  #decodeCommand(): void {
     const input = this.#input;
     const command = this.command;
     command.opcode = input.u16();

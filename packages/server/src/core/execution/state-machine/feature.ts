@@ -2,11 +2,11 @@ import { type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
-import type { CACHE_MISS, CommandSpec, Reply } from "../commands/index.ts";
+import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
-import type { CommandView } from "./entry.ts";
+import type { DecodedCommand } from "./entry.ts";
 import { type SlotOwnership } from "./moves/ownership.ts";
 import type { ShardOperation } from "./opcodes.ts";
 import type { RowContext } from "./row-context.ts";
@@ -32,17 +32,17 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 
 /**
  * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that
- * are not in memory, it must return CACHE_MISS before it changes anything, and it is called again when they have been
+ * are not in memory, it must return ABORTED before it changes anything, and it is called again when they have been
  * fetched.
  */
-export type OperationHandler = (command: CommandView, lsn: number) => Reply | typeof CACHE_MISS;
+export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply | typeof ABORTED;
 
 /** A check that runs before every command and operation of an entry. It is on the hot path and must not allocate. */
 export interface CommandGuard {
   /** Returns a reply to give instead of running the command. It is called again if the command has to wait for rows. */
-  before(command: CommandView): Reply | undefined;
+  before(command: DecodedCommand): Reply | undefined;
   /** Called once with the final reply of a command that `before` has let through. */
-  after(command: CommandView, reply: Reply): void;
+  after(command: DecodedCommand, reply: Reply): void;
 }
 
 export interface SystemRowWriter {

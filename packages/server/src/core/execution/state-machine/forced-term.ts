@@ -22,5 +22,5 @@ export function makeOnlyVoter(keyspace: Keyspace, inTerm: Term): void {
   const out = new ByteWriter(8);
   out.u64(inTerm);
   keyspace.putSystem(ROW, out.copy());
-  keyspace.applied(applied.index);
+  keyspace.setAppliedIndex(applied.index);
 }

@@ -45,9 +45,9 @@ export function encodeCut({ slot, valueId, pages }: Cut): Uint8Array {
   const out = new ByteWriter(12 + pages.length * 5);
   out.u32(slot);
   out.u64(valueId);
-  for (const { page, hasMore, hasOverflowPages } of pages) {
+  for (const { page, mayHaveLinks, hasOverflowPages } of pages) {
     out.u32(page);
-    out.u8((hasMore ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
+    out.u8((mayHaveLinks ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
   }
   return out.copy();
 }
@@ -60,7 +60,7 @@ export function decodeCut(bytes: Uint8Array): Cut {
   while (input.remaining > 0) {
     const page = input.u32();
     const flags = input.u8();
-    pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+    pages.push({ page, mayHaveLinks: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
   }
   return { slot, valueId, pages };
 }

@@ -27,7 +27,7 @@ export {
   decodeConfState,
   encodeConfState,
   initialSystemRows,
-  waitingSystemRows,
+  joiningSystemRows,
 } from "./applied.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 export {
@@ -35,16 +35,15 @@ export {
   type ClientSessionLimits,
   decodeSessionNumber,
   encodeSessionNumber,
-  FAR_AHEAD,
   isSessionNumbers,
+  SEQUENCE_AHEAD_MAX,
 } from "./client-sessions.ts";
 export * from "./cluster-snapshot-format.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export { Databases } from "./databases.ts";
 export {
-  type CommandOrigin,
-  type CommandView,
+  type DecodedCommand,
   decodeCommandArgs,
   decodeDatabase,
   decodeSequence,
@@ -55,8 +54,9 @@ export {
   encodeSequence,
   NO_PIPELINE,
   NO_SESSION,
-  originAt,
   PIPELINE_ID_MAX,
+  type SessionHeader,
+  sessionHeaderAt,
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
@@ -68,14 +68,15 @@ export { SlotMoveFeature } from "./features/slot-moves.ts";
 export { forcedTermOf, makeOnlyVoter } from "./forced-term.ts";
 export {
   ANNOUNCE,
+  CLEAR_KEYS,
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
+  CLUSTER_SNAPSHOT_STEP,
   DECIDE,
   DESCRIBE_SHARD,
   END_RECOVERY,
   FETCH,
   FINISH,
-  FLUSH,
   IMPORT_ROWS,
   IMPORT_ROWS_GROWING,
   LOCK,
@@ -91,7 +92,6 @@ export {
   SEAL,
   SESSION_OPEN,
   SET_LEASES,
-  SNAPSHOT,
   SWAP,
   TAKE_REPLY,
   TIME,
@@ -103,22 +103,22 @@ export {
   type BlockingKey,
   CURSOR_IDS_END,
   decodeKeyOffer,
-  decodeKeyPageReply,
-  decodeKeyPageRequest,
+  decodeKeyScanReply,
+  decodeKeyScanRequest,
   decodeKeyWait,
   decodeLastSlot,
   EXPORT_ROWS,
   encodeKeyOffer,
-  encodeKeyPageReply,
-  encodeKeyPageRequest,
+  encodeKeyScanReply,
+  encodeKeyScanRequest,
   encodeKeyWait,
   encodeLastSlot,
-  KEY_PAGE,
+  isValidKeyRead,
+  KEY_SCAN,
   KEY_WAIT,
   type KeyOffer,
-  type KeyPageReply,
-  type KeyPageRequest,
-  keyReadFits,
+  type KeyScanReply,
+  type KeyScanRequest,
   keyReadOf,
   NO_POLL_ID,
   RANDOM_KEY,
@@ -129,8 +129,8 @@ export {
   SNAPSHOT_OPEN,
   SNAPSHOT_READ,
 } from "./key-reads.ts";
-export { KeyReports } from "./key-reports.ts";
-export type { KeyWatch } from "./key-watch.ts";
+export { KeyNotifier } from "./key-reports.ts";
+export type { ReadyKeyTracker } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
@@ -154,14 +154,14 @@ export { newShardRows } from "./new-shard.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
-export type { Restarts } from "./restarts.ts";
+export type { RestartTracker } from "./restarts.ts";
 export { RowContext } from "./row-context.ts";
 export {
+  NodeSessions,
   SESSION_ERROR,
   SESSION_LIMITS,
   type SessionErrorKind,
   type SessionLimits,
-  Sessions,
 } from "./sessions.ts";
 export {
   type CommandKeyspace,
@@ -182,8 +182,8 @@ export {
   type ValueChange,
 } from "./two-phase/changes.ts";
 export * from "./two-phase/fetch-format.ts";
-export { HeldBatch } from "./two-phase/held-batch.ts";
+export { LockingBatch } from "./two-phase/held-batch.ts";
 export * from "./two-phase/operations.ts";
 export { type BatchId, compareBatchIds, NO_BATCH, type SlotKey } from "./two-phase/wire.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
-export { keptAfter, putVoteOnlyRows, VoteOnlyStateMachine } from "./vote-only-state-machine.ts";
+export { putVoteOnlyRows, VoteOnlyStateMachine, walKeptAfter } from "./vote-only-state-machine.ts";

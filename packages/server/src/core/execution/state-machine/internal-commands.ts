@@ -39,7 +39,7 @@ export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expir
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
 export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
-export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
+export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.flush);
 export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 0, 3);
 export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 0, 3);
 export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 0, 3);
@@ -54,7 +54,7 @@ export const IMPORT_ROWS_GROWING: CommandSpec = {
 };
 export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 0, 3);
 export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 0, 3);
-export const SNAPSHOT: CommandSpec = internal("snapshot.step", Opcode.snapshot, 0, 3);
+export const CLUSTER_SNAPSHOT_STEP: CommandSpec = internal("snapshot.step", Opcode.snapshot, 0, 3);
 export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 0, 3);
 export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 0, 3);
 export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 0, 3);
@@ -100,7 +100,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   sessionClose: forwardable((args) => (isSessionNumbers(args, 2) ? CLIENT_SESSION_CLOSE : undefined)),
   takeReply: forwardable((args) => (isSessionNumbers(args, 2) ? TAKE_REPLY : undefined)),
   releaseReply: forwardable((args) => (isSessionNumbers(args, 2) ? RELEASE_REPLY : undefined)),
-  flush: forwardable((args) => (args.length === 0 ? FLUSH : undefined)),
+  flush: forwardable((args) => (args.length === 0 ? CLEAR_KEYS : undefined)),
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },
   expireFields: { ...LEADER_ONLY, hasKey: true },
@@ -110,7 +110,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   finish: withArguments(1, FINISH),
   importRows: withArguments(2, IMPORT_ROWS),
   importRowsGrowing: withArguments(2, IMPORT_ROWS_GROWING),
-  snapshot: withArguments(1, SNAPSHOT),
+  snapshot: withArguments(1, CLUSTER_SNAPSHOT_STEP),
   describe: withArguments(1, DESCRIBE_SHARD),
   reassign: withArguments(1, REASSIGN_SLOTS),
   endRecovery: LEADER_ONLY,

@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteWriter, mark } from "../../base/index.ts";
+import { assert, ByteReader, ByteWriter, coverageProbe } from "../../base/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
 import type { Reply } from "../commands/index.ts";
 import type { SystemRowWriter } from "./feature.ts";
@@ -49,7 +49,7 @@ export class KeptReplies {
   }
 
   keep(session: number, sequence: number, reply: Reply, bytes: number, nowMs: number): void {
-    mark("session: large reply kept");
+    coverageProbe("session: large reply kept");
     for (const oldest of [...this.#kept.values()].sort(byAge)) {
       if (this.#bytes + bytes <= this.#limits.keptBytesMax) break;
       this.drop(oldest.session, oldest.sequence);
@@ -111,7 +111,7 @@ export class KeptReplies {
     this.#droppedRows = [];
     for (const [name, kept] of this.#kept) {
       if (Array.isArray(kept.contents)) continue;
-      mark("session: large reply saved");
+      coverageProbe("session: large reply saved");
       kept.contents = Array.from(piecesOf(kept.contents, this.#limits.pieceBytes));
       for (const [number, piece] of kept.contents.entries()) put(pieceRowOf(name, number), piece);
       const out = new ByteWriter(40);

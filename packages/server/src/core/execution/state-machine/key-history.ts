@@ -21,8 +21,8 @@ function hashOf(slot: Slot, key: Uint8Array): number {
 const bucketOf = (slot: Slot, key: Uint8Array): number => hashOf(slot, key) & (BUCKETS - 1);
 
 interface LookupCounts {
-  found: number;
-  missed: number;
+  keyHits: number;
+  keyMisses: number;
 }
 
 /**
@@ -96,8 +96,8 @@ export class ShardKeyHistory implements KeyHistory {
   }
 
   forgetLookups(): void {
-    this.#counts.found = 0;
-    this.#counts.missed = 0;
+    this.#counts.keyHits = 0;
+    this.#counts.keyMisses = 0;
   }
 
   /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
@@ -108,7 +108,7 @@ export class ShardKeyHistory implements KeyHistory {
     this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
   }
 
-  flushed(): void {
+  recordUnknownDeletions(): void {
     this.#anyDeletedAt = this.lsn;
   }
 }

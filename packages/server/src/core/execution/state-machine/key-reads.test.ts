@@ -5,10 +5,10 @@ import { ByteWriter, REQUEST_LIMITS, slot, utf8Bytes } from "../../base/index.ts
 import { encodeCommandArgs } from "./entry.ts";
 import {
   CURSOR_IDS_END,
-  decodeKeyPageReply,
-  decodeKeyPageRequest,
-  encodeKeyPageReply,
-  encodeKeyPageRequest,
+  decodeKeyScanReply,
+  decodeKeyScanRequest,
+  encodeKeyScanReply,
+  encodeKeyScanRequest,
 } from "./key-reads.ts";
 import { encodeReply } from "./reply.ts";
 
@@ -18,23 +18,23 @@ const REPLY = { keys: [utf8Bytes("a"), utf8Bytes("")], examined: 3, next: { slot
 
 test("the wire format does not change by accident", () => {
   const out = new ByteWriter(64);
-  encodeCommandArgs(out, encodeKeyPageRequest(REQUEST));
-  encodeReply(out, encodeKeyPageReply(REPLY));
-  encodeReply(out, encodeKeyPageReply({ keys: [], examined: 0, next: undefined }));
+  encodeCommandArgs(out, encodeKeyScanRequest(REQUEST));
+  encodeReply(out, encodeKeyScanReply(REPLY));
+  encodeReply(out, encodeKeyScanReply({ keys: [], examined: 0, next: undefined }));
   const hex = Buffer.from(out.view()).toString("hex");
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, `${hex}\n`);
   expect(`${hex}\n`).toBe(readFileSync(golden, "utf8"));
 });
 
 test("encoding and decoding round-trip", () => {
-  expect(decodeKeyPageRequest(encodeKeyPageRequest(REQUEST))).toEqual(REQUEST);
+  expect(decodeKeyScanRequest(encodeKeyScanRequest(REQUEST))).toEqual(REQUEST);
   const whole = { ...REQUEST, cursorId: 0, pattern: undefined };
-  expect(decodeKeyPageRequest(encodeKeyPageRequest(whole))).toEqual(whole);
-  expect(decodeKeyPageReply(encodeKeyPageReply(REPLY))).toEqual(REPLY);
+  expect(decodeKeyScanRequest(encodeKeyScanRequest(whole))).toEqual(whole);
+  expect(decodeKeyScanReply(encodeKeyScanReply(REPLY))).toEqual(REPLY);
 });
 
 test("a malformed request or reply from a peer is rejected", () => {
-  const [fields = new Uint8Array()] = encodeKeyPageRequest(REQUEST);
+  const [fields = new Uint8Array()] = encodeKeyScanRequest(REQUEST);
   const changed = (at: number, byte: number): Uint8Array[] => [fields.map((value, i) => (i === at ? byte : value))];
   for (const args of [
     [],
@@ -46,7 +46,7 @@ test("a malformed request or reply from a peer is rejected", () => {
     changed(11, 1),
     [fields.slice().fill(0)],
   ]) {
-    expect(decodeKeyPageRequest(args)).toBeUndefined();
+    expect(decodeKeyScanRequest(args)).toBeUndefined();
   }
   const nothing = { type: "array", items: [] } as const;
   const one = { type: "integer", value: 1 } as const;
@@ -55,6 +55,6 @@ test("a malformed request or reply from a peer is rejected", () => {
     nothing,
     { type: "array", items: [one, one, one, { type: "array", items: [one] }] } as const,
   ]) {
-    expect(decodeKeyPageReply(reply)).toBeUndefined();
+    expect(decodeKeyScanReply(reply)).toBeUndefined();
   }
 });

@@ -1,8 +1,8 @@
 import {
   ByteReader,
   ByteWriter,
-  KEY_PAGE_KEYS_MAX,
   REQUEST_LIMITS,
+  SCAN_STEP_KEYS_MAX,
   SLOT_COUNT,
   type Slot,
   u16At,
@@ -33,7 +33,7 @@ function read(name: string, opcode: number): CommandSpec {
 }
 
 /** Returns a page of keys from a range of slots that begins at the request's slot. */
-export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
+export const KEY_SCAN: CommandSpec = read("keys.page", Opcode.keyScan);
 /** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
 /**
@@ -69,7 +69,7 @@ const KEY_READS = [
   SNAPSHOT_OPEN,
   SLOT_STATS,
   EXPORT_ROWS,
-  KEY_PAGE,
+  KEY_SCAN,
   SHARD_KEYS,
   SLOT_KEYS,
   RANDOM_KEY,
@@ -85,7 +85,7 @@ export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const CURSOR_IDS_END: number = 2 ** 39;
 
-export interface KeyPageRequest {
+export interface KeyScanRequest {
   /**
    * The id of the cursor, given out by the replica, at which to continue within the first slot. 0 starts at the slot's
    * first key.
@@ -99,7 +99,7 @@ export interface KeyPageRequest {
   readonly pattern: Uint8Array | undefined;
 }
 
-export interface KeyPageReply {
+export interface KeyScanReply {
   readonly keys: readonly Uint8Array[];
   /** How many keys were examined. */
   readonly examined: number;
@@ -111,7 +111,7 @@ const TWO_32 = 2 ** 32;
 /** The request has a u48 cursor id, the u16 last slot and a u32 count. */
 const REQUEST_BYTES = 12;
 
-export function encodeKeyPageRequest({ cursorId, toSlot, keysMax, pattern }: KeyPageRequest): Uint8Array[] {
+export function encodeKeyScanRequest({ cursorId, toSlot, keysMax, pattern }: KeyScanRequest): Uint8Array[] {
   const out = new ByteWriter(REQUEST_BYTES);
   out.u32(cursorId % TWO_32);
   out.u16(Math.floor(cursorId / TWO_32));
@@ -121,7 +121,7 @@ export function encodeKeyPageRequest({ cursorId, toSlot, keysMax, pattern }: Key
 }
 
 /** Returns undefined for malformed arguments. */
-export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageRequest | undefined {
+export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanRequest | undefined {
   const [fields, pattern] = args;
   if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
   if (pattern !== undefined && pattern.length > REQUEST_LIMITS.patternBytesMax) return undefined;
@@ -129,25 +129,25 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
   const cursorId = input.u32() + input.u16() * TWO_32;
   const toSlot = input.u16() as Slot;
   const keysMax = input.u32();
-  if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX)
+  if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > SCAN_STEP_KEYS_MAX)
     return undefined;
   return { cursorId, toSlot, keysMax, pattern };
 }
 
 /** Whether the arguments are valid for the read. */
-export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === SLOT_STATS) return args.length === 1 && args[0]?.length === 2;
   if (spec === SNAPSHOT_OPEN) return args.length === 1;
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
-  if (spec === KEY_WAIT) return keyWaitFits(args);
+  if (spec === KEY_WAIT) return isValidKeyWait(args);
   if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)
     return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;
-  return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;
+  return spec === KEY_SCAN ? decodeKeyScanRequest(args) !== undefined : args.length === 0;
 }
 
-function keyWaitFits([fields, ...keys]: readonly Uint8Array[]): boolean {
+function isValidKeyWait([fields, ...keys]: readonly Uint8Array[]): boolean {
   if (keys.length === 0 || (fields?.length !== WAIT_BYTES && fields?.length !== WAIT_WITH_ID_BYTES)) return false;
   return (
     fields[0] !== RowKind.stream || (keys.length % 2 === 0 && keys.every((one, at) => at % 2 === 0 || one.length > 0))
@@ -192,7 +192,7 @@ export interface BlockingKey {
   readonly slot: Slot;
   readonly key: Uint8Array;
   /** For a stream: the condition that its entries must meet. */
-  readonly mark: Uint8Array | undefined;
+  readonly condition: Uint8Array | undefined;
 }
 
 export interface KeyWait {
@@ -223,26 +223,26 @@ export function decodeKeyOffer(reply: Reply): KeyOffer | undefined {
     : undefined;
 }
 
-/** The caller must have checked the arguments with `keyReadFits`. */
-export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
+/** The caller must have checked the arguments with `isValidKeyRead`. */
+export function decodeKeyWait(commandSlot: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
   const input = new ByteReader(fields as Uint8Array);
   const [kind, waitedMs, leftMs, countMax] = [input.u8(), input.u32(), input.u32(), input.u32()];
   // Only the low 48 bits count, so that any eight bytes are a valid id.
   const pollId = input.remaining === 0 ? NO_POLL_ID : input.u32() + input.u16() * TWO_32;
-  const isMarked = kind === RowKind.stream;
+  const hasConditions = kind === RowKind.stream;
   const wanted: BlockingKey[] = [];
-  for (let at = 0; at < keys.length; at += isMarked ? 2 : 1) {
+  for (let at = 0; at < keys.length; at += hasConditions ? 2 : 1) {
     const key = keys[at] as Uint8Array;
-    wanted.push({ slot: slotFor(given, key), key, mark: isMarked ? keys[at + 1] : undefined });
+    wanted.push({ slot: slotFor(commandSlot, key), key, condition: hasConditions ? keys[at + 1] : undefined });
   }
   return { kind, waitedMs, leftMs, pollId, countMax, keys: wanted };
 }
 
-export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>
+export const encodeKeyScanReply = ({ keys, examined, next }: KeyScanReply): Reply =>
   array([integer(next?.slot ?? SLOT_COUNT), integer(next?.cursorId ?? 0), integer(examined), array(keys.map(bulk))]);
 
 /** Returns undefined for a malformed reply. */
-export function decodeKeyPageReply(reply: Reply): KeyPageReply | undefined {
+export function decodeKeyScanReply(reply: Reply): KeyScanReply | undefined {
   if (reply.type !== "array") return undefined;
   const [slot, cursorId, examined, found] = reply.items;
   if (slot?.type !== "integer" || cursorId?.type !== "integer" || examined?.type !== "integer") return undefined;

@@ -1,6 +1,6 @@
 import type { Slot } from "../../base/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type CommandSpec,
   type EventSink,
@@ -20,7 +20,7 @@ interface RecordingContext extends CommandContext {
 /**
  * Reports a shard's changes to the node: as keyspace notifications, and as invalidations. Nothing here is replicated.
  */
-export class KeyReports {
+export class KeyNotifier {
   /**
    * Only the replica that proposed an entry sends its events and its scripts' messages, so that happens at most once.
    */
@@ -62,10 +62,10 @@ export class KeyReports {
     context: RecordingContext,
     operation: Required<Pick<CommandSpec, "run" | "events">>,
     slot: Slot,
-  ): Reply | typeof CACHE_MISS {
+  ): Reply | typeof ABORTED {
     this.beginWrite(context);
     const reply = runCommand({ ...operation, keys: NO_KEYS, keyUses: [] }, context, slot, []);
-    if (reply !== CACHE_MISS) this.send(context);
+    if (reply !== ABORTED) this.send(context);
     return reply;
   }
 
@@ -73,10 +73,10 @@ export class KeyReports {
    * A batch of the coordinator is reported when it is prepared. From then on reads of its keys wait for the outcome,
    * and its clients may get their replies before this shard learns it.
    */
-  prepared({ rows, writers, flushes, swaps }: ShardChanges): void {
+  prepared({ rows, writers, clearedDatabases, swaps }: ShardChanges): void {
     const { observer } = this;
     if (observer === undefined) return;
-    if (flushes.length + swaps.length > 0) observer.allChanged();
+    if (clearedDatabases.length + swaps.length > 0) observer.allChanged();
     for (const [at, { key }] of rows.entries()) observer.changed(key, writers?.[at] ?? NO_WRITER);
   }
 

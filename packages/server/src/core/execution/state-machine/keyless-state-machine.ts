@@ -1,6 +1,6 @@
 import { InvariantViolation, type Level } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
+import type { Keyspace, RowToFetch } from "../../storage/store/index.ts";
 import type { CommandSpec, Reply } from "../commands/index.ts";
 import { AppliedState } from "./applied.ts";
 import type { LeaderJob } from "./feature.ts";
@@ -24,14 +24,14 @@ export abstract class KeylessStateMachine implements StateMachine {
   abstract readonly level: Level;
   readonly keyspace: KeyspaceView = NO_KEYS;
   readonly hasRows = false;
-  readonly keysNeeded = undefined;
+  readonly missingKeyList = undefined;
   readonly reads: StateReader = {
     run: (spec) => this.read(spec),
-    missing: [],
-    stopped: false,
-    locked: false,
+    missingRows: [],
+    wasPreempted: false,
+    isBlockedByLock: false,
     awaitsLogTime: false,
-    commit: () => undefined,
+    completeRead: () => undefined,
     changedSince: () => false,
   };
 
@@ -41,9 +41,9 @@ export abstract class KeylessStateMachine implements StateMachine {
 
   protected abstract read(spec: CommandSpec): Reply;
   abstract apply(entry: Entry, replies: ReplySink | undefined): undefined;
-  abstract freeze(): void;
+  abstract saveSystemRows(): void;
 
-  rowsToPrefetch(): RowNeed[] {
+  rowsToPrefetch(): RowToFetch[] {
     return [];
   }
 
@@ -51,7 +51,7 @@ export abstract class KeylessStateMachine implements StateMachine {
     return [];
   }
 
-  takeKeys(): void {}
+  provideKeyList(): void {}
 
-  watchKeys(): void {}
+  trackReadyKeys(): void {}
 }

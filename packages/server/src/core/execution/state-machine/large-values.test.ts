@@ -11,7 +11,7 @@ import {
   WORK_PER_ARGUMENT_BYTES,
 } from "../../base/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
-import type { Keyspace, Pins, RowNeed } from "../../storage/store/index.ts";
+import type { Keyspace, Pins, RowToFetch } from "../../storage/store/index.ts";
 import { World } from "../../storage/store/testing/world.ts";
 import {
   type CommandSpec,
@@ -69,7 +69,7 @@ class Replica {
     this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
-      onFreeze: () => this.machine.freeze(),
+      onFreeze: () => this.machine.saveSystemRows(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -86,7 +86,7 @@ class Replica {
     }
     const replies: Reply[] = [];
     let fetches = 0;
-    const fetch = (rows: readonly RowNeed[]): Pins => {
+    const fetch = (rows: readonly RowToFetch[]): Pins => {
       fetches += 1;
       expect(fetches).toBeLessThan(5);
       return this.world.get<Pins>((done) => this.keyspace.fetch(rows, done));
@@ -103,7 +103,7 @@ class Replica {
         for (const each of pins) each.release();
         return reply;
       }
-      const needs = this.machine.reads.missing;
+      const needs = this.machine.reads.missingRows;
       pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(needs, done)));
       expect(pins.length).toBeLessThan(5);
     }

@@ -49,10 +49,10 @@ test("a new level applies from the next entry on, so each entry has one level", 
 
 test("the level is stored in a system row, and defaults to 1", () => {
   const { machine, system, apply } = world();
-  machine.freeze();
+  machine.saveSystemRows();
   expect(system.has("level")).toBe(false);
   apply(raise(LEVEL_NEWEST));
-  machine.freeze();
+  machine.saveSystemRows();
   expect(world(system).machine.level).toBe(LEVEL_NEWEST);
 });
 

@@ -31,7 +31,7 @@ export const ShardOpcode = {
   /** Deletes up to a given number of the fields of a hash that have expired by log time. */
   expireFields: 0xff0c,
   /**
-   * Deletes all keys of the shard. If the slot has the flag `isInAnySlots`, it deletes only the keys of that slot's
+   * Deletes all keys of the shard. If the slot has the flag `hasMultiSlotFlag`, it deletes only the keys of that slot's
    * database.
    */
   flush: 0xff10,
@@ -94,7 +94,7 @@ const OtherOpcode = {
   /** Fetches rows, pages and scripts for the coordinator. */
   fetch: 0xff35,
   // Reads about the keys of a shard (`key-reads.ts`).
-  keyPage: 0xff11,
+  keyScan: 0xff11,
   shardKeys: 0xff12,
   slotKeys: 0xff13,
   randomKey: 0xff14,
@@ -110,7 +110,7 @@ const OtherOpcode = {
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.snapshotOpen;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.snapshotOpen;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 
@@ -129,4 +129,4 @@ export const isFromCoordinator = (opcode: number): boolean =>
  * Whether the opcode is a read that lists or counts the keys of a range of slots. A shard refuses such a read if it
  * does not own the first slot.
  */
-export const isSlotRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotKeys;
+export const isSlotRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.slotKeys;

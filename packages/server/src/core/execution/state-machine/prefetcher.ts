@@ -1,9 +1,9 @@
 import { PREFETCH_ROWS_MAX, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { type Keyspace, PREFETCH_KEYS_MAX, type RowNeed } from "../../storage/store/index.ts";
+import { type Keyspace, PREFETCH_KEYS_MAX, type RowToFetch } from "../../storage/store/index.ts";
 import { type CommandSpec, keysOf, readsValues, slotFor } from "../commands/index.ts";
 import type { Databases } from "./databases.ts";
-import { type CommandView, EntryDecoder, type FirstArguments } from "./entry.ts";
+import { type DecodedCommand, EntryDecoder, type FirstArgumentVisitor } from "./entry.ts";
 import { operationTraits } from "./internal-commands.ts";
 import type { Read } from "./types.ts";
 
@@ -19,14 +19,14 @@ const WARMED_KEYS_MIN = 2;
  * Prefetches the rows that commands will probably need: from the engine into memory, and from memory into the CPU
  * cache.
  */
-export class Prefetcher implements FirstArguments {
+export class Prefetcher implements FirstArgumentVisitor {
   readonly #env: Pick<Env, "latin1">;
   readonly #keyspace: Keyspace;
-  readonly #commands: (opcode: number) => CommandSpec | undefined;
+  readonly #commandOf: (opcode: number) => CommandSpec | undefined;
   readonly #databases: Databases;
   /** The keys of a small shard are in the CPU cache anyway. */
   readonly #isWorthWarming: () => boolean;
-  readonly #scout: EntryDecoder = new EntryDecoder();
+  readonly #lookahead: EntryDecoder = new EntryDecoder();
 
   constructor(
     env: Pick<Env, "latin1">,
@@ -38,31 +38,32 @@ export class Prefetcher implements FirstArguments {
     this.#isWorthWarming = isWorthWarming;
     this.#env = env;
     this.#keyspace = keyspace;
-    this.#commands = commands;
+    this.#commandOf = commands;
     this.#databases = databases;
   }
 
   /** The missing rows of an entry's commands. `where` names the entry in the error if it cannot be decoded. */
-  rowsOf(data: Uint8Array, where: string): RowNeed[] {
-    const rows: RowNeed[] = [];
-    this.#scout.open(data, where);
-    while (this.#scout.next()) this.#add(this.#scout.command, rows);
+  rowsOf(data: Uint8Array, where: string): RowToFetch[] {
+    const rows: RowToFetch[] = [];
+    this.#lookahead.open(data, where);
+    while (this.#lookahead.next()) this.#addMissingRows(this.#lookahead.command, rows);
     return rows;
   }
 
   /** Adds the missing rows of the following commands to those that the current command waits for. */
-  addFollowing(decoder: EntryDecoder, rows: RowNeed[]): RowNeed[] {
-    const scout = this.#scout;
-    scout.follow(decoder);
+  addFollowing(decoder: EntryDecoder, rows: RowToFetch[]): RowToFetch[] {
+    const lookahead = this.#lookahead;
+    lookahead.copyPositionFrom(decoder);
     let left = APPLY_AHEAD_COMMANDS;
-    for (; left > 0 && rows.length < PREFETCH_ROWS_MAX && scout.next(); left -= 1) this.#add(scout.command, rows);
+    for (; left > 0 && rows.length < PREFETCH_ROWS_MAX && lookahead.next(); left -= 1)
+      this.#addMissingRows(lookahead.command, rows);
     return rows;
   }
 
   /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
   warmCpuCacheForEntry(decoder: EntryDecoder): number {
-    if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
-    const count = decoder.skim(PREFETCH_KEYS_MAX, this);
+    if (decoder.commandsLeft < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.commandsLeft;
+    const count = decoder.peekFirstArguments(PREFETCH_KEYS_MAX, this);
     this.#keyspace.prefetchKeys();
     return count;
   }
@@ -74,29 +75,29 @@ export class Prefetcher implements FirstArguments {
     for (let at = from; at < end; at += 1) {
       const { request, args } = reads[at] as Read;
       const key = args[0];
-      if (key !== undefined) this.#expect(request.spec, request.slot, key, 0, key.length);
+      if (key !== undefined) this.#queueForCpuCache(request.spec, request.slot, key, 0, key.length);
     }
     this.#keyspace.prefetchKeys();
   }
 
-  first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
-    this.#expect(this.#commands(opcode), slot, bytes, from, to);
+  onFirstArgument(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    this.#queueForCpuCache(this.#commandOf(opcode), slot, bytes, from, to);
   }
 
-  #expect(spec: CommandSpec | undefined, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
-    if (spec?.keys.first === 1) this.#keyspace.addPrefetchKey(this.#databases.storedSlotOf(slot), bytes, from, to);
+  #queueForCpuCache(spec: CommandSpec | undefined, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    if (spec?.keys.first === 1) this.#keyspace.addPrefetchKey(this.#databases.physicalSlotOf(slot), bytes, from, to);
   }
 
   /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
-  #add({ opcode, slot: given, args }: CommandView, rows: RowNeed[]): void {
-    const spec = this.#commands(opcode);
+  #addMissingRows({ opcode, slot: given, args }: DecodedCommand, rows: RowToFetch[]): void {
+    const spec = this.#commandOf(opcode);
     const isOperation = operationTraits(opcode)?.hasKey === true;
     const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
     // A command that reads no value only overwrites or deletes, and for that the key index is enough.
     const blind = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
-      const slot = isOperation ? given : slotFor(this.#databases.storedSlotOf(given), key);
+      const slot = isOperation ? given : slotFor(this.#databases.physicalSlotOf(given), key);
       const known = blind ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.metadata(slot, key);
       if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), metadataOnly: true });
     }

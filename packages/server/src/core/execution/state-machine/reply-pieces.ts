@@ -76,9 +76,9 @@ class PieceEncoder {
     const { out } = this;
     out.u8(ReplyTag.packed);
     out.u8(PACKED_TYPES.indexOf(reply.type));
-    out.u8(reply.isOfResp2 ? 1 : 0);
+    out.u8(reply.differsInResp3 ? 1 : 0);
     out.u32(reply.count);
-    out.u32(reply.weight);
+    out.u32(reply.decodedBytes);
     yield* this.#block(reply.chunks);
   }
 

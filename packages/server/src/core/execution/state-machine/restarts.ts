@@ -1,6 +1,6 @@
-import { mark } from "../../base/index.ts";
+import { coverageProbe } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import type { RowWait } from "../../storage/store/index.ts";
+import type { BlockingReadPolicy } from "../../storage/store/index.ts";
 import type { RowContext } from "./row-context.ts";
 
 const KIB = 1024;
@@ -26,7 +26,7 @@ const READ_MS_MIN = 0.01;
  *
  * Create an instance when a command is first aborted, and keep it until the command is done.
  */
-export class Restarts implements RowWait {
+export class RestartTracker implements BlockingReadPolicy {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #waitFromWorkBytes: number;
   #context: RowContext | undefined;
@@ -41,7 +41,7 @@ export class Restarts implements RowWait {
   }
 
   /** Call when a run has ended with missing rows. */
-  aborted({ usedWorkBytes }: RowContext): void {
+  recordAbort({ usedWorkBytes }: RowContext): void {
     this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
     if (this.#abortedWorkBytes < this.#waitFromWorkBytes) return;
     this.#sliceMs = Math.max(SLICE_MS_MIN, 2 * this.#sliceMs, usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
@@ -53,7 +53,7 @@ export class Restarts implements RowWait {
   }
 
   /** Returns the wait for a run in this context, or undefined if the run must not wait. */
-  waitIn(context: RowContext): RowWait | undefined {
+  rowWaitFor(context: RowContext): BlockingReadPolicy | undefined {
     this.#context = context;
     return this.#sliceMs === 0 ? undefined : this;
   }
@@ -61,8 +61,8 @@ export class Restarts implements RowWait {
   mayWait(): boolean {
     const context = this.#context as RowContext;
     // A run that is going to be aborted only collects rows, and the store fetches those in batches.
-    if (context.missing.length > 0 || !context.isWithinLimits) return false;
-    mark("state machine: command waits for a row in place");
+    if (context.missingRows.length > 0 || !context.isWithinLimits) return false;
+    coverageProbe("state machine: command waits for a row in place");
     context.meter.step();
     const nowMs = this.#clock.monotonicMs();
     this.#untilMs = (this.#untilMs ?? nowMs + this.#sliceMs) - READ_MS_MIN;

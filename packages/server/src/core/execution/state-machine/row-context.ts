@@ -1,29 +1,29 @@
 import {
   assert,
   COMMAND_VALUES_BYTES_MAX,
+  coverageProbe,
   databaseOf,
   LEVEL_1,
   LEVEL_3,
   type Level,
-  mark,
   type Slot,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { idOf, nextExpiryOf, valuePages } from "../../storage/btree/index.ts";
+import { idOf, nextExpiryOf, topPagesOf } from "../../storage/btree/index.ts";
 import {
-  type FoundKey,
   NEVER_MS,
   NO_ROW,
   newRow,
   type Row,
   RowKind,
   type RowMetadata,
-  type RowNeed,
+  type RowToFetch,
+  type ScannedKey,
 } from "../../storage/store/index.ts";
 import { ROW_WORK_BYTES, WorkMeter } from "../admission/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandContext,
   type DatabaseChanges,
   err,
@@ -42,8 +42,8 @@ import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
-import { KeyReports } from "./key-reports.ts";
-import type { KeyWatch } from "./key-watch.ts";
+import { KeyNotifier } from "./key-reports.ts";
+import type { ReadyKeyTracker } from "./key-watch.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
@@ -55,7 +55,7 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
  * A command fetches the values of at most this many rows of unknown size, because more could exceed its limit on value
  * bytes. For further rows, the command first fetches only `RowMetadata`, which includes the value's length.
  */
-const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
+const FULL_ROW_FETCHES_MAX: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
 const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
@@ -78,16 +78,16 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The read saw a key that has expired by the leader's clock only. Its reply must wait for log time to catch up. */
   awaitsLogTime = false;
   /** The command's look-ups that found a key, and those that did not. */
-  found = 0;
-  missed = 0;
+  keyHits = 0;
+  keyMisses = 0;
   /** The expired rows that have been deleted or replaced since `setClock`. */
   expiredRemoved = 0;
   /** The rows that the command needs and that are not in memory. */
-  missing: RowNeed[] = [];
+  missingRows: RowToFetch[] = [];
   /** Maps a database's number in the store to all keys of that database, for commands such as KEYS. */
-  readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
+  readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
   /** Set to a database's number in the store if the command needs all of its keys and `keyLists` lacks them. */
-  keysNeeded: number | undefined;
+  missingKeyList: number | undefined;
   readonly scripts: Scripts;
   readonly pages: ShardPages;
   /** The seed of the command's random numbers: a write's position in the log, or a number from a read's request. */
@@ -100,8 +100,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   locks: LockCheck | undefined;
   /** The command has seen a key or a field as expired. */
   hasSeenExpiry = false;
-  watch: KeyWatch | undefined;
-  reports: KeyReports = new KeyReports();
+  readyKeys: ReadyKeyTracker | undefined;
+  notifier: KeyNotifier = new KeyNotifier();
   events: KeyEvents | undefined;
   history: ShardKeyHistory | undefined;
   slices: SlicedTransaction | undefined;
@@ -109,11 +109,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The error of a command that was aborted for a reason other than a limit. */
   #failure: Reply | undefined;
   /** During `install`, replaced values keep their pages. */
-  #isInstalling = false;
+  #isApplyingRemoteChanges = false;
   /** The result of the last `get`. A command that changes a row has nearly always just read it. */
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
-  #last: Row | null | undefined = undefined;
+  #lastRow: Row | null | undefined = undefined;
   #lastAddress = 0;
   /** While `change` runs, this holds the value ids in the new rows. The pages of those values must not be freed. */
   #retainedIds: ReadonlySet<string> | undefined;
@@ -160,50 +160,50 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#failure = undefined;
     this.locks = undefined;
     this.hasSeenExpiry = false;
-    this.found = 0;
-    this.missed = 0;
+    this.keyHits = 0;
+    this.keyMisses = 0;
     this.#lastKey = undefined;
-    this.keysNeeded = undefined;
-    if (this.missing.length > 0) this.missing = [];
+    this.missingKeyList = undefined;
+    if (this.missingRows.length > 0) this.missingRows = [];
     this.slices = undefined;
     this.events = undefined;
     this.pages.begin();
   }
 
-  /** The result of a command that has returned CACHE_MISS. If no row is missing, the command has failed for good. */
-  outcomeOfAbort(): Reply | typeof CACHE_MISS {
-    if (this.missing.length > 0 || this.keysNeeded !== undefined) return CACHE_MISS;
+  /** The result of a command that has returned ABORTED. If no row is missing, the command has failed for good. */
+  outcomeOfAbort(): Reply | typeof ABORTED {
+    if (this.missingRows.length > 0 || this.missingKeyList !== undefined) return ABORTED;
     if (this.#failure !== undefined) return this.#failure;
-    mark("state machine: command exceeds its limits");
+    coverageProbe("state machine: command exceeds its limits");
     assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
     return this.limitError;
   }
 
-  get(given: Slot, key: Uint8Array): Row | null | undefined {
-    const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
+  get(commandSlot: Slot, key: Uint8Array): Row | null | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
     this.#lastSlot = slot;
-    this.#last = row;
+    this.#lastRow = row;
     this.#lastAddress = this.#keyspace.lastAddress;
-    if (row === undefined) return this.#withoutValue(slot, key);
+    if (row === undefined) return this.#getUncached(slot, key);
     if (row === null || !this.isUnexpired(row.expiresAtMs)) {
-      this.missed += 1;
+      this.keyMisses += 1;
       return null;
     }
-    this.found += 1;
+    this.keyHits += 1;
     if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
     return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
   }
 
   /** The row of the last look-up, if that was for this key and nothing has changed since. */
-  #known(slot: Slot, key: Uint8Array): Row | null | undefined {
-    return key === this.#lastKey && slot === this.#lastSlot ? this.#last : undefined;
+  #lastLookupOf(slot: Slot, key: Uint8Array): Row | null | undefined {
+    return key === this.#lastKey && slot === this.#lastSlot ? this.#lastRow : undefined;
   }
 
-  missPage(need: RowNeed): void {
-    this.missing.push(need);
+  recordMissingPage(need: RowToFetch): void {
+    this.missingRows.push(need);
   }
 
   failOnLostPage(): void {
@@ -227,55 +227,55 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   /** The key is locked, or its slot has moved away. */
-  #isUnavailable(slot: Slot, key: Uint8Array): boolean {
+  #escalateIfUnavailable(slot: Slot, key: Uint8Array): boolean {
     const isElsewhere = this.pages.ownership?.excludes(slot) === true;
     return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.escalate();
   }
 
   /** Handles a row whose value is not in memory: queues a fetch, unless the key is known to be absent or expired. */
-  #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
+  #getUncached(slot: Slot, key: Uint8Array): null | undefined {
     const metadata = this.#keyspace.metadata(slot, key);
     if (metadata === null || (metadata !== undefined && !this.isUnexpired(metadata.expiresAtMs))) {
-      this.missed += 1;
-      return metadata === null || this.#canFreePages(slot, key) ? null : undefined;
+      this.keyMisses += 1;
+      return metadata === null || this.#isReadyToReplace(slot, key) ? null : undefined;
     }
     if (metadata !== undefined) {
       if (this.chargeValue(key, metadata.payload.length, databaseOf(slot)))
-        this.missing.push({ slot, key: this.latin1(key) });
+        this.missingRows.push({ slot, key: this.latin1(key) });
     } else {
-      // The row's length is unknown. Only the first few such rows are fetched whole (see COMMAND_WHOLE_ROWS).
+      // The row's length is unknown. Only the first few such rows are fetched whole (see FULL_ROW_FETCHES_MAX).
       const need = { slot, key: this.latin1(key) };
-      this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, metadataOnly: true });
+      this.missingRows.push(this.missingRows.length < FULL_ROW_FETCHES_MAX ? need : { ...need, metadataOnly: true });
     }
     return undefined;
   }
 
-  metadata(given: Slot, key: Uint8Array): RowMetadata | null | undefined {
-    const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
+  metadata(commandSlot: Slot, key: Uint8Array): RowMetadata | null | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.metadata(slot, key);
     if (row === undefined) {
       this.#missMetadata(slot, key);
       return undefined;
     }
-    if (row !== null && row.expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
+    if (row !== null && row.expiresAtMs > 0 && !this.#isReadyToReplace(slot, key)) return undefined;
     if (row !== null && this.isUnexpired(row.expiresAtMs)) {
-      this.found += 1;
+      this.keyHits += 1;
       return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
     }
-    this.missed += 1;
+    this.keyMisses += 1;
     return null;
   }
 
   #missMetadata(slot: Slot, key: Uint8Array): void {
-    this.missing.push({ slot, key: this.latin1(key), metadataOnly: true });
+    this.missingRows.push({ slot, key: this.latin1(key), metadataOnly: true });
   }
 
-  keysOf(slot: Slot): readonly FoundKey[] | undefined {
+  keysOf(slot: Slot): readonly ScannedKey[] | undefined {
     if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
-    if (keys === undefined) this.keysNeeded = database;
+    if (keys === undefined) this.missingKeyList = database;
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     return keys?.filter(
       (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
@@ -291,18 +291,18 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.#keyspace.accessCountOf(key);
   }
 
-  exists(given: Slot, key: Uint8Array): boolean | undefined {
-    const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
+  exists(commandSlot: Slot, key: Uint8Array): boolean | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
       this.#missMetadata(slot, key);
       return undefined;
     }
-    if (expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
+    if (expiresAtMs > 0 && !this.#isReadyToReplace(slot, key)) return undefined;
     const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
-    if (exists) this.found += 1;
-    else this.missed += 1;
+    if (exists) this.keyHits += 1;
+    else this.keyMisses += 1;
     return exists;
   }
 
@@ -313,14 +313,14 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return false;
   }
 
-  lengthOf(given: Slot, key: Uint8Array): number | undefined {
-    const row = this.#keyspace.metadata(slotFor(given, key), key);
+  lengthOf(commandSlot: Slot, key: Uint8Array): number | undefined {
+    const row = this.#keyspace.metadata(slotFor(commandSlot, key), key);
     if (row === undefined) return undefined;
     return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
   }
 
-  presenceOf(given: Slot, key: Uint8Array): Presence | undefined {
-    const expiresAtMs = this.#keyspace.expiryOf(slotFor(given, key), key);
+  presenceOf(commandSlot: Slot, key: Uint8Array): Presence | undefined {
+    const expiresAtMs = this.#keyspace.expiryOf(slotFor(commandSlot, key), key);
     if (expiresAtMs === undefined) return undefined;
     if (expiresAtMs === NO_ROW) return "absent";
     return this.#hasExpired(expiresAtMs) ? "expired" : "present";
@@ -330,18 +330,19 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
    * Reports a change that is about to happen. Rows from `install` invalidate no client caches: either the prepare phase
    * of their two-phase commit has reported them, or they are unchanged copies from a slot migration.
    */
-  #report(slot: Slot, key: Uint8Array, exists: boolean): void {
+  #announceChange(slot: Slot, key: Uint8Array, exists: boolean): void {
     this.events?.changing(slot, key, exists);
     // A write may remove an expired value, and then even the writer's own cache must be invalidated.
-    if (!this.#isInstalling) this.reports.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.reports.writer);
+    if (!this.#isApplyingRemoteChanges)
+      this.notifier.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.notifier.writer);
   }
 
-  put(given: Slot, key: Uint8Array, row: Row): void {
-    const slot = slotFor(given, key);
-    this.#report(slot, key, true);
+  put(commandSlot: Slot, key: Uint8Array, row: Row): void {
+    const slot = slotFor(commandSlot, key);
+    this.#announceChange(slot, key, true);
     this.workLeft -= row.payload.length;
     this.meter.add(ROW_WORK_BYTES);
-    const before = this.#known(slot, key);
+    const before = this.#lastLookupOf(slot, key);
     this.#lastKey = undefined;
     let oldExpiresAtMs: number | undefined;
     if (before === undefined) oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
@@ -357,32 +358,36 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const beforeMs =
       oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
     // Reserve the value id, because a copied collection has one even without pages. Format level 2 wrongly reuses it.
-    if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
+    if (id !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
     // SET and DEL read the old row only if the in-memory key index says that the key has a TTL. They also need the old
     // row to free pages and field TTLs, so a value that has either gets the placeholder expiry time NEVER_MS.
     const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
     this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
     this.history?.stored(slot, key);
-    this.watch?.written(slot, key);
+    this.readyKeys?.written(slot, key);
   }
 
   /** Edits the row in place. Its TTL, its value id and its next field expiry stay the same. */
-  editRow(given: Slot, key: Uint8Array, edit: RowEdit): void {
-    const slot = slotFor(given, key);
-    this.#report(slot, key, true);
-    this.workLeft -= edit.bytes;
-    const address = this.#known(slot, key) === undefined ? 0 : this.#lastAddress;
+  editRow(commandSlot: Slot, key: Uint8Array, edit: RowEdit): void {
+    const slot = slotFor(commandSlot, key);
+    this.#announceChange(slot, key, true);
+    this.workLeft -= edit.chargedBytes;
+    const address = this.#lastLookupOf(slot, key) === undefined ? 0 : this.#lastAddress;
     this.#lastKey = undefined;
-    this.watch?.written(slot, key);
-    const buffer = this.#keyspace.editInPlace(slot, key, edit.after, this.version, address);
+    this.readyKeys?.written(slot, key);
+    const buffer = this.#keyspace.editInPlace(slot, key, edit.lengthAfter, this.version, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const row = this.#keyspace.get(slot, key, false);
     assert(row !== undefined && row !== null, "a row is read before it is edited");
-    const payload = new Uint8Array(Math.max(edit.before, edit.after));
+    const payload = new Uint8Array(Math.max(edit.lengthBefore, edit.lengthAfter));
     payload.set(row.payload);
     edit.applyInPlace(payload);
-    this.#keyspace.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
+    this.#keyspace.put(
+      slot,
+      key,
+      newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.lengthAfter)),
+    );
   }
 
   /**
@@ -394,8 +399,12 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const payload = (before ?? this.#keyspace.get(slot, key, false))?.payload;
     assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const id = idOf(payload);
-    if (id !== 0 && !this.#isInstalling && !isStillReferenced(this, slot, key, payload, next, this.#retainedIds))
-      this.pages.unlink(slot, id, valuePages(payload));
+    if (
+      id !== 0 &&
+      !this.#isApplyingRemoteChanges &&
+      !isStillReferenced(this, slot, key, payload, next, this.#retainedIds)
+    )
+      this.pages.unlink(slot, id, topPagesOf(payload));
     return nextExpiryOf(payload);
   }
 
@@ -409,11 +418,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
    * Call this before overwriting or deleting a row whose expiry field is set. If the row is a collection that is not in
    * memory, it queues a fetch and returns false, because the head row is needed to free the pages.
    */
-  #canFreePages(slot: Slot, key: Uint8Array): boolean {
+  #isReadyToReplace(slot: Slot, key: Uint8Array): boolean {
     const kind = this.#keyspace.kindOf(slot, key);
     if (kind === undefined || kind === RowKind.string || this.#keyspace.get(slot, key, false) !== undefined)
       return true;
-    this.missing.push({ slot, key: this.latin1(key) });
+    this.missingRows.push({ slot, key: this.latin1(key) });
     return false;
   }
 
@@ -430,17 +439,17 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
       return false;
     }
     if (row === null || !this.#hasExpired(row.expiresAtMs)) return true;
-    if (!this.#canFreePages(slot, key)) return false;
+    if (!this.#isReadyToReplace(slot, key)) return false;
     this.delete(slot, key);
     return true;
   }
 
-  delete(given: Slot, key: Uint8Array): boolean {
-    const slot = slotFor(given, key);
+  delete(commandSlot: Slot, key: Uint8Array): boolean {
+    const slot = slotFor(commandSlot, key);
     const oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command deletes is known");
     if (oldExpiresAtMs === NO_ROW) return false;
-    this.#report(slot, key, false);
+    this.#announceChange(slot, key, false);
     this.meter.add(ROW_WORK_BYTES);
     const beforeMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, undefined) : 0;
     if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
@@ -449,7 +458,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#lastKey = undefined;
     this.history?.deleting(slot, key, this.#hasExpired(oldExpiresAtMs));
     this.#keyspace.delete(slot, key);
-    this.watch?.written(slot, key);
+    this.readyKeys?.written(slot, key);
     if (!this.#hasExpired(oldExpiresAtMs)) return true;
     this.expiredRemoved += 1;
     return false;
@@ -465,10 +474,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   /** Like `change`, for a cross-shard commit. The caller has already released the pages of the replaced values. */
-  install(changes: readonly RowChange[]): void {
-    this.#isInstalling = true;
+  applyRemoteChanges(changes: readonly RowChange[]): void {
+    this.#isApplyingRemoteChanges = true;
     this.change(changes);
-    this.#isInstalling = false;
+    this.#isApplyingRemoteChanges = false;
   }
 
   /**
@@ -477,13 +486,13 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
    */
   areCached(changes: Iterable<RowChange>): boolean {
     let areCached = true;
-    for (const { slot: given, key } of changes) {
-      const slot = slotFor(given, key);
+    for (const { slot: commandSlot, key } of changes) {
+      const slot = slotFor(commandSlot, key);
       const expiresAtMs = this.#keyspace.expiryOf(slot, key);
       if (expiresAtMs === undefined) this.#missMetadata(slot, key);
-      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#canFreePages(slot, key))) areCached = false;
+      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#isReadyToReplace(slot, key))) areCached = false;
     }
-    if (!areCached) mark("state machine: rows of a transaction were evicted");
+    if (!areCached) coverageProbe("state machine: rows of a transaction were evicted");
     return areCached;
   }
 

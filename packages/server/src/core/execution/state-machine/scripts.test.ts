@@ -13,7 +13,7 @@ import type { Env } from "../../env/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
 import { type Keyspace, NO_ROW, type Row } from "../../storage/store/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandSpec,
   commandByName,
   commandByOpcode,
@@ -23,8 +23,8 @@ import {
   transactions,
 } from "../commands/index.ts";
 import { shown } from "../commands/testing/rows.ts";
-import type { Effect } from "../scripting/index.ts";
-import { testEngine } from "../scripting/testing/engine.ts";
+import type { ScriptEffect } from "../scripting/index.ts";
+import { testLua } from "../scripting/testing/engine.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
 import { ShardStateMachine } from "./shard-state-machine.ts";
@@ -36,7 +36,7 @@ const specOf = (name: string): CommandSpec => commandByName(latin1Bytes(name)) a
 class Replica {
   readonly system: Map<string, Uint8Array>;
   readonly rows: Map<string, Row> = new Map();
-  readonly effects: Effect[] = [];
+  readonly effects: ScriptEffect[] = [];
   /** Keys whose rows are not in memory. */
   readonly onDisk: Set<string> = new Set();
   isTracing = false;
@@ -65,9 +65,9 @@ class Replica {
       delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),
     };
     const dependencies = {
-      engine: testEngine,
+      engine: testLua,
       shardOf: () => groupId(1),
-      onEffect: (effect: Effect) => void this.effects.push(effect),
+      onEffect: (effect: ScriptEffect) => void this.effects.push(effect),
       isTracing: () => this.isTracing,
     };
     const env = { latin1 } as unknown as Env;
@@ -122,7 +122,7 @@ test("a read-only script publishes once, with its reply, however often it was re
   const args = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
   for (let tries = 0; tries < 2; tries += 1) machine.reads.run(spec, slot(7), args, 0, COMMAND_WORK_BYTES_MAX, 1);
   expect(effects).toEqual([]);
-  machine.reads.commit();
+  machine.reads.completeRead();
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
 });
 
@@ -179,7 +179,7 @@ test("a read that runs between the time slices of a writing EXEC logs once", () 
   expect(apply()).toEqual([]);
   const logs = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
   machine.reads.run(specOf("eval_ro"), slot(7), logs, 0, COMMAND_WORK_BYTES_MAX, 1);
-  machine.reads.commit();
+  machine.reads.completeRead();
   while (apply() !== undefined);
   expect(replies).toEqual(['[OK OK "1"]']);
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
@@ -190,14 +190,14 @@ test("a write that runs between the time slices of a read-only EXEC publishes on
   const { machine, effects } = replica;
   const parts = new SlicedRead(1);
   const args = execOf(["get", "a"], ["get", "b"], ["eval_ro", "return 1", "0"]);
-  const read = (): Reply | typeof CACHE_MISS =>
+  const read = (): Reply | typeof ABORTED =>
     machine.reads.run(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);
-  expect(read()).toBe(CACHE_MISS);
+  expect(read()).toBe(ABORTED);
   const publishes = ["return redis.call('publish', 'news', 'hello')", "0"].map(latin1Bytes);
   machine.apply(replica.entryOf(specOf("eval"), publishes), { reply: () => undefined });
   let reply = read();
-  while (reply === CACHE_MISS) reply = read();
-  machine.reads.commit();
+  while (reply === ABORTED) reply = read();
+  machine.reads.completeRead();
   expect(shown(reply)).toBe("[(nil) (nil) 1]");
   expect(effects.map(({ type }) => type)).toEqual(["publish"]);
 });
@@ -217,7 +217,7 @@ test("a script that EVAL cached survives a restart", () => {
   const shard = new Shard();
   shard.apply("eval", "return 1", "0");
   for (const replica of shard.replicas) {
-    replica.machine.freeze();
+    replica.machine.saveSystemRows();
     replica.machine = replica.open();
   }
   expect(shard.apply("evalsha", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "0")).toBe("1");

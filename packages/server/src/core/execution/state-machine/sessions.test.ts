@@ -1,35 +1,35 @@
 import { expect, test } from "vitest";
 import { SESSION_IDLE_MS, SESSION_REPLIES_MAX, SESSIONS_PER_GROUP_MAX, slot } from "../../base/index.ts";
 import type { Reply } from "../commands/index.ts";
-import { SESSION_ERROR, Sessions } from "./sessions.ts";
+import { NodeSessions, SESSION_ERROR } from "./sessions.ts";
 
 const SLOT = slot(7);
 const integer = (value: number): Reply => ({ type: "integer", value });
 
 /** Runs a command the way the state machine does: only if it is admitted. Returns [reply, did it run]. */
-function run(sessions: Sessions, id: number, sequence: number, ackedBelow: number, effect: () => Reply, nowMs = 0) {
-  const known = sessions.admit(id, sequence, ackedBelow, nowMs);
+function run(sessions: NodeSessions, id: number, sequence: number, ackedBelow: number, effect: () => Reply, nowMs = 0) {
+  const known = sessions.check(id, sequence, ackedBelow, nowMs);
   if (known !== undefined) return { reply: known, ran: false };
   const reply = effect();
-  sessions.store(id, sequence, SLOT, reply);
+  sessions.storeReply(id, sequence, SLOT, reply);
   return { reply, ran: true };
 }
 
 const kindOf = (reply: Reply) => (reply.type === "error" ? reply.kind : reply.type);
 
-function reopened(sessions: Sessions): Sessions {
+function reopened(sessions: NodeSessions): NodeSessions {
   const rows = new Map<string, Uint8Array>();
   sessions.writeChanges(
     (name, bytes) => rows.set(name, bytes),
     (name) => rows.delete(name),
   );
-  const again = new Sessions();
+  const again = new NodeSessions();
   again.load([...rows.keys()], (name) => rows.get(name));
   return again;
 }
 
 test("a counter incremented through retries counts each increment once", () => {
-  let sessions = new Sessions();
+  let sessions = new NodeSessions();
   sessions.open(1, 0);
   let count = 0;
   const increment = (): Reply => integer(++count);
@@ -42,7 +42,7 @@ test("a counter incremented through retries counts each increment once", () => {
 });
 
 test("a command that overtook a lost one is refused, so that order holds", () => {
-  const sessions = new Sessions();
+  const sessions = new NodeSessions();
   sessions.open(1, 0);
   const early = run(sessions, 1, 2, 1, () => integer(2));
   expect([kindOf(early.reply), early.ran]).toEqual([SESSION_ERROR.gap, false]);
@@ -51,7 +51,7 @@ test("a command that overtook a lost one is refused, so that order holds", () =>
 });
 
 test("an acknowledged command is forgotten, and never runs again", () => {
-  const sessions = new Sessions();
+  const sessions = new NodeSessions();
   sessions.open(1, 0);
   run(sessions, 1, 1, 1, () => integer(1));
   run(sessions, 1, 2, 2, () => integer(2));
@@ -60,7 +60,7 @@ test("an acknowledged command is forgotten, and never runs again", () => {
 });
 
 test("an unknown or expired session runs no command", () => {
-  const sessions = new Sessions();
+  const sessions = new NodeSessions();
   expect(kindOf(run(sessions, 9, 1, 1, () => integer(1)).reply)).toBe(SESSION_ERROR.unknown);
   sessions.open(9, 1_000);
   sessions.expire(1_000 + SESSION_IDLE_MS);
@@ -70,7 +70,7 @@ test("an unknown or expired session runs no command", () => {
 });
 
 test("unacknowledged replies fill the session up to its limit, which bounds the memory", () => {
-  const sessions = new Sessions();
+  const sessions = new NodeSessions();
   sessions.open(1, 0);
   for (let sequence = 1; sequence <= SESSION_REPLIES_MAX; sequence += 1)
     run(sessions, 1, sequence, 1, () => integer(0));
@@ -79,7 +79,7 @@ test("unacknowledged replies fill the session up to its limit, which bounds the 
 });
 
 test("replicas that restarted and replicas that did not drop the same session when there are too many", () => {
-  const live = new Sessions();
+  const live = new NodeSessions();
   // Opened in one millisecond in an order that a restart does not know.
   for (let id = SESSIONS_PER_GROUP_MAX; id >= 1; id -= 1) live.open(id, 5);
   const restarted = reopened(live);

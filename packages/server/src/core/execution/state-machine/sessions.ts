@@ -1,8 +1,8 @@
 import {
   ByteReader,
   ByteWriter,
+  coverageProbe,
   hashSlotOf,
-  mark,
   SESSION_IDLE_MS,
   SESSION_REPLIES_MAX,
   SESSION_REPLY_BYTES_MAX,
@@ -58,7 +58,7 @@ interface StoredReply {
 
 interface Session {
   readonly id: number;
-  last: number;
+  lastSequence: number;
   ackedBelow: number;
   usedMs: number;
   replyBytes: number;
@@ -67,13 +67,13 @@ interface Session {
   dirty: boolean;
 }
 
-const firstKept = ({ last, replies }: Session): number => last + 1 - replies.length;
+const firstStoredSequence = ({ lastSequence, replies }: Session): number => lastSequence + 1 - replies.length;
 
 const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error", kind, text });
 
 const notOpen = (id: number): Reply => refusal(SESSION_ERROR.unknown, `session ${id} is not open here`);
 
-export class Sessions {
+export class NodeSessions {
   /** The sessions in order of last use, oldest first. */
   readonly #sessions: Map<number, Session> = new Map();
   readonly #dropped: number[] = [];
@@ -92,7 +92,7 @@ export class Sessions {
     if (this.#sessions.size >= this.#limits.sessionsMax) this.#drop(this.#oldest());
     this.#sessions.set(id, {
       id,
-      last: 0,
+      lastSequence: 0,
       ackedBelow: 1,
       usedMs: nowMs,
       replyBytes: 0,
@@ -105,10 +105,10 @@ export class Sessions {
    * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
    * `store` its reply.
    */
-  admit(id: number, sequence: number, ackedBelow: number, nowMs: number): Reply | undefined {
+  check(id: number, sequence: number, ackedBelow: number, nowMs: number): Reply | undefined {
     const session = this.#sessions.get(id);
     if (session === undefined) {
-      mark("session: unknown");
+      coverageProbe("session: unknown");
       return notOpen(id);
     }
     this.#touch(session, nowMs);
@@ -120,7 +120,12 @@ export class Sessions {
   peek(id: number, sequence: number, ackedBelow: number, pending: number): Reply | undefined {
     const session = this.#sessions.get(id);
     if (session === undefined) return notOpen(id);
-    return this.#replyWithoutRunning(session, sequence, pending, Math.max(0, ackedBelow - firstKept(session)));
+    return this.#replyWithoutRunning(
+      session,
+      sequence,
+      pending,
+      Math.max(0, ackedBelow - firstStoredSequence(session)),
+    );
   }
 
   /**
@@ -132,19 +137,19 @@ export class Sessions {
     if (session === undefined) return;
     this.#touch(session, nowMs);
     this.#acknowledge(session, ackedBelow);
-    this.store(id, sequence, slot, reply);
+    this.storeReply(id, sequence, slot, reply);
   }
 
   /** The first `acknowledged` stored replies do not count against the limits. */
   #replyWithoutRunning(session: Session, sequence: number, pending: number, acknowledged: number): Reply | undefined {
     const { id } = session;
-    if (sequence > session.last + pending + 1) {
-      mark("session: gap");
-      return refusal(SESSION_ERROR.gap, `command ${session.last + 1} of session ${id} is missing`);
+    if (sequence > session.lastSequence + pending + 1) {
+      coverageProbe("session: gap");
+      return refusal(SESSION_ERROR.gap, `command ${session.lastSequence + 1} of session ${id} is missing`);
     }
-    if (sequence <= session.last) {
-      const stored = session.replies[sequence - firstKept(session)];
-      mark(stored === undefined ? "session: acknowledged command again" : "session: stored reply returned");
+    if (sequence <= session.lastSequence) {
+      const stored = session.replies[sequence - firstStoredSequence(session)];
+      coverageProbe(stored === undefined ? "session: acknowledged command again" : "session: stored reply returned");
       if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
       return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }
@@ -156,12 +161,12 @@ export class Sessions {
     return undefined;
   }
 
-  store(id: number, sequence: number, slot: Slot, reply: Reply): void {
+  storeReply(id: number, sequence: number, slot: Slot, reply: Reply): void {
     const session = this.#sessions.get(id) as Session;
     this.#scratch.reset();
     encodeReply(this.#scratch, reply);
     const bytes = this.#scratch.copy();
-    session.last = sequence;
+    session.lastSequence = sequence;
     session.replies.push({ slot: hashSlotOf(slot), bytes });
     session.replyBytes += bytes.length;
     session.dirty = true;
@@ -171,7 +176,7 @@ export class Sessions {
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
       if (nowMs - session.usedMs <= this.#limits.idleMs) return;
-      mark("session: expired");
+      coverageProbe("session: expired");
       this.#drop(session.id);
     }
   }
@@ -210,9 +215,9 @@ export class Sessions {
   }
 
   #acknowledge(session: Session, below: number): void {
-    const count = below - firstKept(session);
+    const count = below - firstStoredSequence(session);
     if (count > 0) for (const { bytes } of session.replies.splice(0, count)) session.replyBytes -= bytes.length;
-    if (below > session.ackedBelow) session.ackedBelow = Math.min(below, session.last + 1);
+    if (below > session.ackedBelow) session.ackedBelow = Math.min(below, session.lastSequence + 1);
   }
 
   /**
@@ -238,12 +243,12 @@ function encodeSession(session: Session): Uint8Array {
   const out = new ByteWriter(64 + session.replyBytes + session.replies.length * 16);
   out.u8(FORMAT);
   out.u64(session.id);
-  out.u64(session.last);
+  out.u64(session.lastSequence);
   out.u64(session.ackedBelow);
   out.u64(session.usedMs);
   out.u32(session.replies.length);
   for (const [at, stored] of session.replies.entries()) {
-    out.u64(firstKept(session) + at);
+    out.u64(firstStoredSequence(session) + at);
     out.u16(stored.slot);
     out.block(stored.bytes);
   }
@@ -256,7 +261,7 @@ function decodeSession(bytes: Uint8Array): Session {
   if (format !== FORMAT) throw new RangeError(`session row of format ${format}`);
   const session: Session = {
     id: input.u64(),
-    last: input.u64(),
+    lastSequence: input.u64(),
     ackedBelow: input.u64(),
     usedMs: input.u64(),
     replyBytes: 0,
@@ -264,7 +269,8 @@ function decodeSession(bytes: Uint8Array): Session {
     dirty: false,
   };
   for (let left = input.u32(); left > 0; left -= 1) {
-    if (input.u64() !== session.last + 1 - left) throw new RangeError("a session row with a gap in its replies");
+    if (input.u64() !== session.lastSequence + 1 - left)
+      throw new RangeError("a session row with a gap in its replies");
     const slot = input.u16() as Slot;
     const stored = { slot, bytes: input.block().slice() };
     session.replies.push(stored);

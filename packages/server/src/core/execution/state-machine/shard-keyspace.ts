@@ -6,7 +6,7 @@ import type { Databases } from "./databases.ts";
 import type { DatabaseKeys, KeyspaceView } from "./types.ts";
 
 /** Answers questions about a shard's keys from the counters and the row cache, without a scan. */
-export class ShardKeyspace implements KeyspaceView {
+export class ShardKeyspaceView implements KeyspaceView {
   readonly #keyspace: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
@@ -30,20 +30,20 @@ export class ShardKeyspace implements KeyspaceView {
   }
 
   keysInSlot(slot: Slot): number {
-    return this.#counts.of(this.#databases.storedSlotOf(slot));
+    return this.#counts.keysInSlot(this.#databases.physicalSlotOf(slot));
   }
 
   slotOfKey(rank: number, database: number): Slot {
-    return hashSlotOf(this.#counts.slotOf(this.#databases.numberOf(database), rank));
+    return hashSlotOf(this.#counts.slotOfRank(this.#databases.physicalNumberOf(database), rank));
   }
 
   database(database: number): DatabaseKeys {
-    const number = this.#databases.numberOf(database);
+    const number = this.#databases.physicalNumberOf(database);
     return { keys: this.#counts.keysIn(number), expiring: this.#counts.expiringIn(number), number };
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
-    const row = this.#keyspace.metadata(slotFor(this.#databases.storedSlotOf(slot), key), key);
+    const row = this.#keyspace.metadata(slotFor(this.#databases.physicalSlotOf(slot), key), key);
     return row === null ? 0 : row?.payload.length;
   }
 }

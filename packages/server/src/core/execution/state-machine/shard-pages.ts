@@ -5,7 +5,6 @@ import {
   bytesEqual,
   COMMAND_ROWS_MAX,
   databaseOf,
-  inDatabase,
   LEVEL_3,
   type Level,
   NO_PAGING,
@@ -14,6 +13,7 @@ import {
   putU32BigEndian,
   type Slot,
   slot as toSlot,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 import {
   CLAIM_PAGE,
@@ -22,7 +22,7 @@ import {
   pagesBelow,
   type UnlinkedPage,
 } from "../../storage/btree/index.ts";
-import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
+import type { Keyspace, RowToFetch } from "../../storage/store/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import type { CollectionPages } from "../commands/index.ts";
 import { type Cleared, type Cut, decodeCut, encodeCut, type GcWork, isEnough, itemName } from "./gc-items.ts";
@@ -69,12 +69,12 @@ export type CommandKeyspace = Pick<
 /** Charges a command for the pages that it reads, and records those that are missing. */
 export interface PageBudget {
   /** Charges for reading a page. Returns false if the command has exceeded its limits. */
-  takePage(name: Uint8Array, bytes: number): boolean;
+  chargePage(name: Uint8Array, bytes: number): boolean;
   charge(bytes: number): boolean;
-  missPage(need: RowNeed): void;
+  recordMissingPage(need: RowToFetch): void;
   readonly meter: WorkMeter;
   /** The rows that the command has missed. If there are any, it restarts, and this run's charges are discarded. */
-  readonly missing: readonly RowNeed[];
+  readonly missingRows: readonly RowToFetch[];
   /** How many more bytes of values the command may hold in memory. */
   valuesLeft: number;
   /** A value names a page that does not exist. The command must end without effect. */
@@ -105,11 +105,11 @@ export class ShardPages implements CollectionPages {
   isReplySelfContained = false;
   #nextValueId = 1;
   /** The next id for the running command. Ids are consumed only when the command stores something under them. */
-  #taken = 1;
+  #nextIdOfRun = 1;
   /** Each database has its own queue, which FLUSHDB drops with the database. */
   readonly #queues: Map<number, GcQueue> = new Map();
   #seeds: readonly [number, number] = [0, 0];
-  #draws = 0;
+  #randomNumbersDrawn = 0;
   #isDirty = false;
   /** Level 2 may have given a lower id to two values, and one may have overwritten or deleted the other's pages. */
   #firstUnsharedId: number = Number.POSITIVE_INFINITY;
@@ -151,7 +151,7 @@ export class ShardPages implements CollectionPages {
   }
 
   adoptCounters({ nextValueId, firstUnsharedId }: ValueCounters): void {
-    this.consumeId(nextValueId - 1);
+    this.markIdUsed(nextValueId - 1);
     this.#firstUnsharedId = Math.max(this.#firstUnsharedId, firstUnsharedId);
     this.#isFirstUnsharedIdDirty = Number.isFinite(this.#firstUnsharedId);
   }
@@ -170,7 +170,7 @@ export class ShardPages implements CollectionPages {
   }
 
   /** Records that a page or a head row with this id is stored, so that `allocateValueId` never returns the id again. */
-  consumeId(valueId: number): void {
+  markIdUsed(valueId: number): void {
     if (valueId >= FIRST_COORDINATOR_VALUE_ID || valueId < this.#nextValueId) return;
     this.#nextValueId = valueId + 1;
     this.#isDirty = true;
@@ -185,38 +185,38 @@ export class ShardPages implements CollectionPages {
   begin(): void {
     this.isReplySelfContained = false;
     this.#recent.forget();
-    this.#draws = 0;
-    this.#taken = this.#nextValueId;
+    this.#randomNumbersDrawn = 0;
+    this.#nextIdOfRun = this.#nextValueId;
   }
 
   /** How many random numbers and ids the command has drawn. A suspended transaction continues from there. */
-  get numbersTaken(): readonly [number, number] {
-    return [this.#draws, this.#taken];
+  get generatorState(): readonly [number, number] {
+    return [this.#randomNumbersDrawn, this.#nextIdOfRun];
   }
 
-  set numbersTaken([draws, taken]: readonly [number, number]) {
-    this.#draws = draws;
-    this.#taken = taken;
+  set generatorState([draws, taken]: readonly [number, number]) {
+    this.#randomNumbersDrawn = draws;
+    this.#nextIdOfRun = taken;
   }
 
   random(): number {
-    this.#draws += 1;
-    let word = (this.#budget.seed + Math.imul(this.#draws, 0x6d2b_79f5)) | 0;
+    this.#randomNumbersDrawn += 1;
+    let word = (this.#budget.seed + Math.imul(this.#randomNumbersDrawn, 0x6d2b_79f5)) | 0;
     word = Math.imul(word ^ (word >>> 15), 1 | word);
     word = (word + Math.imul(word ^ (word >>> 7), 61 | word)) ^ word;
     return ((word ^ (word >>> 14)) >>> 0) / 2 ** 32;
   }
 
   allocateValueId(): number {
-    this.#taken += 1;
-    return this.#taken - 1;
+    this.#nextIdOfRun += 1;
+    return this.#nextIdOfRun - 1;
   }
 
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {
     const name = this.#pageName(valueId, page);
     const recent = this.#recent.read(this.#cacheSlot(slot), valueId, page);
     // Every read is charged, so that the cost of a command does not depend on this cache.
-    if (recent !== undefined) return this.#budget.takePage(name, recent.length) ? recent : undefined;
+    if (recent !== undefined) return this.#budget.chargePage(name, recent.length) ? recent : undefined;
     const bytes = this.#read(slot, name);
     if (bytes === null) {
       this.failOnLostPage(valueId);
@@ -229,8 +229,8 @@ export class ShardPages implements CollectionPages {
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {
     const budget = this.#budget;
     // A run that has missed no row produces the command's result, so peeking must not affect it.
-    if (budget.missing.length === 0) return undefined;
-    if (budget.missing.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
+    if (budget.missingRows.length === 0) return undefined;
+    if (budget.missingRows.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
     const found = this.#find(slot, this.#pageName(valueId, page), false);
     if (found === undefined) budget.valuesLeft -= bytes;
     return found ?? undefined;
@@ -275,12 +275,12 @@ export class ShardPages implements CollectionPages {
 
   #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
     const bytes = this.#find(slot, name, !this.isReplySelfContained);
-    return !bytes || this.#budget.takePage(name, bytes.length) ? bytes : undefined;
+    return !bytes || this.#budget.chargePage(name, bytes.length) ? bytes : undefined;
   }
 
-  #find(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
-    const bytes = this.#keyspace.page(slot, name, isShown);
-    if (bytes === undefined) this.#budget.missPage({ slot, key: this.#budget.latin1(name), isPage: true });
+  #find(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
+    const bytes = this.#keyspace.page(slot, name, isShared);
+    if (bytes === undefined) this.#budget.recordMissingPage({ slot, key: this.#budget.latin1(name), isPage: true });
     return bytes;
   }
 
@@ -288,13 +288,13 @@ export class ShardPages implements CollectionPages {
     this.meter.add(bytes?.length ?? 0);
     this.#recent.forget();
     this.#keyspace.putPage(slot, this.#pageName(valueId, page), bytes);
-    this.consumeId(valueId);
+    this.markIdUsed(valueId);
   }
 
   editPage(slot: Slot, valueId: number, edit: PageEdit): void {
     const name = this.#pageName(valueId, edit.number);
     const address = this.#recent.addressToEdit(this.#cacheSlot(slot), valueId, edit.number);
-    const buffer = this.#keyspace.editInPlace(slot, name, edit.after, undefined, address);
+    const buffer = this.#keyspace.editInPlace(slot, name, edit.lengthAfter, undefined, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const page = this.#keyspace.page(slot, name, false);
     assert(page !== undefined && page !== null, "a page is read before it is edited");
@@ -305,7 +305,7 @@ export class ShardPages implements CollectionPages {
     if (pages.length === 0) return;
     const database = databaseOf(slot);
     const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
-    this.#keyspace.putPage(inDatabase(database, NO_SLOT), itemName(next), encodeCut({ slot, valueId, pages }));
+    this.#keyspace.putPage(withDatabaseNumber(database, NO_SLOT), itemName(next), encodeCut({ slot, valueId, pages }));
     this.#setQueue(database, { first, next: next + 1 });
   }
 
@@ -324,7 +324,7 @@ export class ShardPages implements CollectionPages {
     const items = [];
     for (const [database, { first, next }] of this.#queues) {
       for (let number = first; number < next; number += 1) {
-        const item = this.#find(inDatabase(database, NO_SLOT), itemName(number), false);
+        const item = this.#find(withDatabaseNumber(database, NO_SLOT), itemName(number), false);
         if (item) items.push({ ...decodeCut(item), number });
       }
     }
@@ -333,7 +333,7 @@ export class ShardPages implements CollectionPages {
 
   /** Leaves the pages of an item in the queue to another shard. */
   emptyGcItem(database: number, number: number): void {
-    const at = inDatabase(database, NO_SLOT);
+    const at = withDatabaseNumber(database, NO_SLOT);
     this.#keyspace.putPage(at, itemName(number), encodeCut({ slot: at, valueId: 0, pages: [] }));
   }
 
@@ -348,7 +348,7 @@ export class ShardPages implements CollectionPages {
    * left.
    */
   #clearItems(database: number, { first, next }: GcQueue): boolean {
-    const at = inDatabase(database, NO_SLOT);
+    const at = withDatabaseNumber(database, NO_SLOT);
     const done: Cleared[] = [];
     const work: GcWork = { reads: 0, pages: 0, isMissing: false };
     for (let number = first; number < next && !isEnough(work); number += 1) {
@@ -372,12 +372,12 @@ export class ShardPages implements CollectionPages {
     const left = [...pages];
     const gone: number[] = [];
     while (left.length > 0) {
-      const { page, hasMore, hasOverflowPages } = left.at(-1) as UnlinkedPage;
-      if (hasMore && isEnough(work)) break;
+      const { page, mayHaveLinks, hasOverflowPages } = left.at(-1) as UnlinkedPage;
+      if (mayHaveLinks && isEnough(work)) break;
       left.pop();
       gone.push(page);
       work.pages += 1;
-      if (!hasMore) continue;
+      if (!mayHaveLinks) continue;
       work.reads += 1;
       const bytes = this.#read(slot, this.#pageName(valueId, page));
       if (bytes === undefined) work.isMissing = true;

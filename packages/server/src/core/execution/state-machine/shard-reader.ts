@@ -1,19 +1,11 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
-import type { RowNeed } from "../../storage/store/index.ts";
-import {
-  CACHE_MISS,
-  type CommandSpec,
-  keysOf,
-  type Reply,
-  runCommand,
-  slotFor,
-  transactions,
-} from "../commands/index.ts";
+import type { RowToFetch } from "../../storage/store/index.ts";
+import { ABORTED, type CommandSpec, keysOf, type Reply, runCommand, slotFor, transactions } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
-import type { Restarts } from "./restarts.ts";
+import type { RestartTracker } from "./restarts.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 import { FetchRun } from "./two-phase/fetch.ts";
 import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
@@ -22,8 +14,8 @@ import type { Read, StateReader } from "./types.ts";
 
 /** Runs read-only commands on a shard's present state, outside the log. */
 export class ShardReader implements StateReader {
-  stopped = false;
-  locked = false;
+  wasPreempted = false;
+  isBlockedByLock = false;
   readonly #state: CommandState;
 
   constructor(state: CommandState) {
@@ -32,8 +24,8 @@ export class ShardReader implements StateReader {
     context.history = new ShardKeyHistory(keyspace, applied, databases, context, ownership);
   }
 
-  get missing(): readonly RowNeed[] {
-    return this.#state.context.missing;
+  get missingRows(): readonly RowToFetch[] {
+    return this.#state.context.missingRows;
   }
 
   get awaitsLogTime(): boolean {
@@ -52,24 +44,24 @@ export class ShardReader implements StateReader {
     workMax: number,
     seed: number,
     slices?: SlicedRead,
-    restarts?: Restarts,
+    restarts?: RestartTracker,
     isLinearizable = false,
-  ): Reply | typeof CACHE_MISS {
-    this.locked = false;
+  ): Reply | typeof ABORTED {
+    this.isBlockedByLock = false;
     if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
     if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     const { keyspace, context } = this.#state;
     if (slices?.progress === undefined) restarts.beginRun();
-    keyspace.waitForRows?.(restarts.waitIn(context));
+    keyspace.allowBlockingReads?.(restarts.rowWaitFor(context));
     try {
       return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     } finally {
-      keyspace.waitForRows?.(undefined);
+      keyspace.allowBlockingReads?.(undefined);
     }
   }
 
-  noteRestart(restarts: Restarts = this.#state.newRestarts()): Restarts {
-    restarts.aborted(this.#state.context);
+  recordCacheMiss(restarts: RestartTracker = this.#state.newRestartTracker()): RestartTracker {
+    restarts.recordAbort(this.#state.context);
     return restarts;
   }
 
@@ -82,7 +74,7 @@ export class ShardReader implements StateReader {
     seed: number,
     slices: SlicedRead | undefined,
     isLinearizable: boolean,
-  ): Reply | typeof CACHE_MISS {
+  ): Reply | typeof ABORTED {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
     context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
@@ -94,38 +86,38 @@ export class ShardReader implements StateReader {
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     const isShort = workMax < context.limits.workBytesMax;
-    if (isShort) context.shorten(workMax);
-    const locks = isLinearizable ? this.#state.participant.held?.reads.begin() : undefined;
+    if (isShort) context.limitWork(workMax);
+    const locks = isLinearizable ? this.#state.participant.lockingBatch?.reads.begin() : undefined;
     context.locks = locks;
     context.slices = slices;
     scripts.begin(true);
-    slices?.begin(context, scripts);
-    context.reports.beginRead(context);
-    const reply = runCommand(spec, context, databases.storedSlotOf(slot), args);
+    slices?.beginSlice(context, scripts);
+    context.notifier.beginRead(context);
+    const reply = runCommand(spec, context, databases.physicalSlotOf(slot), args);
     if (locks?.mustWait(context.hasSeenExpiry) === true) {
-      this.locked = true;
-      this.stopped = false;
-      return CACHE_MISS;
+      this.isBlockedByLock = true;
+      this.wasPreempted = false;
+      return ABORTED;
     }
-    if (reply !== CACHE_MISS) return reply;
-    if (slices?.isStopped === true) slices.end(scripts);
-    this.stopped = slices?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
-    return this.stopped ? reply : context.outcomeOfAbort();
+    if (reply !== ABORTED) return reply;
+    if (slices?.isSuspended === true) slices.suspend(scripts);
+    this.wasPreempted = slices?.isSuspended ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
+    return this.wasPreempted ? reply : context.outcomeOfAbort();
   }
 
-  #fetch(bytes: Uint8Array): Reply | typeof CACHE_MISS {
+  #fetch(bytes: Uint8Array): Reply | typeof ABORTED {
     const { context, limits, scripts } = this.#state;
     context.begin(limits);
     scripts.begin(true);
-    this.stopped = false;
+    this.wasPreempted = false;
     return withDecoded(FETCH_CODEC, bytes, (fetch) => new FetchRun(this.#state).run(fetch));
   }
 
-  commit(): void {
+  completeRead(): void {
     const { statistics, context, scripts, onScriptEffect } = this.#state;
-    statistics.hits += context.found;
-    statistics.misses += context.missed;
-    context.reports.send(context);
+    statistics.hits += context.keyHits;
+    statistics.misses += context.keyMisses;
+    context.notifier.send(context);
     if (scripts.ran) for (const effect of scripts.effects) onScriptEffect?.(effect);
   }
 
@@ -136,7 +128,7 @@ export class ShardReader implements StateReader {
     for (const one of spec.commandsIn?.(args) ?? []) {
       if (readsUnknownKeys(one.spec) || one.database !== undefined) return true;
     }
-    const stored = databases.storedSlotOf(slot);
+    const stored = databases.physicalSlotOf(slot);
     return keysOf(spec, args).some((key) => {
       const row = keyspace.metadata(slotFor(stored, key), key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.

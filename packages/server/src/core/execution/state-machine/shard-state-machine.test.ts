@@ -57,12 +57,12 @@ class World {
   /** One command as an entry of its own. */
   apply(opcode: number, sequence: number | undefined, session: number, ...args: (string | Uint8Array)[]): Reply {
     const encoder = new EntryEncoder();
-    const origin =
+    const sessionHeader =
       sequence === undefined ? undefined : { session, sequence, ackedBelow: 1, isFromClient: this.isFromClient };
     encoder.add(
       opcode,
       SLOT,
-      origin,
+      sessionHeader,
       args.map((arg) => (typeof arg === "string" ? utf8Bytes(arg) : arg)),
     );
     this.#index += 1;

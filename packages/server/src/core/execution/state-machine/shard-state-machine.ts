@@ -9,18 +9,18 @@ import {
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
-import { CACHE_MISS, type CommandSpec, type Reply } from "../commands/index.ts";
+import type { Keyspace, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
+import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
-import type { SnapshotStep } from "./cluster-snapshot-format.ts";
+import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
 import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
-import { type CommandView, EntryDecoder } from "./entry.ts";
+import { type DecodedCommand, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
 import { ClusterSnapshotFeature } from "./features/cluster-snapshots.ts";
 import { databaseFeature } from "./features/databases.ts";
@@ -36,25 +36,25 @@ import { SessionFeature } from "./features/sessions.ts";
 import { SlotMoveFeature } from "./features/slot-moves.ts";
 import { StagingFeature } from "./features/staging.ts";
 import { byOpcode } from "./internal-commands.ts";
-import { KeyReports } from "./key-reports.ts";
-import type { KeyWatch } from "./key-watch.ts";
+import { KeyNotifier } from "./key-reports.ts";
+import type { ReadyKeyTracker } from "./key-watch.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
-import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
+import { APPLY_CLOCK_CHECK_BYTES, COMMAND_BASE_WORK_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
 import { SlotOwnership } from "./moves/ownership.ts";
 import { type SlotSource } from "./moves/source.ts";
 import { Opcode } from "./opcodes.ts";
 import { Prefetcher } from "./prefetcher.ts";
-import { Restarts } from "./restarts.ts";
+import { RestartTracker } from "./restarts.ts";
 import { RowContext } from "./row-context.ts";
-import { ShardKeyspace } from "./shard-keyspace.ts";
+import { ShardKeyspaceView } from "./shard-keyspace.ts";
 import { ShardLibraries } from "./shard-libraries.ts";
 import { ShardReader } from "./shard-reader.ts";
-import { HeldBatch } from "./two-phase/held-batch.ts";
+import { LockingBatch } from "./two-phase/held-batch.ts";
 import { ParticipantState } from "./two-phase/participant-state.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
 
-const NO_ROWS: readonly RowNeed[] = [];
+const NO_ROWS: readonly RowToFetch[] = [];
 const NO_ENTRY = 0 as Index;
 
 type CommandOf = (opcode: number) => CommandSpec | undefined;
@@ -117,15 +117,15 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
  * in its place.
  *
  * Commands work on rows (the storage engine's records) in the replica's `Keyspace`. A command that needs a row that is
- * not in memory returns CACHE_MISS without effect, and runs again when the row has been fetched.
+ * not in memory returns ABORTED without effect, and runs again when the row has been fetched.
  */
 export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
-  keysNeeded: number | undefined;
+  missingKeyList: number | undefined;
   readonly #state: CommandState;
-  readonly #commands: CommandOf;
+  readonly #commandOf: CommandOf;
   readonly #features: Features;
   readonly #guards: readonly CommandGuard[];
   readonly #runner: CommandRunner;
@@ -133,10 +133,10 @@ export class ShardStateMachine implements StateMachine {
   /** Holds the next command of the open entry (`#open`). */
   readonly #decoder: EntryDecoder = new EntryDecoder();
   /** The entry that has been partly applied. */
-  #open: Index = NO_ENTRY;
+  #openIndex: Index = NO_ENTRY;
   #hasNextCommand = false;
   /** Set from the time that a cache miss aborts the next command until that command completes. */
-  #restarts: Restarts | undefined;
+  #restarts: RestartTracker | undefined;
 
   /**
    * Loads the state from the system rows, which hold the shard's metadata, such as its applied index and its sessions.
@@ -182,25 +182,28 @@ export class ShardStateMachine implements StateMachine {
       context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
       limits: limits.command ?? COMMAND_LIMITS,
       ownership,
-      participant: new ParticipantState(keyspace, (id) => new HeldBatch(id, databases, (bytes) => env.latin1(bytes))),
+      participant: new ParticipantState(
+        keyspace,
+        (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes)),
+      ),
       readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
       scripts,
       texts,
       libraries: new StoredLibraries(keyspace),
       onScriptEffect: dependencies?.onEffect,
       statistics,
-      newRestarts: () => new Restarts(env, limits.waitFromWorkBytes),
+      newRestartTracker: () => new RestartTracker(env, limits.waitFromWorkBytes),
       prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
     };
     if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
     this.#state.context.pages.ownership = ownership;
-    this.#state.context.reports = new KeyReports(dependencies?.events);
-    this.#commands = commands;
+    this.#state.context.notifier = new KeyNotifier(dependencies?.events);
+    this.#commandOf = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
-    this.keyspace = new ShardKeyspace(keyspace, counts, databases);
+    this.keyspace = new ShardKeyspaceView(keyspace, counts, databases);
     this.reads = new ShardReader(this.#state);
   }
 
@@ -208,8 +211,8 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.level.current;
   }
 
-  get heldBatch(): HeldBatch | undefined {
-    return this.#state.participant.held;
+  get lockingBatch(): LockingBatch | undefined {
+    return this.#state.participant.lockingBatch;
   }
 
   get allowsLeases(): boolean {
@@ -238,50 +241,50 @@ export class ShardStateMachine implements StateMachine {
     return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasMoved;
   }
 
-  watchKeys(watch: KeyWatch | undefined): void {
-    this.#state.context.watch = watch;
+  trackReadyKeys(watch: ReadyKeyTracker | undefined): void {
+    this.#state.context.readyKeys = watch;
   }
 
-  takeSnapshotSteps(): readonly SnapshotStep[] {
+  takeClusterSnapshotSteps(): readonly ClusterSnapshotStep[] {
     return this.#features.snapshots.takeSteps();
   }
 
   observeChanges(observer: ChangeObserver | undefined): void {
-    this.#state.context.reports.observer = observer;
+    this.#state.context.notifier.observer = observer;
   }
 
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[] {
     return this.#features.all.flatMap((feature) => feature.leaderJobs?.(node, replica) ?? []);
   }
 
-  rowsToPrefetch(entry: Entry): RowNeed[] {
-    return this.#state.prefetcher.rowsOf(entry.data, this.#where(entry));
+  rowsToPrefetch(entry: Entry): RowToFetch[] {
+    return this.#state.prefetcher.rowsOf(entry.data, this.#locationOf(entry));
   }
 
-  takeKeys(database: number, keys: readonly FoundKey[]): void {
-    this.keysNeeded = undefined;
+  provideKeyList(database: number, keys: readonly ScannedKey[]): void {
+    this.missingKeyList = undefined;
     this.#state.context.keyLists.set(database, keys);
   }
 
-  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined {
+  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): readonly RowToFetch[] | undefined {
     const { applied, context } = this.#state;
-    if (this.#open !== entry.index) this.#openEntry(entry);
-    context.reports.isProposer = replies !== undefined;
-    this.#runner.transactions.pause = pause;
+    if (this.#openIndex !== entry.index) this.#openEntry(entry);
+    context.notifier.isProposer = replies !== undefined;
+    this.#runner.transactions.shouldYield = shouldYield;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
     // Applying an entry can pause, and reads use the same context during the pause. The context is therefore set up
     // again each time the entry continues.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {
-      this.#runner.level1.scanEntry(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
-      if (context.missing.length > 0) return context.missing;
+      this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
+      if (context.missingRows.length > 0) return context.missingRows;
     }
     for (const feature of this.#features.all) feature.beginEntry?.(nowMs);
-    const missing = this.#applyCommands(entry, nowMs, replies, pause);
+    const missing = this.#applyCommands(entry, nowMs, replies, shouldYield);
     this.#countExpired(replies);
     if (missing !== undefined) return missing;
-    this.#open = NO_ENTRY;
+    this.#openIndex = NO_ENTRY;
     applied.logTimeMs = nowMs;
     applied.advance(entry.index, entry.term);
     for (const feature of this.#features.all) feature.endEntry?.();
@@ -291,10 +294,10 @@ export class ShardStateMachine implements StateMachine {
   /** Skips the commands that were applied before a restart or a snapshot. */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
-    decoder.open(entry.data, this.#where(entry));
+    decoder.open(entry.data, this.#locationOf(entry));
     for (let left = this.applied.commandsApplied; left > 0; left -= 1) decoder.next();
     this.#hasNextCommand = decoder.next();
-    this.#open = entry.index;
+    this.#openIndex = entry.index;
   }
 
   /** Applies the remaining commands of the open entry. The result has the same meaning as that of `apply`. */
@@ -302,31 +305,32 @@ export class ShardStateMachine implements StateMachine {
     entry: Entry,
     nowMs: number,
     replies: ReplySink | undefined,
-    pause?: () => boolean,
-  ): readonly RowNeed[] | undefined {
+    shouldYield?: () => boolean,
+  ): readonly RowToFetch[] | undefined {
     const { applied, context, prefetcher } = this.#state;
     const decoder = this.#decoder;
     const runner = this.#runner;
     const { staging } = this.#features;
     for (let prefetched = 0; this.#hasNextCommand; prefetched -= 1) {
       if (prefetched <= 0) prefetched = prefetcher.warmCpuCacheForEntry(decoder);
-      if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
-      if (context.reports.observer !== undefined) context.reports.writer = this.#nextWriter(replies);
-      const reply = this.#attempt(decoder.command, entry);
-      if (reply === CACHE_MISS) {
+      if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);
+      if (context.notifier.observer !== undefined) context.notifier.writer = this.#nextWriter(replies);
+      const reply = this.#runAndTrackRestarts(decoder.command, entry);
+      if (reply === ABORTED) {
         if (runner.transactions.isSuspended) return NO_ROWS;
-        this.keysNeeded = context.keysNeeded;
-        return prefetcher.addFollowing(decoder, context.missing);
+        this.missingKeyList = context.missingKeyList;
+        return prefetcher.addFollowing(decoder, context.missingRows);
       }
       if (context.keyLists.size > 0) context.keyLists.clear();
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
-      if (context.watch?.isHit === true) this.#wakeBlockedClients(context.watch, decoder.command, replies);
+      if (context.readyKeys?.hasReadyKeys === true)
+        this.#wakeBlockedClients(context.readyKeys, decoder.command, replies);
       staging.commandDone();
       this.#hasNextCommand = decoder.next();
       if (runner.workBytes < this.#clockCheckBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;
-      if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
+      if (context.level !== LEVEL_1 && shouldYield?.() === true) return NO_ROWS;
     }
     return undefined;
   }
@@ -345,56 +349,58 @@ export class ShardStateMachine implements StateMachine {
    * Runs a command. If an earlier run was aborted by a cache miss, this run may read missing rows synchronously from
    * the storage engine.
    */
-  #attempt(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
+  #runAndTrackRestarts(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const reply =
-      this.#restarts === undefined ? this.#runGuarded(command, entry) : this.#rerun(command, entry, this.#restarts);
-    if (reply !== CACHE_MISS) this.#restarts = undefined;
+      this.#restarts === undefined
+        ? this.#runWithGuards(command, entry)
+        : this.#runRestarted(command, entry, this.#restarts);
+    if (reply !== ABORTED) this.#restarts = undefined;
     else if (!this.#runner.transactions.isSuspended) {
-      this.#restarts ??= this.#state.newRestarts();
-      this.#restarts.aborted(this.#state.context);
+      this.#restarts ??= this.#state.newRestartTracker();
+      this.#restarts.recordAbort(this.#state.context);
     }
     return reply;
   }
 
-  #rerun(command: CommandView, entry: Entry, restarts: Restarts): Reply | typeof CACHE_MISS {
+  #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) restarts.beginRun();
-    keyspace.waitForRows?.(restarts.waitIn(context));
+    keyspace.allowBlockingReads?.(restarts.rowWaitFor(context));
     try {
-      return this.#runGuarded(command, entry);
+      return this.#runWithGuards(command, entry);
     } finally {
-      keyspace.waitForRows?.(undefined);
+      keyspace.allowBlockingReads?.(undefined);
     }
   }
 
-  #runGuarded(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
+  #runWithGuards(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const guards = this.#guards;
     let passed = 0;
-    let reply: Reply | typeof CACHE_MISS | undefined;
+    let reply: Reply | typeof ABORTED | undefined;
     for (; passed < guards.length; passed += 1) {
       reply = (guards[passed] as CommandGuard).before(command);
       if (reply !== undefined) break;
     }
-    reply ??= this.#run(command, entry);
-    if (reply === CACHE_MISS) return reply;
+    reply ??= this.#dispatch(command, entry);
+    if (reply === ABORTED) return reply;
     for (passed -= 1; passed >= 0; passed -= 1) (guards[passed] as CommandGuard).after(command, reply);
     return reply;
   }
 
-  #run(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
+  #dispatch(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const position = this.applied.commandsApplied;
-    this.#runner.workBytes += APPLY_COMMAND_BYTES;
+    this.#runner.workBytes += COMMAND_BASE_WORK_BYTES;
     const operation = this.#features.operationOf(command.opcode);
     if (operation !== undefined) return operation(command, entry.index * LSNS_PER_ENTRY + position);
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 
   /** Serving blocked clients may run reads, which change the shared context, so the context is restored afterwards. */
-  #wakeBlockedClients(watch: KeyWatch, { opcode }: CommandView, replies: ReplySink | undefined): void {
+  #wakeBlockedClients(watch: ReadyKeyTracker, { opcode }: DecodedCommand, replies: ReplySink | undefined): void {
     const { context } = this.#state;
     const { nowMs, level } = context;
     this.#countExpired(replies);
-    watch.serveBlocked(this.#commands(opcode)?.blocks !== undefined);
+    watch.serveBlocked(this.#commandOf(opcode)?.blocks !== undefined);
     context.setClock(nowMs, nowMs);
     context.level = level;
   }
@@ -405,7 +411,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /** Called when a flush begins. Writes the in-memory metadata to the system rows, so that the flush includes it. */
-  freeze(): void {
+  saveSystemRows(): void {
     const { keyspace, counts } = this.#state;
     const put = (name: string, bytes: Uint8Array): void => keyspace.putSystem(name, bytes);
     const rows = { put, remove: (name: string): void => keyspace.deleteSystem(name) };
@@ -416,12 +422,12 @@ export class ShardStateMachine implements StateMachine {
 
   /** An unknown command stops the replica. Skipping it would make this replica differ from those that know it. */
   #specOf(opcode: number, entry: Entry): RunnableSpec {
-    const spec = this.#commands(opcode);
+    const spec = this.#commandOf(opcode);
     if (spec?.run !== undefined) return spec as RunnableSpec;
-    throw new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#where(entry)}: unknown command ${opcode}.`);
+    throw new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#locationOf(entry)}: unknown command ${opcode}.`);
   }
 
-  #where(entry: Entry): string {
+  #locationOf(entry: Entry): string {
     return `shard ${this.#state.keyspace.group}, index ${entry.index}`;
   }
 }

@@ -1,7 +1,7 @@
-import { mark, type Slot } from "../../base/index.ts";
-import type { RowNeed } from "../../storage/store/index.ts";
+import { coverageProbe, type Slot } from "../../base/index.ts";
+import type { RowToFetch } from "../../storage/store/index.ts";
 import {
-  type CACHE_MISS,
+  type ABORTED,
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
@@ -14,21 +14,21 @@ import {
 import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
 
 /** What a command has used of its limits, and which rows it has missed. */
-export interface Usage {
+export interface RunState {
   awaitsLogTime: boolean;
-  found: number;
-  missed: number;
-  missing: RowNeed[];
-  keysNeeded: number | undefined;
+  keyHits: number;
+  keyMisses: number;
+  missingRows: RowToFetch[];
+  missingKeyList: number | undefined;
   rowsLeft: number;
   valuesLeft: number;
   workLeft: number;
-  large: Set<string>;
+  chargedValues: Set<string>;
 }
 
 /** The context of a command that can be suspended between time slices. */
-export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
-  readonly pages: CollectionPages & { numbersTaken: readonly [number, number] };
+export interface SlicedContext extends Omit<CommandContext, "workLeft">, RunState {
+  readonly pages: CollectionPages & { generatorState: readonly [number, number] };
   slices: SlicedTransaction | undefined;
   /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
   areCached(changes: Iterable<RowChange>): boolean;
@@ -42,64 +42,84 @@ export abstract class SlicedTransaction implements TransactionSlices {
   progress: TransactionProgress | undefined;
   steps: TransactionSlices["steps"];
   /** The last time slice ended before the transaction did. */
-  isStopped = false;
+  isSuspended = false;
   protected context: SlicedContext | undefined;
-  #taken: Usage | undefined;
-  #numbersTaken: readonly [number, number] = [0, 0];
+  #savedRun: RunState | undefined;
+  #savedGenerators: readonly [number, number] = [0, 0];
   #scripts: ScriptProgress | undefined;
 
   /** Begins the next time slice and restores what the earlier ones have used. */
-  begin(context: SlicedContext, scripts: ShardScripts): void {
+  beginSlice(context: SlicedContext, scripts: ShardScripts): void {
     this.context = context;
-    this.isStopped = false;
-    if (this.#taken !== undefined) {
-      Object.assign(context, this.#taken);
-      context.pages.numbersTaken = this.#numbersTaken;
+    this.isSuspended = false;
+    if (this.#savedRun !== undefined) {
+      Object.assign(context, this.#savedRun);
+      context.pages.generatorState = this.#savedGenerators;
       scripts.resume(this.#scripts as ScriptProgress);
     }
-    this.turn(context.workLeft);
+    this.startCounting(context.workLeft);
   }
 
   /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
-  end(scripts: ShardScripts): void {
+  suspend(scripts: ShardScripts): void {
     const context = this.context as SlicedContext;
-    const { awaitsLogTime, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large } = context;
-    this.#taken = { awaitsLogTime, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
-    context.missing = [];
-    context.large = new Set();
-    this.#numbersTaken = context.pages.numbersTaken;
+    const {
+      awaitsLogTime,
+      keyHits,
+      keyMisses,
+      missingRows,
+      missingKeyList,
+      rowsLeft,
+      valuesLeft,
+      workLeft,
+      chargedValues,
+    } = context;
+    this.#savedRun = {
+      awaitsLogTime,
+      keyHits,
+      keyMisses,
+      missingRows,
+      missingKeyList,
+      rowsLeft,
+      valuesLeft,
+      workLeft,
+      chargedValues,
+    };
+    context.missingRows = [];
+    context.chargedValues = new Set();
+    this.#savedGenerators = context.pages.generatorState;
     this.#scripts = scripts.pause();
   }
 
-  stop(workLeft: number): boolean {
-    this.isStopped = this.isOver(workLeft);
-    return this.isStopped;
+  shouldSuspend(workLeft: number): boolean {
+    this.isSuspended = this.isSliceOver(workLeft);
+    return this.isSuspended;
   }
 
   /** Rows that were in memory in earlier slices may have been evicted since. */
-  mayChange(changes: Iterable<RowChange>): boolean {
-    return this.#taken === undefined || (this.context as SlicedContext).areCached(changes);
+  mayCommit(changes: Iterable<RowChange>): boolean {
+    return this.#savedRun === undefined || (this.context as SlicedContext).areCached(changes);
   }
 
-  protected abstract turn(workLeft: number): void;
-  protected abstract isOver(workLeft: number): boolean;
+  protected abstract startCounting(workLeft: number): void;
+  protected abstract isSliceOver(workLeft: number): boolean;
 }
 
 /** A read-only transaction. Each of its time slices ends after a fixed amount of charged work. */
 export class SlicedRead extends SlicedTransaction {
-  readonly #iterationBytes: number;
+  readonly #sliceBytes: number;
   #workLeftMin = 0;
 
-  constructor(iterationBytes: number) {
+  constructor(sliceBytes: number) {
     super();
-    this.#iterationBytes = iterationBytes;
+    this.#sliceBytes = sliceBytes;
   }
 
-  protected turn(workLeft: number): void {
-    this.#workLeftMin = workLeft - this.#iterationBytes;
+  protected startCounting(workLeft: number): void {
+    this.#workLeftMin = workLeft - this.#sliceBytes;
   }
 
-  protected isOver(workLeft: number): boolean {
+  protected isSliceOver(workLeft: number): boolean {
     return workLeft <= this.#workLeftMin;
   }
 }
@@ -110,31 +130,31 @@ export class SlicedRead extends SlicedTransaction {
  */
 class SlicedWrite extends SlicedTransaction {
   readonly #clockCheckBytes: number;
-  readonly #pause: () => boolean;
+  readonly #shouldYield: () => boolean;
   #clockCheckBelow = 0;
 
-  constructor(clockCheckBytes: number, pause: () => boolean) {
+  constructor(clockCheckBytes: number, shouldYield: () => boolean) {
     super();
     this.#clockCheckBytes = clockCheckBytes;
-    this.#pause = pause;
+    this.#shouldYield = shouldYield;
   }
 
-  protected turn(workLeft: number): void {
+  protected startCounting(workLeft: number): void {
     this.#clockCheckBelow = workLeft - this.#clockCheckBytes;
   }
 
   /** Every slice does some work before it can end. Otherwise the transaction might never finish. */
-  protected isOver(workLeft: number): boolean {
+  protected isSliceOver(workLeft: number): boolean {
     if (workLeft >= this.#clockCheckBelow) return false;
     this.#clockCheckBelow = workLeft - this.#clockCheckBytes;
-    return this.#pause();
+    return this.#shouldYield();
   }
 }
 
 /** Runs the transactions of entries, and their commands with `runsInSlices`, in time slices. */
 export class TransactionSlicer {
   /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
-  pause: (() => boolean) | undefined;
+  shouldYield: (() => boolean) | undefined;
   readonly #context: SlicedContext;
   readonly #scripts: ShardScripts;
   readonly #clockCheckBytes: number;
@@ -152,17 +172,17 @@ export class TransactionSlicer {
     return this.#slices !== undefined;
   }
 
-  run(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+  run(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
     const context = this.#context;
-    if (this.pause === undefined) return runCommand(spec, context, slot, args);
-    const slices = this.#slices ?? new SlicedWrite(this.#clockCheckBytes, this.pause);
+    if (this.shouldYield === undefined) return runCommand(spec, context, slot, args);
+    const slices = this.#slices ?? new SlicedWrite(this.#clockCheckBytes, this.shouldYield);
     this.#slices = undefined;
     context.slices = slices;
-    slices.begin(context, this.#scripts);
+    slices.beginSlice(context, this.#scripts);
     const reply = runCommand(spec, context, slot, args);
-    if (!slices.isStopped) return reply;
-    mark("state machine: transaction yields");
-    slices.end(this.#scripts);
+    if (!slices.isSuspended) return reply;
+    coverageProbe("state machine: transaction yields");
+    slices.suspend(this.#scripts);
     this.#slices = slices;
     return reply;
   }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import type { RangeResult } from "../../env/index.ts";
-import { keyspaceStart } from "../../storage/store/layout.ts";
+import { prefixStart } from "../../storage/store/layout.ts";
 import { commandByName } from "../commands/index.ts";
 import type { Command } from "../commands/testing/random-commands.ts";
 import { anyOnStreams } from "../commands/testing/random-streams.ts";
@@ -14,7 +14,7 @@ import { Entries, isAdmitted, Replica } from "./testing/replica.ts";
 function bytesOf(replica: Replica): Map<string, string> {
   replica.flush();
   const { world, keyspace } = replica;
-  const [from, to] = [0, 1].map((more) => keyspaceStart(keyspace.id + more)) as [Uint8Array, Uint8Array];
+  const [from, to] = [0, 1].map((more) => prefixStart(keyspace.prefix + more)) as [Uint8Array, Uint8Array];
   const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: true };
   const { rows } = world.get<RangeResult>((done) => world.engine.range(all, done));
   return new Map(rows.map(([key, value]) => [latin1(key), latin1(value as Uint8Array)]));

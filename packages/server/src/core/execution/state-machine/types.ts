@@ -1,21 +1,21 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
+import type { RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
-import type { CACHE_MISS, CommandSpec, Reply } from "../commands/index.ts";
+import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ChangeObserver, WriterId } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
-import type { SnapshotStep } from "./cluster-snapshot-format.ts";
+import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import { type Decisions } from "./features/decisions.ts";
-import type { KeyWatch } from "./key-watch.ts";
+import type { ReadyKeyTracker } from "./key-watch.ts";
 import { type SlotSource } from "./moves/source.ts";
-import type { Restarts } from "./restarts.ts";
+import type { RestartTracker } from "./restarts.ts";
 import type { SessionLimits } from "./sessions.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
-import { type HeldBatch } from "./two-phase/held-batch.ts";
+import { type LockingBatch } from "./two-phase/held-batch.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
@@ -82,7 +82,7 @@ export interface KeyspaceView {
 export interface StateReader {
   /**
    * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and
-   * must be the same for every attempt. The result is CACHE_MISS if rows are `missing`, or if the read was `stopped`
+   * must be the same for every attempt. The result is ABORTED if rows are `missing`, or if the read was `stopped`
    * or `locked`.
    */
   run(
@@ -93,20 +93,20 @@ export interface StateReader {
     workMax: number,
     seed: number,
     slices?: SlicedRead,
-    restarts?: Restarts,
+    restarts?: RestartTracker,
     isLinearizable?: boolean,
-  ): Reply | typeof CACHE_MISS;
+  ): Reply | typeof ABORTED;
   /**
-   * The last read was linearizable and has met keys that `heldBatch` has locked. It must run again when that has
+   * The last read was linearizable and has met keys that `lockingBatch` has locked. It must run again when that has
    * finished.
    */
-  readonly locked: boolean;
+  readonly isBlockedByLock: boolean;
   /** Call when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
-  noteRestart?(restarts: Restarts | undefined): Restarts;
+  recordCacheMiss?(restarts: RestartTracker | undefined): RestartTracker;
   /** The rows that the last read needs and that are not in memory. */
-  readonly missing: readonly RowNeed[];
+  readonly missingRows: readonly RowToFetch[];
   /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `slices`. */
-  readonly stopped: boolean;
+  readonly wasPreempted: boolean;
   /**
    * The last read met a key that has expired by the leader's clock but not by log time. The caller must hold the reply
    * back until log time has passed the expiry. Otherwise a later leader with a slower clock could show the key again.
@@ -116,7 +116,7 @@ export interface StateReader {
    * The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side
    * effects.
    */
-  commit(): void;
+  completeRead(): void;
   /** Whether the read's reply may have changed since `applied.lsn` had the value `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
@@ -131,7 +131,7 @@ export interface StateMachine {
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
   /** The batch of the coordinator that holds locks in this shard. */
-  readonly heldBatch?: HeldBatch | undefined;
+  readonly lockingBatch?: LockingBatch | undefined;
   /** The commit records. Only the coordinator's group stores them. */
   readonly decisions?: Decisions;
   readonly slotSource?: SlotSource;
@@ -147,26 +147,26 @@ export interface StateMachine {
    *
    * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
    */
-  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
+  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): readonly RowToFetch[] | undefined;
   /**
    * Set if the next command also needs all keys of a database. The value is the number that the store uses for the
    * database. The caller must read the keys and pass them to `takeKeys`.
    */
-  readonly keysNeeded: number | undefined;
+  readonly missingKeyList: number | undefined;
   /**
    * The keys must be those of the present state. They are forgotten when the command is done. The caller may stop
    * reading keys once they exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
    */
-  takeKeys(database: number, keys: readonly FoundKey[]): void;
+  provideKeyList(database: number, keys: readonly ScannedKey[]): void;
   /**
    * A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply`
    * does.
    */
-  rowsToPrefetch(entry: Entry): RowNeed[];
+  rowsToPrefetch(entry: Entry): RowToFetch[];
   /** Call this after each entry. It returns what the entry asks of the replica's pins for cluster snapshots. */
-  takeSnapshotSteps?(): readonly SnapshotStep[];
+  takeClusterSnapshotSteps?(): readonly ClusterSnapshotStep[];
   /** Reports written keys to `watch` from now on, instead of to the previous one. */
-  watchKeys(watch: KeyWatch | undefined): void;
+  trackReadyKeys(watch: ReadyKeyTracker | undefined): void;
   /** Reports changed keys to `observer` from now on, instead of to the previous one. */
   observeChanges?(observer: ChangeObserver | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */
@@ -175,5 +175,5 @@ export interface StateMachine {
    * Writes the system rows (applied position, sessions, key counts) for the current state, because a flush is about to
    * begin.
    */
-  freeze(): void;
+  saveSystemRows(): void;
 }

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
-import { keyspaceStart, RowClass } from "../../storage/store/layout.ts";
+import { prefixStart, RowClass } from "../../storage/store/layout.ts";
 import { commandByName } from "../commands/index.ts";
 import { KEYS } from "../commands/testing/random-commands.ts";
 import { anyOnStreams } from "../commands/testing/random-streams.ts";
@@ -182,7 +182,7 @@ test("corruption in a shard without keys counts as corrupt rows while pages awai
   replica.flush();
   expect(replica.machine.keyspace.keys).toBe(0);
   const { world, keyspace } = replica;
-  const [from, to] = [0, 1].map((more) => latin1(keyspaceStart(keyspace.id + more))) as [string, string];
+  const [from, to] = [0, 1].map((more) => latin1(prefixStart(keyspace.prefix + more))) as [string, string];
   world.engine.damage(from, to);
   log.add("clear");
   expect(() => {

@@ -19,19 +19,19 @@ import { KeylessStateMachine } from "./keyless-state-machine.ts";
 const KEPT_ROW = "kept";
 
 /**
- * Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`.
+ * Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `walKeptAfter`.
  */
 export function putVoteOnlyRows(
   keyspace: Keyspace,
   position: AppliedPosition,
   confState: ConfState,
   logTimeMs: number,
-  keptAfter: Index,
+  walKeptAfter: Index,
 ): void {
   // The other system rows describe the discarded data.
   for (const name of keyspace.systemNames("")) if (name !== "damage") keyspace.deleteSystem(name);
   const kept = new ByteWriter(8);
-  kept.u64(keptAfter);
+  kept.u64(walKeptAfter);
   keyspace.putSystem(KEPT_ROW, kept.copy());
   new AppliedState(encodeApplied(position.index, position.term, logTimeMs, confState)).write((name, bytes) =>
     keyspace.putSystem(name, bytes),
@@ -39,7 +39,7 @@ export function putVoteOnlyRows(
 }
 
 /** Returns undefined if the rows have been discarded but the vote-only state has not been written yet. */
-export function keptAfter(keyspace: Keyspace): Index | undefined {
+export function walKeptAfter(keyspace: Keyspace): Index | undefined {
   const row = keyspace.system(KEPT_ROW);
   return row === undefined ? undefined : index(new ByteReader(row).u64());
 }
@@ -62,7 +62,7 @@ export class VoteOnlyStateMachine extends KeylessStateMachine {
     this.applied.advance(entry.index, entry.term);
   }
 
-  freeze(): void {
+  saveSystemRows(): void {
     this.applied.write((name, bytes) => this.#keyspace.putSystem(name, bytes));
   }
 

@@ -1,4 +1,4 @@
-import { hashSlotOf, mark, type NodeId, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
+import { coverageProbe, hashSlotOf, type NodeId, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
 import type { CurrentMap } from "../../replication/cluster/index.ts";
@@ -94,7 +94,7 @@ export class ChangeReceiver implements KeyChanges {
       return;
     if (known?.stream === stream && known.slots.length === slots.length) {
       known.polledMs = Math.max(known.polledMs, polledMs);
-      if (sequence > known.sequence) this.#skipTo(known, sequence);
+      if (sequence > known.sequence) this.#onGap(known, sequence);
       return;
     }
     this.#feeds.set(from, { stream, sequence, polledMs, slots });
@@ -103,8 +103,8 @@ export class ChangeReceiver implements KeyChanges {
 
   onBatch(from: NodeId, { stream, sequence, isAllChanged, keys }: ChangeBatch): void {
     const known = this.#feeds.get(from);
-    if (known !== undefined && stream > known.stream) this.#end(known);
-    else if (known?.stream === stream && sequence > known.sequence + 1) this.#skipTo(known, sequence);
+    if (known !== undefined && stream > known.stream) this.#endFeed(known);
+    else if (known?.stream === stream && sequence > known.sequence + 1) this.#onGap(known, sequence);
     else if (known?.stream === stream) known.sequence = Math.max(known.sequence, sequence);
     if (isAllChanged) this.#listener?.allChanged();
     if (keys.length > 0) this.#listener?.changed(keys);
@@ -112,29 +112,29 @@ export class ChangeReceiver implements KeyChanges {
 
   onLinkDown(node: NodeId): void {
     const known = this.#feeds.get(node);
-    if (known !== undefined) this.#end(known);
+    if (known !== undefined) this.#endFeed(known);
     // The node's next process has another range of stream numbers.
     this.#feeds.delete(node);
   }
 
   tick(): void {
-    for (const feed of this.#feeds.values()) if (this.#isOverdue(feed.polledMs)) this.#end(feed);
+    for (const feed of this.#feeds.values()) if (this.#isOverdue(feed.polledMs)) this.#endFeed(feed);
   }
 
   #isOverdue(polledMs: number): boolean {
     return this.#deps.env.monotonicMs() - polledMs > FEED_SILENCE_MS;
   }
 
-  #end(feed: Feed): void {
+  #endFeed(feed: Feed): void {
     if (feed.slots.length === 0) return;
-    mark("tracking: feed ended");
+    coverageProbe("tracking: feed ended");
     feed.slots = [];
     this.#changeCoverage();
   }
 
   /** Messages are missing. */
-  #skipTo(feed: Feed, sequence: number): void {
-    mark("tracking: gap in a feed");
+  #onGap(feed: Feed, sequence: number): void {
+    coverageProbe("tracking: gap in a feed");
     feed.sequence = sequence;
     this.#listener?.lost();
   }

@@ -1,4 +1,4 @@
-import { type GroupId, keyOfMapKey, mapKeyOf, mark, type NodeId, type SlotRange } from "../../base/index.ts";
+import { coverageProbe, type GroupId, keyOfMapKey, mapKeyOf, type NodeId, type SlotRange } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   type ChangeObserver,
@@ -9,7 +9,7 @@ import {
 import { type KeyChangeMessage, MessageTag } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import { FEED_SILENCE_MS } from "./change-receiver.ts";
-import { ITEM_BYTES, inMessages, QUEUED_BYTES_MAX } from "./limits.ts";
+import { ITEM_BYTES, QUEUED_BYTES_MAX, splitIntoMessages } from "./limits.ts";
 
 /** A node that has not polled for this long gets no more changes. It has given them up before. */
 const SUBSCRIPTION_MS: number = 2 * FEED_SILENCE_MS;
@@ -64,13 +64,13 @@ export class ChangeSender implements ChangeObserver {
   onPoll(from: NodeId, polledMs: number): void {
     this.#subscribers.set(from, { polledMs, heardMs: this.#deps.env.monotonicMs() });
     this.#sendChanges();
-    if (!this.#followLeaders()) this.#sendStatus(from, polledMs);
+    if (!this.#updateSources()) this.#sendStatus(from, polledMs);
   }
 
   endIteration(): void {
     if (this.#subscribers.size === 0) return;
     this.#sendChanges();
-    this.#followLeaders();
+    this.#updateSources();
   }
 
   tick(nowMs: number): void {
@@ -84,7 +84,7 @@ export class ChangeSender implements ChangeObserver {
     if (this.#pending.size === 0 && !this.#isAllChanged) return;
     // A flush costs less than so many keys.
     const isTooMuch = this.#pendingBytes > QUEUED_BYTES_MAX;
-    if (isTooMuch) mark("tracking: too many changes");
+    if (isTooMuch) coverageProbe("tracking: too many changes");
     const changes = isTooMuch
       ? []
       : Array.from(this.#pending, ([name, writer]) => [keyOfMapKey(name), writer] as const);
@@ -92,7 +92,7 @@ export class ChangeSender implements ChangeObserver {
     this.#pending.clear();
     this.#pendingBytes = 0;
     this.#isAllChanged = false;
-    for (const keys of inMessages(changes, ([key, writer]) => key.length + writer.length)) {
+    for (const keys of splitIntoMessages(changes, ([key, writer]) => key.length + writer.length)) {
       this.#sequence += 1;
       const batch = { stream: this.#stream, sequence: this.#sequence, isAllChanged, keys };
       this.#deps.send(this.#subscribers.keys(), { tag: MessageTag.changes, batch });
@@ -101,12 +101,12 @@ export class ChangeSender implements ChangeObserver {
   }
 
   /** Returns true if it has begun a new stream. */
-  #followLeaders(): boolean {
+  #updateSources(): boolean {
     const sources: Source[] = [];
     for (const { leads, term, stateMachine } of this.#deps.replicas.values()) {
       const owned = leads ? stateMachine.slotSource?.ownership.report.owned : undefined;
       if (owned !== undefined && owned.length > 0)
-        sources.push({ stateMachine, term, owned, leaving: stateMachine.heldBatch?.range });
+        sources.push({ stateMachine, term, owned, leaving: stateMachine.lockingBatch?.range });
     }
     const known = this.#sources;
     if (sources.length === known.length && sources.every((source, at) => isSame(source, known[at] as Source)))

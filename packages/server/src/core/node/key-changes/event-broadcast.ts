@@ -13,12 +13,12 @@ import {
   MessageTag,
   type Published,
 } from "../../replication/messages/index.ts";
-import { inMessages, QUEUED_BYTES_MAX } from "./limits.ts";
+import { QUEUED_BYTES_MAX, splitIntoMessages } from "./limits.ts";
 
 export interface EventBroadcastDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "requestIteration" | "monotonicMs">;
-  readonly links: Pick<PeerLinks, "send" | "flush">;
+  readonly links: Pick<PeerLinks, "send" | "writeQueued">;
   readonly map: { readonly current: ClusterMap; onChange(listener: () => void): void };
   readonly warnings: RateLimitedLog;
   readonly broadcast: { receive(published: Published): void };
@@ -66,14 +66,14 @@ export class EventBroadcast implements EventSink {
       onKeyspaceChannels: this.#setting.includes("K"),
       onKeyeventChannels: this.#setting.includes("E"),
     };
-    const messages = inMessages(this.#pending.flat(), ({ key }) => key.length);
+    const messages = splitIntoMessages(this.#pending.flat(), ({ key }) => key.length);
     this.#pending = [];
     for (const events of messages) {
       const batch = { ...channels, events };
       const bytes = encodeKeyChangeMessage({ tag: MessageTag.keyEvents, events: batch });
       for (const node of map.current.nodes.keys()) if (node !== self) links.send(node, bytes, QUEUED_BYTES_MAX);
       // A link that keeps up must not appear full merely because one iteration has many events.
-      if (messages.length > 1) links.flush();
+      if (messages.length > 1) links.writeQueued();
       this.receive(batch);
     }
   }

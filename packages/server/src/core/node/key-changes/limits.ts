@@ -6,7 +6,7 @@ export const QUEUED_BYTES_MAX: number = 8 * 1024 * 1024;
 export const ITEM_BYTES = 32;
 
 /** Divides items among messages of about the size of a frame. There is always at least one. */
-export function inMessages<Item>(items: Iterable<Item>, keyBytesOf: (item: Item) => number): Item[][] {
+export function splitIntoMessages<Item>(items: Iterable<Item>, keyBytesOf: (item: Item) => number): Item[][] {
   const messages: Item[][] = [[]];
   let bytes = 0;
   for (const item of items) {

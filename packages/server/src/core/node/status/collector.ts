@@ -7,7 +7,7 @@ import type { Coordinator } from "../../replication/coordinator/index.ts";
 import { databasesOf, type LeaderHints } from "../../replication/leadership/index.ts";
 import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
-import type { Requests } from "../../replication/routing/index.ts";
+import type { Routing } from "../../replication/routing/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -42,7 +42,7 @@ interface CollectorDependencies {
   readonly hints: LeaderHints;
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
-  readonly requests: Requests;
+  readonly requests: Routing;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;

@@ -15,13 +15,13 @@ export class LockTimer {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     for (const { stateMachine } of this.#replicas.values()) {
-      const batch = stateMachine.heldBatch;
+      const batch = stateMachine.lockingBatch;
       if (batch !== undefined && !this.#sinceMs.has(batch)) this.#sinceMs.set(batch, nowMs);
     }
   }
 
   /** Returns 0 if the replica holds no locks. */
-  heldMs({ stateMachine: { heldBatch } }: Replica): number {
-    return this.#nowMs - ((heldBatch && this.#sinceMs.get(heldBatch)) ?? this.#nowMs);
+  heldMs({ stateMachine: { lockingBatch } }: Replica): number {
+    return this.#nowMs - ((lockingBatch && this.#sinceMs.get(lockingBatch)) ?? this.#nowMs);
   }
 }

@@ -3,7 +3,7 @@ import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts"
 import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
-import type { RequestCounts } from "../../replication/routing/index.ts";
+import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
 
@@ -49,7 +49,7 @@ export interface NodeObservations {
   readonly clock: { readonly offsetMs: number; readonly isSkewed: boolean };
   /** The durations of event-loop iterations. */
   readonly iterations: DurationHistogram;
-  readonly requests: RequestCounts;
+  readonly requests: RoutingCounts;
   /** The work that this node has done while it was the coordinator. */
   readonly coordinator: Readonly<CoordinatorCounts>;
   /** Undefined unless this node coordinates a move of slots. */

@@ -21,7 +21,7 @@ const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
  */
 export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness): boolean {
   const back = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
-  if (back !== undefined) draft.leave(back.node, undefined);
+  if (back !== undefined) draft.setLeaving(back.node, undefined);
   return back !== undefined;
 }
 
@@ -47,7 +47,7 @@ export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }
     const here = replicasOn(draft.map, node);
     return here.length > 0 && !isUp(node) && awayMs(node) >= replaceAfterMs && !here.some((one) => active.has(one));
   });
-  if (gone !== undefined) draft.leave(gone, { why: "replaced", elsewhere: true });
+  if (gone !== undefined) draft.setLeaving(gone, { why: "replaced", elsewhere: true });
 }
 
 function replicasOn(map: ClusterMap, node: NodeId): ReplicaId[] {

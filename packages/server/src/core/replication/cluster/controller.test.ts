@@ -176,14 +176,14 @@ const id = (number: number): NodeId => nodeNamed(number).id;
 function succeed(model: Model, lost: NodeId, number: number): void {
   model.operator((draft) => {
     draft.putNode(nodeNamed(number));
-    draft.leave(lost, { why: "replaced", successor: id(number) });
+    draft.setLeaving(lost, { why: "replaced", successor: id(number) });
   });
 }
 
 test("a replaced node's replicas are rebuilt on its successor, and nothing else moves", () => {
   const model = new Model(3, 5, 3);
   model.down.add(id(2));
-  model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
+  model.operator((draft) => draft.setLeaving(id(2), { why: "replaced" }));
   model.settle();
   expect(model.made).toBe(0);
   succeed(model, id(2), 4);
@@ -196,9 +196,9 @@ test("a replaced node's replicas are rebuilt on its successor, and nothing else 
 
 test("a working node keeps its replicas when another is lost, even if an operator had declared it lost", () => {
   const model = new Model(3, 5, 3);
-  model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
+  model.operator((draft) => draft.setLeaving(id(2), { why: "replaced" }));
   model.down.add(id(3));
-  model.operator((draft) => draft.leave(id(3), { why: "replaced" }));
+  model.operator((draft) => draft.setLeaving(id(3), { why: "replaced" }));
   succeed(model, id(3), 4);
   model.settle();
   expect([...model.map.nodes.keys()]).toEqual([id(1), id(2), id(4)]);
@@ -207,7 +207,7 @@ test("a working node keeps its replicas when another is lost, even if an operato
 
 test("a node that restarts with its data is no longer lost, unless a successor has replaced it", () => {
   const model = new Model(3, 1, 3);
-  model.operator((draft) => [2, 3].forEach((number) => draft.leave(id(number), { why: "replaced" })));
+  model.operator((draft) => [2, 3].forEach((number) => draft.setLeaving(id(number), { why: "replaced" })));
   succeed(model, id(3), 4);
   const again = (number: number): NodeInfo => ({ ...nodeNamed(number), bootCounter: bootCounter(2) });
   const found = announceNode(announceNode(model.map, again(2), 10), again(3), 11);
@@ -292,7 +292,7 @@ test("three nodes become five, and three others remain", () => {
       placementsOf(model.map).filter(({ replicas }) => replicas.some(({ node }) => node === id(number))).length,
   );
   expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2);
-  model.operator((draft) => [1, 2].forEach((number) => draft.leave(id(number), { why: "removed" })));
+  model.operator((draft) => [1, 2].forEach((number) => draft.setLeaving(id(number), { why: "removed" })));
   model.settle();
   model.expectWhole(3);
   expect([...model.map.nodes.keys()]).toEqual([id(3), id(4), id(5)]);
@@ -302,7 +302,7 @@ test("the only replica leads until another can", () => {
   const model = new Model(1, 2, 1);
   model.operator((draft) => {
     draft.putNode(nodeNamed(2));
-    draft.leave(id(1), { why: "removed" });
+    draft.setLeaving(id(1), { why: "removed" });
   });
   model.settle();
   model.expectWhole(1);
@@ -375,10 +375,10 @@ test("with any joins, removals, failures and lost steps, no group loses its quor
           if (kind === "damage") model.damage(groupId(node % (shards + 1)), lost);
           else if (kind === "join") model.operator((draft) => draft.putNode(nodeNamed(last)));
           else if (staying.length > 3)
-            model.operator((draft) => draft.leave(chosen, { why: kind === "drain" ? "drained" : "removed" }));
+            model.operator((draft) => draft.setLeaving(chosen, { why: kind === "drain" ? "drained" : "removed" }));
           else if (kind === "lose" && model.down.size === 0 && model.canLose(chosen)) {
             model.down.add(chosen);
-            model.operator((draft) => draft.leave(chosen, { why: "replaced" }));
+            model.operator((draft) => draft.setLeaving(chosen, { why: "replaced" }));
             model.turn(taken);
             succeed(model, chosen, last);
             model.settle(taken);
@@ -426,7 +426,7 @@ test("every group is spread over the zones as evenly as possible, and so are new
         for (const hosts of placeNewShards(model.map, 4, () => true) as NodeId[][]) expectSpread(hosts, among);
       };
       expectAllSpread(zones);
-      model.operator((draft) => draft.leave(id(1), { why: "removed" }));
+      model.operator((draft) => draft.setLeaving(id(1), { why: "removed" }));
       expectAllSpread(zones.slice(1));
     }),
     { numRuns: 60 },
@@ -447,7 +447,7 @@ test("the work of one round grows linearly with the number of shards", () => {
   /** Counts how often a round reads the node of a replica. */
   const workOf = (shards: number, isDraining: boolean): number => {
     const model = new Model(4, shards, 3);
-    model.operator((draft) => (isDraining ? draft.leave(nodeNamed(4).id, { why: "drained" }) : draft.set({})));
+    model.operator((draft) => (isDraining ? draft.setLeaving(nodeNamed(4).id, { why: "drained" }) : draft.set({})));
     let reads = 0;
     for (const member of placementsOf(model.map).flatMap(({ replicas }) => replicas)) {
       const { node } = member;

@@ -17,13 +17,13 @@ export function metaReplicaCount(nodes: number): number {
 /**
  * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
  */
-export interface ConfigurationMark {
+export interface ConfigurationVersion {
   readonly term: Term;
   readonly changes: number;
 }
 
 /** A leader's report on the members of its group. */
-export interface GroupReport extends ConfigurationMark {
+export interface GroupReport extends ConfigurationVersion {
   readonly group: GroupId;
   readonly leader: ReplicaId;
   readonly voters: readonly ReplicaId[];
@@ -56,7 +56,7 @@ export interface Reconfiguration {
  * An instruction for a group's leader. The leader rejects a step that was planned for another configuration than its
  * own.
  */
-export type GroupStep = { readonly group: GroupId; readonly mark: ConfigurationMark } & (
+export type GroupStep = { readonly group: GroupId; readonly mark: ConfigurationVersion } & (
   | { readonly kind: "configure"; readonly change: Reconfiguration }
   | { readonly kind: "transfer"; readonly to: ReplicaId }
 );
@@ -85,30 +85,30 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
     if (seen.damaged.size > 0 || hasCrowdedZone(draft)) draft.set({});
     return { map: draft.change, groups: [] };
   }
-  const absences = {
+  const liveness = {
     active: new Set([...seen.reports.values()].flatMap(({ active }) => active)),
     isUp: (node: NodeId) => seen.isUp(node),
     awayMs: (node: NodeId) => seen.awayMs(node),
   };
-  if (reinstateReturnedNode(draft, absences)) return { map: draft.change, groups: [] };
+  if (reinstateReturnedNode(draft, liveness)) return { map: draft.change, groups: [] };
   const view = new ClusterView(draft, seen);
   const groups: GroupStep[] = [];
-  let settled = true;
+  let isConverged = true;
   for (const { group } of draft.placements) {
     const report = seen.reports.get(group);
     if (report === undefined || report.joint) {
-      settled = false;
+      isConverged = false;
       continue;
     }
     const step = stepOf(view, group, report);
     if (step === "settled") continue;
-    settled = false;
+    isConverged = false;
     if (step !== "waits") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
   }
-  if (draft.change === undefined) forgetNodes(view);
+  if (draft.change === undefined) removeDepartedNodes(view);
   if (draft.change === undefined) replaceCorrupt(view);
-  if (settled && draft.change === undefined) replaceDeadNode(draft, absences);
-  if (settled && draft.change === undefined) balance(view);
+  if (isConverged && draft.change === undefined) replaceDeadNode(draft, liveness);
+  if (isConverged && draft.change === undefined) balance(view);
   return { map: draft.change, groups };
 }
 
@@ -168,7 +168,7 @@ class ClusterView {
    * True if the corrupt replica may be removed without a replacement: no other node can host one, and a majority of the
    * remaining voters is active and caught up.
    */
-  mayTakeOut({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
+  mayRemoveWithoutReplacement({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
     if (damaged === leader || this.nodeFor(group) !== undefined) return false;
     const others = voters.filter((voter) => voter !== damaged);
     const ready = others.filter((voter) => voter === leader || (active.includes(voter) && caughtUp.includes(voter)));
@@ -201,7 +201,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   const learner = report.learners[0];
   if (learner !== undefined && !report.caughtUp.includes(learner)) return "waits";
   const damaged = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
-  if (damaged !== undefined && learner === undefined && view.mayTakeOut(report, damaged)) {
+  if (damaged !== undefined && learner === undefined && view.mayRemoveWithoutReplacement(report, damaged)) {
     return remove(report, damaged, successors, undefined);
   }
   const wanted = view.wanted(group);
@@ -222,7 +222,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
     (member) =>
       configured.has(member.replica) && view.staying.includes(member.node) && member.leaves && !member.damaged,
   );
-  if (kept !== undefined) draft.keep(group, kept.replica);
+  if (kept !== undefined) draft.cancelLeaving(group, kept.replica);
   else if (node !== undefined) draft.assignReplica(group, node);
   return "waits";
 }
@@ -239,15 +239,15 @@ function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaI
 /** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
 function remove(
   { leader, voters, active }: GroupReport,
-  victim: ReplicaId,
+  removed: ReplicaId,
   successors: readonly ReplicaId[],
   promote: ReplicaId | undefined,
 ): Step | "waits" {
-  const after = [...voters.filter((voter) => voter !== victim), ...(promote === undefined ? [] : [promote])];
+  const after = [...voters.filter((voter) => voter !== removed), ...(promote === undefined ? [] : [promote])];
   if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "waits";
-  if (victim !== leader)
-    return { kind: "configure", change: { remove: victim, ...(promote !== undefined && { promote }) } };
-  const successor = successors.find((voter) => voter !== victim && active.includes(voter));
+  if (removed !== leader)
+    return { kind: "configure", change: { remove: removed, ...(promote !== undefined && { promote }) } };
+  const successor = successors.find((voter) => voter !== removed && active.includes(voter));
   if (successor !== undefined) return { kind: "transfer", to: successor };
   // Only the incoming learner could take over leadership, so promote it first.
   return promote === undefined ? "waits" : { kind: "configure", change: { promote } };
@@ -259,7 +259,7 @@ function remove(
  */
 function replaceCorrupt(view: ClusterView): void {
   const { draft, seen } = view;
-  let condemned: (() => void) | undefined;
+  let markFirstCandidate: (() => void) | undefined;
   for (const { group, replicas } of draft.placements) {
     const report = seen.reports.get(group);
     if (report === undefined) continue;
@@ -269,18 +269,20 @@ function replaceCorrupt(view: ClusterView): void {
     if (learner !== undefined) return draft.markCorrupt(group, learner.replica);
     const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
     if (moves || report.joint) return;
-    const next = found.find(({ replica }) => view.nodeFor(group) !== undefined || view.mayTakeOut(report, replica));
-    if (next !== undefined) condemned ??= () => draft.markCorrupt(group, next.replica);
+    const next = found.find(
+      ({ replica }) => view.nodeFor(group) !== undefined || view.mayRemoveWithoutReplacement(report, replica),
+    );
+    if (next !== undefined) markFirstCandidate ??= () => draft.markCorrupt(group, next.replica);
   }
-  condemned?.();
+  markFirstCandidate?.();
 }
 
 /** Removes from the map the nodes that are leaving permanently and no longer host a replica. */
-function forgetNodes({ draft }: ClusterView): void {
+function removeDepartedNodes({ draft }: ClusterView): void {
   for (const { node, why, successor } of membershipOf(draft.map).leaving) {
     if (why === "drained" || (why === "replaced" && successor === undefined)) continue;
     if (draft.placements.every(({ replicas }) => replicas.every((replica) => replica.node !== node)))
-      draft.forget(node);
+      draft.removeNode(node);
   }
 }
 
@@ -304,6 +306,6 @@ function balance(view: ClusterView): void {
       );
     });
     const replica = given?.replicas.find(({ node }) => node === fewest)?.replica;
-    if (given !== undefined && replica !== undefined) return draft.prefer(given.group, replica);
+    if (given !== undefined && replica !== undefined) return draft.preferAsLeader(given.group, replica);
   }
 }

@@ -85,7 +85,7 @@ export class MembershipDraft {
   }
 
   /** Marks the node as leaving, or clears that mark if `leaving` is undefined. */
-  leave(node: NodeId, leaving: Omit<LeavingNode, "node"> | undefined): void {
+  setLeaving(node: NodeId, leaving: Omit<LeavingNode, "node"> | undefined): void {
     const others = this.#membership.leaving.filter((other) => other.node !== node);
     this.set({ leaving: leaving === undefined ? others : [...others, { node, ...leaving }] });
   }
@@ -108,7 +108,7 @@ export class MembershipDraft {
   }
 
   /** Cancels the departure of a replica. */
-  keep(group: GroupId, replica: ReplicaId): void {
+  cancelLeaving(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node }));
   }
 
@@ -140,7 +140,7 @@ export class MembershipDraft {
   }
 
   /** Makes the replica the preferred leader of its group. */
-  prefer(group: GroupId, replica: ReplicaId): void {
+  preferAsLeader(group: GroupId, replica: ReplicaId): void {
     const replicas = this.replicasOf(group);
     const first = replicas.filter((other) => other.replica === replica);
     this.#place(group, [...first, ...replicas.filter((other) => other.replica !== replica)]);
@@ -148,9 +148,9 @@ export class MembershipDraft {
   }
 
   /** Removes a node that hosts no replicas from the cluster. */
-  forget(node: NodeId): void {
+  removeNode(node: NodeId): void {
     this.#nodes.delete(node);
-    this.leave(node, undefined);
+    this.setLeaving(node, undefined);
     this.refuse(node);
   }
 

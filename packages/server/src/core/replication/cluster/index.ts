@@ -14,7 +14,7 @@
  */
 export { decodeAnnouncement } from "./announcement.ts";
 export {
-  type ConfigurationMark,
+  type ConfigurationVersion,
   type GroupReport,
   type GroupStep,
   metaReplicaCount,
@@ -25,7 +25,7 @@ export {
 export { DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS, type NodeLevels } from "./directory-levels.ts";
 export { MembershipDraft } from "./draft.ts";
 export {
-  contactsNeeded,
+  handshakesNeeded,
   type JoinReply,
   type JoinRequest,
   mayBootstrap,

@@ -32,14 +32,15 @@ export interface JoinReply {
  * The largest number of initial nodes whose directories can be wiped while a majority still remembers its votes and
  * entries.
  */
-export const wipedNodesMax = (founders: number): number => Math.floor((founders - 1) / 2);
+export const wipedNodesMax = (initialNodes: number): number => Math.floor((initialNodes - 1) / 2);
 
 /**
  * The number of peers that must have recorded an initial node's new directory before the node may vote, if the others
  * are unreachable. A node that restarts with an empty directory must contact as many peers again. Any two such sets
  * share a peer outside any wiped minority, and that peer remembers the old directory id and refuses the node.
  */
-export const contactsNeeded = (founders: number): number => Math.floor((founders + wipedNodesMax(founders)) / 2);
+export const handshakesNeeded = (initialNodes: number): number =>
+  Math.floor((initialNodes + wipedNodesMax(initialNodes)) / 2);
 
 /**
  * True if the requester may take the node id from its cluster file: this node's map records no other directory for that
@@ -57,5 +58,6 @@ export function mayTakePlannedId({ nodes, membership }: ClusterMap, { info, plan
  * knows that the cluster already exists. Replies from other new nodes then do not count: otherwise the wiped hosts of a
  * cluster that lives on elsewhere would bootstrap it a second time.
  */
-export const mayBootstrap = (verdicts: readonly JoinReply[], begun: boolean): boolean =>
-  verdicts.every(({ kind }) => kind === "free" || (kind === "begin" && !begun)) && (!begun || verdicts.length > 0);
+export const mayBootstrap = (replies: readonly JoinReply[], clusterExists: boolean): boolean =>
+  replies.every(({ kind }) => kind === "free" || (kind === "begin" && !clusterExists)) &&
+  (!clusterExists || replies.length > 0);

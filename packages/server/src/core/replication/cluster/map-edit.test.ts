@@ -33,7 +33,7 @@ const addCoordinator = (map: ClusterMap): MapEdit => ({
 
 function drain(map: ClusterMap, number: number): MembersChange {
   const draft = new MembershipDraft(map);
-  draft.leave(node(number), { why: "drained" });
+  draft.setLeaving(node(number), { why: "drained" });
   return draft.change as MembersChange;
 }
 

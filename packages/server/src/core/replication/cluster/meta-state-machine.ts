@@ -4,11 +4,11 @@ import {
   decodeLevel,
   EntryDecoder,
   initialSystemRows,
+  joiningSystemRows,
   KeylessStateMachine,
   LevelState,
   Opcode,
   type ReplySink,
-  waitingSystemRows,
 } from "../../execution/state-machine/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
@@ -38,7 +38,7 @@ export function metaSystemRows(plan: ClusterMap): Map<string, Uint8Array> {
  * Initial rows of a meta replica that is added later. It uses its node's map until a snapshot brings the group's map.
  */
 export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
-  return waitingSystemRows().set(MAP_ROW, encodeMap(map));
+  return joiningSystemRows().set(MAP_ROW, encodeMap(map));
 }
 
 export class MetaStateMachine extends KeylessStateMachine {
@@ -103,7 +103,7 @@ export class MetaStateMachine extends KeylessStateMachine {
     return { type: "error", kind: "ERR", text: "the meta group has no keys" };
   }
 
-  freeze(): void {
+  saveSystemRows(): void {
     this.applied.write((name, bytes) => this.#keyspace.putSystem(name, bytes));
     this.#level.writeChanges((name, bytes) => this.#keyspace.putSystem(name, bytes));
     this.#keyspace.putSystem(MAP_ROW, encodeMap(this.#map));

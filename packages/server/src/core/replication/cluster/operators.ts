@@ -26,7 +26,7 @@ export interface JoinCredentials {
 }
 
 /** Finds the member with this name. Once a replaced node has a successor, the name refers to the successor. */
-function named({ map, membership }: MembershipDraft, name: string): NodeInfo | undefined {
+function findNodeByName({ map, membership }: MembershipDraft, name: string): NodeInfo | undefined {
   const succeeded = new Set(
     membership.leaving.filter(({ successor }) => successor !== undefined).map(({ node }) => node),
   );
@@ -41,19 +41,19 @@ const unknown = (name: string): string => `no node of the cluster is called ${na
  * Like the other operations in this file, it is idempotent, and returns the reason if it is rejected.
  */
 export function replaceNode(draft: MembershipDraft, name: string, isUp: (node: NodeId) => boolean): string | undefined {
-  const node = named(draft, name);
+  const node = findNodeByName(draft, name);
   if (node === undefined) return unknown(name);
   if (isUp(node.id)) {
     return `${name} is running with its data, and replace is only for a node whose data directory is lost. \`sherd cluster remove ${name}\` removes a running node`;
   }
   const { leaving } = draft.membership;
-  if (leaving.find((one) => one.node === node.id)?.why !== "replaced") draft.leave(node.id, { why: "replaced" });
+  if (leaving.find((one) => one.node === node.id)?.why !== "replaced") draft.setLeaving(node.id, { why: "replaced" });
   return undefined;
 }
 
 /** Moves all replicas off the node. With `removed`, the node also leaves the cluster once its replicas have moved. */
 export function drainNode(draft: MembershipDraft, name: string, why: "removed" | "drained"): string | undefined {
-  const node = named(draft, name);
+  const node = findNodeByName(draft, name);
   if (node === undefined) return unknown(name);
   const { leaving, copies } = draft.membership;
   const already = leaving.find((one) => one.node === node.id)?.why;
@@ -63,20 +63,20 @@ export function drainNode(draft: MembershipDraft, name: string, why: "removed" |
   if (left < copies) {
     return `without ${name}, only ${left} nodes would remain for ${copies} replicas of each shard: add another node first (\`sherd node --join\`)`;
   }
-  draft.leave(node.id, { why });
+  draft.setLeaving(node.id, { why });
   return undefined;
 }
 
 /** Lets a node host replicas again after it was drained, or after it was wrongly declared lost. */
 export function undrainNode(draft: MembershipDraft, name: string): string | undefined {
-  const node = named(draft, name);
+  const node = findNodeByName(draft, name);
   if (node === undefined) return unknown(name);
   const leaving = draft.membership.leaving.find((one) => one.node === node.id);
   if (leaving?.why === "removed")
     return `${name} is being removed: wait until the removal is complete, then let it join again`;
   if (draft.membership.former.includes(node.id))
     return `the cluster was recovered without ${name}: start it with an empty directory`;
-  if (leaving !== undefined) draft.leave(node.id, undefined);
+  if (leaving !== undefined) draft.setLeaving(node.id, undefined);
   return undefined;
 }
 
@@ -101,11 +101,11 @@ export function addToken(draft: MembershipDraft, token: JoinToken, nowMs: number
  * Admits a node with a new data directory, either as the successor of a replaced node or as an additional member. The
  * node has generated a new id, `info.id`, so peers cannot confuse it with its predecessor.
  */
-export function admitNode(draft: MembershipDraft, info: NodeInfo, claim: JoinCredentials): string | undefined {
+export function admitNode(draft: MembershipDraft, info: NodeInfo, credentials: JoinCredentials): string | undefined {
   const { map, membership } = draft;
   if (map.nodes.has(info.id)) return undefined;
   if (membership.former.includes(info.id)) return `${info.name} was removed: start it with an empty directory`;
-  const holder = named(draft, info.name);
+  const holder = findNodeByName(draft, info.name);
   if (holder !== undefined) {
     const leaving = membership.leaving.find(({ node }) => node === holder.id);
     if (leaving?.why !== "replaced") {
@@ -113,13 +113,16 @@ export function admitNode(draft: MembershipDraft, info: NodeInfo, claim: JoinCre
     }
     draft.putNode({ ...holder, name: `${holder.name} (replaced)` });
     draft.putNode(info);
-    draft.leave(holder.id, { why: "replaced", successor: info.id });
+    draft.setLeaving(holder.id, { why: "replaced", successor: info.id });
     return undefined;
   }
-  if (claim.founder === true) return `${info.name} was removed from the cluster; with --join it becomes a new member`;
-  const token = membership.tokens.find(({ hash, untilMs }) => hash === claim.tokenHash && untilMs > claim.nowMs);
-  if (!claim.certified && token === undefined) {
-    return claim.tokenHash === undefined
+  if (credentials.founder === true)
+    return `${info.name} was removed from the cluster; with --join it becomes a new member`;
+  const token = membership.tokens.find(
+    ({ hash, untilMs }) => hash === credentials.tokenHash && untilMs > credentials.nowMs,
+  );
+  if (!credentials.certified && token === undefined) {
+    return credentials.tokenHash === undefined
       ? "a new node needs a token: `sherd cluster token` creates one"
       : "the token is not valid or has expired: `sherd cluster token` creates a new one";
   }

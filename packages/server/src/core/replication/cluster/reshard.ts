@@ -51,7 +51,7 @@ export function planReshard(
 ): ReshardProposal | string {
   const { reshard: running, version: expected } = map;
   if (running !== undefined) {
-    if (!isCarriedOut(map, running.target, order)) return BUSY;
+    if (!fulfilsOrder(map, running.target, order)) return BUSY;
     const isSame = bytesPerSecond === undefined || bytesPerSecond === running.bytesPerSecond;
     const edit = isSame ? undefined : { expected, reshard: { ...running, bytesPerSecond } };
     return { moves: movesTo(map, running.target), edit };
@@ -77,7 +77,7 @@ export function movesTo(map: Pick<ClusterMap, "layout" | "shards">, target: read
   return joinRanges(moves, (one, other) => one.source === other.source && one.destination === other.destination);
 }
 
-function isCarriedOut(map: ClusterMap, target: readonly SlotAssignment[], order: ReshardOrder): boolean {
+function fulfilsOrder(map: ClusterMap, target: readonly SlotAssignment[], order: ReshardOrder): boolean {
   const owners = ownersOf([...layoutOf(map), ...target]);
   if (order.kind === "shards") return new Set(owners).size === order.count;
   if (order.kind === "rebalance" || problemOfRange(order.range) !== undefined) return false;

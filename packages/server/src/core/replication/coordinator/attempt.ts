@@ -1,12 +1,12 @@
-import { COORDINATED_MS_MAX, type GroupId, mark } from "../../base/index.ts";
+import { COORDINATED_MS_MAX, coverageProbe, type GroupId } from "../../base/index.ts";
 import type { ErrorReply, Reply } from "../../execution/commands/index.ts";
 import {
-  Batch,
   type BatchDependencies,
   BatchFetches,
   type BatchRequest,
-  partsOf,
+  CrossShardBatch,
   type ShardFetch,
+  splitByShard,
 } from "../../execution/cross-shard/index.ts";
 import {
   type BatchId,
@@ -25,7 +25,7 @@ import {
   type SlotKey,
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
-import { type Call, MESSAGE_BYTES_MAX, type Participants } from "./participants.ts";
+import { MESSAGE_BYTES_MAX, type Participants, type ShardMessage } from "./participants.ts";
 import type { Task } from "./tasks.ts";
 
 /** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
@@ -61,12 +61,12 @@ export interface AttemptOptions {
 }
 
 /** One attempt to execute a batch and prepare it in all its shards. It has no effect until it is decided. */
-export class Attempt {
-  readonly batch: Batch;
+export class BatchAttempt {
+  readonly batch: CrossShardBatch;
   /** The shards that may hold locks for this attempt, and so need a `finish`. */
-  readonly joined: Set<GroupId> = new Set();
+  readonly shardsToFinish: Set<GroupId> = new Set();
   /** The final replies that clients' sessions have given instead of letting the requests run, by request index. */
-  readonly answered: Map<number, Reply> = new Map();
+  readonly sessionReplies: Map<number, Reply> = new Map();
   /** The error that a message of the batch would get however often it was sent. */
   rejection: ErrorReply | undefined;
   rounds = 0;
@@ -79,7 +79,7 @@ export class Attempt {
   readonly #options: AttemptOptions;
   readonly #fetches: BatchFetches;
   readonly #startedMs: number;
-  readonly #contacted: Set<GroupId> = new Set();
+  readonly #shardsHeardFrom: Set<GroupId> = new Set();
   /** A shard's log time was ahead of the coordinator's clock when the batch first reached it. */
   #isClockBehind = false;
 
@@ -93,7 +93,7 @@ export class Attempt {
     this.#shards = shards;
     this.#options = options;
     this.#startedMs = deps.env.monotonicMs();
-    this.batch = new Batch(deps, requests, options.timeMs);
+    this.batch = new CrossShardBatch(deps, requests, options.timeMs);
     this.#fetches = new BatchFetches(deps, this.batch, options.id.counter);
   }
 
@@ -116,8 +116,8 @@ export class Attempt {
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";
       if (!isFetched) return this.rejection === undefined ? "failed" : "rejected";
-      this.followLogTime();
-      if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.cut();
+      this.catchUpWithLogTime();
+      if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.dropInvalidRequests();
       if (cache.bytes - bytesBefore < SMALL_ROUND_BYTES_MAX) smallRounds += 1;
       if (!batch.isComplete && this.#isTooSlow(smallRounds)) return "tooSlow";
     } while (!batch.isComplete);
@@ -129,8 +129,8 @@ export class Attempt {
     return this.rounds >= REQUEST_ROUNDS_MIN && this.#elapsedMs >= msMax + (this.#options.busy?.graceMs ?? 0);
   }
 
-  #call(calls: readonly Call[]): Task<(Uint8Array | undefined)[]> {
-    return this.#shards.call(calls, (error) => {
+  #sendAll(calls: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {
+    return this.#shards.sendAll(calls, (error) => {
       this.rejection = error;
     });
   }
@@ -142,10 +142,10 @@ export class Attempt {
   }
 
   /** Runs the batch again at a later time if a shard may already have shown clients a later state. */
-  followLogTime(): void {
+  catchUpWithLogTime(): void {
     const { batch, logTimeMs } = this;
     if (!this.#isClockBehind && batch.results.every(({ validUntilMs }) => validUntilMs > logTimeMs)) return;
-    mark("coordinator: batch follows a shard's log time");
+    coverageProbe("coordinator: batch follows a shard's log time");
     this.#isClockBehind = false;
     batch.timeMs = logTimeMs;
     batch.invalidateFrom(0);
@@ -153,25 +153,25 @@ export class Attempt {
 
   #noteLogTime(group: GroupId, logTimeMs: number): void {
     this.logTimeMs = Math.max(this.logTimeMs, logTimeMs);
-    if (this.#contacted.has(group)) return;
-    this.#contacted.add(group);
+    if (this.#shardsHeardFrom.has(group)) return;
+    this.#shardsHeardFrom.add(group);
     this.#isClockBehind ||= logTimeMs > this.batch.timeMs + this.#elapsedMs + 1;
   }
 
   /** Confirms or fetches everything that the last pass has used. Returns false if a shard has failed. */
   *#fetchRound(): Task<boolean> {
     const { whole } = this.batch;
-    const listed = whole.wanted;
+    const listed = whole.databasesToList;
     if (listed !== undefined) {
-      mark("coordinator: locks all shards");
+      coverageProbe("coordinator: locks all shards");
       const { all } = this.#shards;
       const replies = yield* this.#lock(all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]));
       if (replies === undefined) return false;
-      whole.takeLocked(all, replies);
+      whole.acceptLockReplies(all, replies);
     }
     if (!(yield* this.#fetchLibraries())) return false;
     this.#fetches.beginRound(this.rounds);
-    for (let fetches = this.#fetches.next(); fetches.length > 0; fetches = this.#fetches.next()) {
+    for (let fetches = this.#fetches.nextFetches(); fetches.length > 0; fetches = this.#fetches.nextFetches()) {
       if (this.#isTooLarge || !(yield* this.#lockKeys(fetches)) || !(yield* this.#fetch(fetches))) return false;
     }
     return true;
@@ -180,11 +180,11 @@ export class Attempt {
   /** A lock of no keys asks for them, because its reply comes from the shard's log and so cannot be outdated. */
   *#fetchLibraries(): Task<boolean> {
     const { libraries } = this.batch;
-    if (libraries.wantedFrom === undefined) return true;
-    mark("coordinator: fetches the function libraries");
-    const replies = yield* this.#lock([[libraries.wantedFrom, { ...keysLock([]), wantsLibraries: true }]]);
+    if (libraries.shardToAsk === undefined) return true;
+    coverageProbe("coordinator: fetches the function libraries");
+    const replies = yield* this.#lock([[libraries.shardToAsk, { ...keysLock([]), wantsLibraries: true }]]);
     const all = replies?.[0]?.libraries;
-    if (all !== undefined) libraries.take(all);
+    if (all !== undefined) libraries.acceptLibraries(all);
     return all !== undefined;
   }
 
@@ -192,19 +192,20 @@ export class Attempt {
     if (this.batch.whole.isLocked) return true;
     const locks = fetches
       .filter(
-        ({ group, entries }) => entries.length > 0 && (this.#options.locksFirst || this.#shards.isContended(group)),
+        ({ group, cachedKeys }) =>
+          cachedKeys.length > 0 && (this.#options.locksFirst || this.#shards.isContended(group)),
       )
       .map(({ group, message }) => [group, keysLock(message.keys)] as const);
-    if (locks.length > 0) mark("coordinator: locks before it fetches");
+    if (locks.length > 0) coverageProbe("coordinator: locks before it fetches");
     return (yield* this.#lock(locks)) !== undefined;
   }
 
   *#lock(locks: readonly (readonly [GroupId, Omit<Lock, "batch">])[]): Task<LockReply[] | undefined> {
     const calls = locks.map(([group, lock]) => {
-      this.joined.add(group);
+      this.shardsToFinish.add(group);
       return { group, spec: LOCK, args: [LOCK_CODEC.encode({ ...lock, batch: this.#options.id })] };
     });
-    const encoded = yield* this.#call(calls);
+    const encoded = yield* this.#sendAll(calls);
     const replies: LockReply[] = [];
     for (const [at, { group }] of calls.entries()) {
       const bytes = encoded[at];
@@ -218,19 +219,19 @@ export class Attempt {
 
   *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
     const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
-    const encoded = yield* this.#call(calls);
+    const encoded = yield* this.#sendAll(calls);
     for (const [at, fetch] of fetches.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return false;
       const reply = FETCH_REPLY_CODEC.decode(bytes);
       this.#noteLogTime(fetch.group, reply.logTimeMs);
-      if (!this.#fetches.take(fetch, reply)) this.#shards.markContended(fetch.group);
+      if (!this.#fetches.acceptReply(fetch, reply)) this.#shards.markContended(fetch.group);
     }
     return true;
   }
 
   /** Keyspace events are dropped if the message has no room for them. */
-  #encode(prepare: Prepare): Uint8Array {
+  #encodePrepare(prepare: Prepare): Uint8Array {
     const bytes = PREPARE_CODEC.encode(prepare);
     const { events = [], ...changes } = prepare.changes;
     if (bytes.length <= MESSAGE_BYTES_MAX || events.length === 0) return bytes;
@@ -241,19 +242,20 @@ export class Attempt {
   *#prepare(): Task<AttemptOutcome> {
     const { timeMs, results } = this.batch;
     const validUntilMs = results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
-    const parts = [...partsOf(this.#deps, this.batch)];
+    const parts = [...splitByShard(this.#deps, this.batch)];
     const calls = parts.map(([group, { reads, changes, mayGrow }]) => {
-      this.joined.add(group);
-      const bytes = this.#encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
+      this.shardsToFinish.add(group);
+      const bytes = this.#encodePrepare({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
       return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
     });
-    const encoded = yield* this.#call(calls);
+    const encoded = yield* this.#sendAll(calls);
     let outcome: AttemptOutcome = "prepared";
-    for (const [at, [group, { repliedRequests }]] of parts.entries()) {
+    for (const [at, [group, { replyRequestIndexes }]] of parts.entries()) {
       const bytes = encoded[at];
       const vote = bytes && VOTE_CODEC.decode(bytes);
       if (vote?.isYes === true) continue;
-      for (const { index, reply } of vote?.answered ?? []) this.answered.set(repliedRequests[index] as number, reply);
+      for (const { index, reply } of vote?.answered ?? [])
+        this.sessionReplies.set(replyRequestIndexes[index] as number, reply);
       const isConflict = vote?.answered.length === 0;
       if (isConflict) this.#shards.markContended(group);
       if (outcome !== "conflict") outcome = isConflict ? "conflict" : "failed";

@@ -1,23 +1,23 @@
-import { assert, type GroupId, mark } from "../../base/index.ts";
+import { assert, coverageProbe, type GroupId } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
   cacheWrites,
+  REMOTE_ROW_CACHE_BYTES,
+  RemoteRowCache,
   type RequestResult,
-  ROW_CACHE_BYTES,
-  RowCache,
   ScriptTextCache,
 } from "../../execution/cross-shard/index.ts";
 import { type BatchId, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
-import type { Replica, Rerouted } from "../replica/index.ts";
-import { Attempt, type AttemptOutcome } from "./attempt.ts";
-import { Commit } from "./commit.ts";
-import { Mover } from "./mover.ts";
+import type { PendingRequest, Replica } from "../replica/index.ts";
+import { type AttemptOutcome, BatchAttempt } from "./attempt.ts";
+import { CommitProposal } from "./commit.ts";
+import { SlotMover } from "./mover.ts";
 import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
-import { SnapshotTaker } from "./snapshot-taker.ts";
+import { ClusterSnapshotTaker } from "./snapshot-taker.ts";
 import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
-import type { TransferServices } from "./transfer.ts";
+import type { BatchLoopServices } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /**
@@ -41,25 +41,25 @@ const rejected = ({ text }: ErrorReply): ErrorReply =>
 export class BatchLoop {
   readonly replica: Replica;
   readonly term: number;
-  readonly mover: Mover;
+  readonly mover: SlotMover;
   readonly #deps: CoordinatorDependencies;
   readonly #counts: CoordinatorCounts;
   readonly #queue: RequestQueue;
   readonly #shards: Participants;
   readonly #batchDeps: BatchDependencies;
-  readonly #snapshots: SnapshotTaker;
+  readonly #clusterSnapshots: ClusterSnapshotTaker;
   /** Batches of requests, handovers of slots and snapshots take turns. */
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
-  #counter = 0;
+  #batchCounter = 0;
   /** The time of the previous batch, or a later log time of a shard. The time of batches never goes back. */
   #timeMs = 0;
   #passMs = PASS_MS_MIN;
-  #commit: Commit | undefined;
+  #proposal: CommitProposal | undefined;
   /** The number of requests that the next batch may take. */
   #requestsMax: number = BATCH_REQUESTS_MAX;
   /** How the previous attempt has ended. */
-  #previous: AttemptOutcome = "prepared";
+  #lastOutcome: AttemptOutcome = "prepared";
 
   /** The replica must have applied an entry of its own term, so that `decisions` has all commit records. */
   constructor(deps: CoordinatorDependencies, counts: CoordinatorCounts, replica: Replica, decisions: Decisions) {
@@ -76,19 +76,19 @@ export class BatchLoop {
     this.#batchDeps = {
       env,
       shards,
-      cache: new RowCache(
+      cache: new RemoteRowCache(
         (bytes) => env.latin1(bytes),
         (slot) => shards.shardOf(slot),
       ),
       textCache: new ScriptTextCache(),
       libraryCache: {},
-      cacheBytesMax: ROW_CACHE_BYTES + deps.batchBytesMax,
+      cacheBytesMax: REMOTE_ROW_CACHE_BYTES + deps.batchBytesMax,
       limits: deps.commandLimits,
       scripts: deps.scripts(),
       valueIds: { next: decisions.nextValueId },
     };
     this.#mutex = new TaskMutex(env);
-    const services: TransferServices = {
+    const services: BatchLoopServices = {
       deps,
       counts,
       shards,
@@ -97,18 +97,20 @@ export class BatchLoop {
       nextId: () => this.#nextId(),
       commit: (id, participants) => this.#commitWithoutRequests(id, participants),
     };
-    this.mover = new Mover(services);
-    this.#snapshots = new SnapshotTaker(services);
-    this.#tasks = [this.#run(), this.mover.run(), this.#snapshots.run()].map((task) => new TaskRunner(env, task));
+    this.mover = new SlotMover(services);
+    this.#clusterSnapshots = new ClusterSnapshotTaker(services);
+    this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run()].map(
+      (task) => new TaskRunner(env, task),
+    );
   }
 
   get hasRoom(): boolean {
     return this.#queue.hasRoom;
   }
 
-  submit(item: Rerouted): void {
+  submit(item: PendingRequest): void {
     const { env } = this.#deps;
-    if (item.request.spec === SNAPSHOT_OPEN) this.#snapshots.submit(item);
+    if (item.request.spec === SNAPSHOT_OPEN) this.#clusterSnapshots.submit(item);
     else this.#queue.add(new QueuedRequest(item, env.random32() >>> 0));
     env.requestIteration();
   }
@@ -119,23 +121,23 @@ export class BatchLoop {
 
   tick(): void {
     this.#shards.resendFinishes();
-    this.#commit?.propose();
-    this.mover.publish();
+    this.#proposal?.propose();
+    this.mover.updateMap();
   }
 
   /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */
   stop(): void {
-    this.#deps.requests().reroute(this.replica.group, [...this.#queue.takeAll(), ...this.#snapshots.takeAll()]);
+    this.#deps.requests().reroute(this.replica.group, [...this.#queue.takeAll(), ...this.#clusterSnapshots.takeAll()]);
     // Its requests are older, and rerouting puts them first.
-    this.#commit?.leadershipLost();
+    this.#proposal?.leadershipLost();
   }
 
   #nextId(): BatchId {
-    this.#counter += 1;
-    return { term: this.term, counter: this.#counter };
+    this.#batchCounter += 1;
+    return { term: this.term, counter: this.#batchCounter };
   }
 
-  *#run(): Task<never> {
+  *#runBatches(): Task<never> {
     for (;;) {
       yield () => this.#queue.length > 0;
       yield* this.#mutex.run(this.#runNextBatch());
@@ -148,7 +150,7 @@ export class BatchLoop {
     const { env, busy } = this.#deps;
     const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (busy?.graceMs ?? 0));
     if (selected.length > 0) yield* this.#runBatch(selected);
-    this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
+    this.#batchDeps.cache.shrink(REMOTE_ROW_CACHE_BYTES);
   }
 
   *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
@@ -156,15 +158,15 @@ export class BatchLoop {
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
     const timeMs = Math.max(this.#timeMs, Math.floor(env.wallMs()));
-    const options = { id, timeMs, locksFirst: this.#previous === "conflict", passMs: this.#passMs, busy };
-    const attempt = new Attempt(this.#batchDeps, this.#shards, selected, options);
-    this.#previous = yield* attempt.run();
+    const options = { id, timeMs, locksFirst: this.#lastOutcome === "conflict", passMs: this.#passMs, busy };
+    const attempt = new BatchAttempt(this.#batchDeps, this.#shards, selected, options);
+    this.#lastOutcome = yield* attempt.run();
     this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);
     this.#counts.rounds += attempt.rounds;
     const requests = selected.slice(0, attempt.batch.requests.length);
-    this.#resize(selected.length, requests.length);
-    if (this.#previous === "prepared") yield* this.#decide(id, attempt, requests);
-    if (this.#previous !== "prepared") this.#abort(id, attempt, requests, selected.length === 1);
+    this.#adjustRequestsMax(selected.length, requests.length);
+    if (this.#lastOutcome === "prepared") yield* this.#commitPrepared(id, attempt, requests);
+    if (this.#lastOutcome !== "prepared") this.#abort(id, attempt, requests, selected.length === 1);
     attempt.batch.close();
     const waitedMs = env.monotonicMs() - startedMs - attempt.runningMs;
     this.#passMs = Math.min(Math.max(waitedMs, PASS_MS_MIN), PASS_MS_MAX);
@@ -174,41 +176,41 @@ export class BatchLoop {
    * A batch fetches the rows of all selected requests, but may have room for only the first few. If the rows of the
    * others do not stay in the cache, every batch would fetch them again. So the limit drops, and then doubles again.
    */
-  #resize(selected: number, kept: number): void {
+  #adjustRequestsMax(selected: number, kept: number): void {
     if (kept === selected) this.#requestsMax = Math.min(2 * this.#requestsMax, BATCH_REQUESTS_MAX);
-    else if (this.#batchDeps.cache.bytes > 2 * ROW_CACHE_BYTES) this.#requestsMax = kept;
+    else if (this.#batchDeps.cache.bytes > 2 * REMOTE_ROW_CACHE_BYTES) this.#requestsMax = kept;
   }
 
   /** Returns the error if the record has been rejected. */
-  *#commitBatch(
+  *#logCommitRecord(
     batch: BatchId,
     participants: readonly GroupId[],
     requests: readonly QueuedRequest[],
     results: readonly RequestResult[],
   ): Task<ErrorReply | undefined> {
     const decision = { batch, participants, nextValueId: this.#batchDeps.valueIds.next };
-    const commit = new Commit(this.#deps, this.replica, requests, results, decision);
+    const commit = new CommitProposal(this.#deps, this.replica, requests, results, decision);
     this.#queue.remove(requests);
-    this.#commit = commit;
+    this.#proposal = commit;
     commit.propose();
     yield () => commit.isCommitted || commit.rejection !== undefined;
-    this.#commit = undefined;
+    this.#proposal = undefined;
     return commit.rejection;
   }
 
   *#commitWithoutRequests(id: BatchId, participants: readonly GroupId[]): Task<void> {
-    const rejection = yield* this.#commitBatch(id, participants, [], []);
+    const rejection = yield* this.#logCommitRecord(id, participants, [], []);
     assert(rejection === undefined, "only the replies in a commit record can make it invalid");
   }
 
-  *#decide(id: BatchId, attempt: Attempt, requests: readonly QueuedRequest[]): Task<void> {
-    const { batch, joined } = attempt;
-    attempt.rejection = yield* this.#commitBatch(id, [...joined], requests, batch.results);
+  *#commitPrepared(id: BatchId, attempt: BatchAttempt, requests: readonly QueuedRequest[]): Task<void> {
+    const { batch, shardsToFinish } = attempt;
+    attempt.rejection = yield* this.#logCommitRecord(id, [...shardsToFinish], requests, batch.results);
     if (attempt.rejection !== undefined) {
-      this.#previous = "rejected";
+      this.#lastOutcome = "rejected";
       return this.#queue.restore(requests);
     }
-    this.#shards.finish(joined, id, cacheWrites(this.#batchDeps, batch));
+    this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch));
     const counts = this.#counts;
     counts.batches += 1;
     counts.requests += requests.length;
@@ -216,19 +218,19 @@ export class BatchLoop {
   }
 
   /** The requests stay in the queue, except those that their clients' sessions have answered. */
-  #abort(id: BatchId, attempt: Attempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
-    const { joined, answered, rejection } = attempt;
-    mark("coordinator: attempt aborted");
+  #abort(id: BatchId, attempt: BatchAttempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
+    const { shardsToFinish, sessionReplies, rejection } = attempt;
+    coverageProbe("coordinator: attempt aborted");
     this.#counts.retries += 1;
-    this.#shards.finish(joined, id);
+    this.#shards.finish(shardsToFinish, id);
     const first = requests[0] as QueuedRequest;
-    if (this.#previous === "tooSlow") first.fixedReply = TOO_SLOW;
-    if (this.#previous === "tooLarge" || this.#previous === "rejected") {
+    if (this.#lastOutcome === "tooSlow") first.fixedReply = TOO_SLOW;
+    if (this.#lastOutcome === "tooLarge" || this.#lastOutcome === "rejected") {
       // The request at fault is known only when it has run alone.
       this.#requestsMax = 1;
       if (wasAlone) first.fixedReply = rejection ? rejected(rejection) : tooLarge(this.#deps.batchBytesMax);
     }
-    const replies = Array.from(answered, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
+    const replies = Array.from(sessionReplies, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
     this.#queue.remove(replies.map(([queued]) => queued));
     for (const [{ request }, reply] of replies) request.complete(reply);
   }

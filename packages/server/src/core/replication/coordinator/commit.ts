@@ -1,4 +1,4 @@
-import { mark, slot as toSlot } from "../../base/index.ts";
+import { coverageProbe, slot as toSlot } from "../../base/index.ts";
 import { type ErrorReply, INDETERMINATE, isWrite, type Reply } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
@@ -13,7 +13,7 @@ const NO_SLOT = toSlot(0);
  * The commit record of a prepared batch, from its proposal until its requests are answered. Once it has been proposed,
  * only the log decides, so this object outlives the leadership if it has to.
  */
-export class Commit {
+export class CommitProposal {
   isCommitted = false;
   /** The record cannot be committed. All proposals have the same bytes, so this also holds for an uncertain one. */
   rejection: ErrorReply | undefined;
@@ -38,8 +38,8 @@ export class Commit {
     this.#replica = replica;
     this.#requests = requests;
     this.#results = results;
-    const replies = requests.flatMap(({ nodeOrigin: origin, slot }, at) =>
-      origin === undefined ? [] : [{ origin, slot, reply: (results[at] as RequestResult).reply }],
+    const replies = requests.flatMap(({ nodeSessionHeader: sessionHeader, slot }, at) =>
+      sessionHeader === undefined ? [] : [{ sessionHeader, slot, reply: (results[at] as RequestResult).reply }],
     );
     this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
   }
@@ -56,21 +56,21 @@ export class Commit {
 
   leadershipLost(): void {
     this.#hasLostLeadership = true;
-    if (!this.#isInFlight && !this.isCommitted) this.#giveUp();
+    if (!this.#isInFlight && !this.isCommitted) this.#releaseRequests();
   }
 
   /** Without a reply, the proposal has certainly had no effect. */
   #onOutcome(reply: Reply | undefined): void {
     this.#isInFlight = false;
-    if (reply !== undefined && reply.type !== "error") return this.#answer();
+    if (reply !== undefined && reply.type !== "error") return this.#replyToClients();
     this.#isUncertain ||= reply?.kind === INDETERMINATE.kind;
-    if (this.#hasLostLeadership) return this.#giveUp();
+    if (this.#hasLostLeadership) return this.#releaseRequests();
     if (reply === undefined || !isRejection(reply)) return;
     this.rejection = reply;
     this.#deps.env.requestIteration();
   }
 
-  #answer(): void {
+  #replyToClients(): void {
     const scripts = this.#deps.scripts();
     this.isCommitted = true;
     for (const [at, { request }] of this.#requests.entries()) {
@@ -81,8 +81,8 @@ export class Commit {
     this.#deps.env.requestIteration();
   }
 
-  #giveUp(): void {
-    mark("coordinator: leadership lost before the decision");
+  #releaseRequests(): void {
+    coverageProbe("coordinator: leadership lost before the decision");
     const isUnknown = ({ spec }: QueuedRequest): boolean => this.#isUncertain && isWrite(spec);
     for (const queued of this.#requests) if (isUnknown(queued)) queued.request.complete(INDETERMINATE);
     this.#deps.requests().reroute(

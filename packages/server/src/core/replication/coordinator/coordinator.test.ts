@@ -23,13 +23,13 @@ test("between the reply and the finish, writes to the batch's keys are refused a
   const cluster = new TestCluster(5);
   cluster.direct("set a 1");
   const copy = start(cluster, "copy a b");
-  cluster.settle(FINISH);
+  cluster.runUntilIdle(FINISH);
   expect(copy.reply).toBe("1");
   for (const shard of cluster.shards) shard.restart();
   expect([cluster.direct("set a 2"), cluster.direct("del b")]).toEqual([REFUSED, REFUSED]);
   expect([cluster.direct("get a"), cluster.direct("get b")]).toEqual(['"1"', "waits"]);
   expect(cluster.direct("incr {b}other")).toBe("1");
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(cluster.direct("get b")).toBe('"1"');
 });
 
@@ -42,13 +42,13 @@ test("a write between fetch and prepare costs one retry, which locks its keys fi
       ["incr", "b"],
     ],
   });
-  cluster.settle(PREPARE);
+  cluster.runUntilIdle(PREPARE);
   cluster.direct("set a 10");
   cluster.deliver();
-  cluster.settle(FINISH);
-  cluster.settle(PREPARE);
+  cluster.runUntilIdle(FINISH);
+  cluster.runUntilIdle(PREPARE);
   expect(cluster.direct("set a 20")).toBe(REFUSED);
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(result.reply).toBe("[11 1]");
   expect(cluster.coordinator.counts.retries).toBe(1);
 });
@@ -63,7 +63,7 @@ test("of two transactions in one batch that watch the same version, only the fir
     ],
   };
   const results = [start(cluster, job), start(cluster, job)];
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(results.map(({ reply }) => reply)).toEqual(["[1 1]", shown({ type: "nilArray" })]);
   expect(cluster.coordinator.counts.batches).toBe(1);
 });
@@ -77,9 +77,9 @@ test("a batch does not revive a key that a client has seen expire while the batc
       ["incr", "b"],
     ],
   });
-  cluster.settle(PREPARE);
+  cluster.runUntilIdle(PREPARE);
   cluster.clock.nowMs += 200;
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(result.reply).toBe("[0 1]");
 });
 
@@ -95,10 +95,10 @@ test("a new coordinator commits a decided batch, and runs an undecided one again
         ["incr", "b"],
       ],
     });
-    cluster.settle(before);
+    cluster.runUntilIdle(before);
     if (before === FINISH) cluster.messages.length = 0;
     cluster.failOver();
-    cluster.settle();
+    cluster.runUntilIdle();
     expect(result.reply).toBe(`[${expected} ${expected}]`);
     expect([cluster.direct("get a"), cluster.direct("get b")]).toEqual([`"${expected}"`, `"${expected}"`]);
   }
@@ -107,12 +107,12 @@ test("a new coordinator commits a decided batch, and runs an undecided one again
 test("a delayed prepare of a former coordinator locks nothing", () => {
   const cluster = new TestCluster(5);
   start(cluster, "mset a 1 b 1");
-  cluster.settle(PREPARE);
+  cluster.runUntilIdle(PREPARE);
   const delayed = cluster.messages.splice(0);
   cluster.failOver();
-  cluster.settle();
+  cluster.runUntilIdle();
   cluster.messages.push(...delayed);
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(cluster.direct("incr a")).toBe("2");
 });
 
@@ -120,11 +120,11 @@ test("requests that need a shard that is down fail, and the others go on", () =>
   const cluster = new TestCluster(5);
   cluster.failures.set(shardOf(cluster, "c").group, () => "CLUSTERDOWN");
   const results = [start(cluster, "mset a 1 c 1"), start(cluster, "mset a 2 b 2")];
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(results.map(({ reply }) => reply)).toEqual([expect.stringContaining("CLUSTERDOWN"), "OK"]);
   cluster.failures.clear();
   cluster.coordinator.tick();
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(cluster.run("mget a b c")).toBe('["2" "2" (nil)]');
 });
 
@@ -133,21 +133,21 @@ test("a full disk rejects the requests that add data there, but not deletions", 
   cluster.run("mset a 1 b 1");
   cluster.failures.set(shardOf(cluster, "b").group, ({ flags }) => (flags.includes("denyoom") ? "MISCONF" : undefined));
   const results = [start(cluster, "mset a 2 b 2"), start(cluster, "mset a 3 c 3"), start(cluster, "del b c")];
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(results.map(({ reply }) => reply)).toEqual([expect.stringContaining("MISCONF"), "OK", "2"]);
 });
 
 test("a write with a client's sequence number runs once, on whichever path it is retried", () => {
   const cluster = new TestCluster(5);
   const session = Number(shown(shardOf(cluster, "a").apply(Opcode.sessionOpen, slot(0), [encodeSessionNumber(100)])));
-  const origin = { session, sequence: 101, ackedBelow: 101, isFromClient: true };
+  const sessionHeader = { session, sequence: 101, ackedBelow: 101, isFromClient: true };
   const script = ["eval", "redis.call('incr', 'b') return redis.call('incr', KEYS[1])", "1", "a"];
-  expect(cluster.direct(script, origin)).toBe(REFUSED);
-  expect([cluster.run(script, origin), cluster.run(script, origin), cluster.direct(script, origin)]).toEqual([
-    "1",
-    "1",
-    "1",
-  ]);
+  expect(cluster.direct(script, sessionHeader)).toBe(REFUSED);
+  expect([
+    cluster.run(script, sessionHeader),
+    cluster.run(script, sessionHeader),
+    cluster.direct(script, sessionHeader),
+  ]).toEqual(["1", "1", "1"]);
   expect(cluster.direct("get b")).toBe('"1"');
 });
 
@@ -201,7 +201,7 @@ test("a request that reads more than a batch may hold fails alone", () => {
   const names = Array.from({ length: 48 }, (_, at) => `large:${at}`);
   for (const name of names) cluster.direct(["set", name, "x".repeat(900_000)]);
   const results = [start(cluster, ["mget", ...names]), start(cluster, ["exists", ...names])];
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(results.map(({ reply }) => reply?.slice(0, 200))).toEqual([expect.stringContaining("may read 0 bytes"), "48"]);
 });
 
@@ -221,6 +221,6 @@ test("a key whose cached row is outdated does not take over the pages of the val
       ["lindex", "{a}2", "20"],
     ],
   });
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(result.reply).toContain("old20");
 });

@@ -3,11 +3,11 @@ import { isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-ma
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
-import { Repair } from "./repair.ts";
+import { RecoveryRepair } from "./repair.ts";
 import { type TransferProgress } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
-/** Runs a `BatchLoop` for as long as this node leads the coordinator's group, or a `Repair` during a recovery. */
+/** Runs a `BatchLoop` for as long as this node leads the coordinator's group, or a `RecoveryRepair` during a recovery. */
 export class Coordinator {
   readonly counts: CoordinatorCounts = {
     requests: 0,
@@ -21,7 +21,7 @@ export class Coordinator {
   };
   readonly #deps: CoordinatorDependencies;
   #loop: BatchLoop | undefined;
-  #repair: Repair | undefined;
+  #repair: RecoveryRepair | undefined;
 
   constructor(deps: CoordinatorDependencies) {
     this.#deps = deps;
@@ -44,7 +44,7 @@ export class Coordinator {
 
   /** Whether `submit` may be called now. If not, the request has to wait in the router. */
   get accepts(): boolean {
-    return this.#loop?.hasRoom === true && isCurrent(this.#loop);
+    return this.#loop?.hasRoom === true && isStillLeader(this.#loop);
   }
 
   submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
@@ -54,9 +54,9 @@ export class Coordinator {
 
   /** Must be called when a replica's role or term has changed, before its waiting requests are routed again. */
   checkLeadership(): void {
-    if (this.#repair !== undefined && !isCurrent(this.#repair)) this.#repair = undefined;
+    if (this.#repair !== undefined && !isStillLeader(this.#repair)) this.#repair = undefined;
     const loop = this.#loop;
-    if (loop === undefined || isCurrent(loop)) return;
+    if (loop === undefined || isStillLeader(loop)) return;
     this.#loop = undefined;
     loop.stop();
   }
@@ -83,7 +83,7 @@ export class Coordinator {
     if (applied.term !== replica.term || decisions === undefined) return;
     const { recovery } = map.current;
     if (recovery?.isRunning === true) {
-      this.#repair ??= new Repair(this.#deps, replica, decisions, recovery.number);
+      this.#repair ??= new RecoveryRepair(this.#deps, replica, decisions, recovery.number);
       return;
     }
     this.#repair = undefined;
@@ -92,4 +92,5 @@ export class Coordinator {
   }
 }
 
-const isCurrent = ({ replica, term }: BatchLoop | Repair): boolean => replica.leads && replica.term === term;
+const isStillLeader = ({ replica, term }: BatchLoop | RecoveryRepair): boolean =>
+  replica.leads && replica.term === term;

@@ -52,7 +52,7 @@ function run(cluster: TestCluster, argv: readonly string[], mayRepeat = false): 
     spec.check?.(args) ?? (isWrite ? shard.apply(spec.opcode, at, args) : (shard.read(spec, at, args) as Reply));
   if (!needsCoordinator(reply)) return reply;
   cluster.submit(command, (given) => (reply = given));
-  cluster.settle();
+  cluster.runUntilIdle();
   return reply;
 }
 
@@ -65,7 +65,7 @@ function plainOf(reply: Reply): Plain {
   const [writer, parser] = [new ReplyWriter(), new RespReplyParser()];
   const values: RespValue[] = [];
   writer.reply(reply);
-  writer.drain((bytes) => values.push(...parser.push(bytes.slice())) >= 0);
+  writer.sendTo((bytes) => values.push(...parser.push(bytes.slice())) >= 0);
   return plain(values[0] as RespValue);
 }
 
@@ -111,11 +111,11 @@ test("no shard runs the old library between the decision and its own part of the
   const cluster = new TestCluster(2);
   load(cluster, library("f", "return 1"));
   cluster.submit(parsed(["function", "load", "replace", library("f", "return 2")]), () => undefined);
-  cluster.settle(FINISH);
+  cluster.runUntilIdle(FINISH);
   cluster.deliver();
   cluster.shards[1]!.restart();
   expect(callEverywhere(cluster, "f")).toEqual(["2", REFUSED, "2", "waits"]);
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(callEverywhere(cluster, "f")).toEqual(["2", "2", "2", "2"]);
 });
 
@@ -124,9 +124,9 @@ test("a change whose decision is lost takes effect once, and the next coordinato
   load(cluster, library("f", "return redis.call('mget', 'a', 'b')"));
   const replies: string[] = [];
   cluster.submit(parsed(["function", "load", library("g", "return 2")]), (reply) => replies.push(shown(reply)));
-  cluster.settle(DECIDE);
+  cluster.runUntilIdle(DECIDE);
   cluster.failOver();
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(replies).toEqual(['"g"']);
   cluster.failOver();
   expect(cluster.run("fcall f 0")).toBe("[(nil) (nil)]");

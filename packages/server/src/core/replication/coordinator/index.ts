@@ -14,6 +14,6 @@
  * decide which requests need the coordinator (the client's node and the shards do).
  */
 export { Coordinator } from "./coordinator.ts";
-export { Repair } from "./repair.ts";
+export { RecoveryRepair } from "./repair.ts";
 export type { TransferProgress } from "./transfer.ts";
 export type { CoordinatorCounts } from "./types.ts";

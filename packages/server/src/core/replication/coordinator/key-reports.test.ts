@@ -17,7 +17,7 @@ test.each(["shard", "coordinator"])("a write on the %s names its writer, unless 
     const request = { ...(parse(line.split(" ")) as Parsed), writer: "me" };
     if (where === "shard") shard.apply(request.spec.opcode, request.slot, request.args, undefined, request.writer);
     else cluster.submit(request, () => undefined);
-    cluster.settle();
+    cluster.runUntilIdle();
   }
   expect(changes).toEqual(["key ", "hash ", "key me"]);
 });

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { batchWorkOf, KEY_BYTES_MAX } from "../../base/index.ts";
+import { KEY_BYTES_MAX, twoPhaseCommitWorkOf } from "../../base/index.ts";
 import { WorkMeter } from "../../execution/admission/index.ts";
 import { FETCH, LISTED_LONG_KEYS_BYTES_MAX } from "../../execution/state-machine/index.ts";
 import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
@@ -48,7 +48,7 @@ test("requests whose rows exceed the cache are not fetched again for every batch
   for (let number = 0; number < count; number += 1) {
     cluster.submit(parse(["get", `k${number}`]) as Parsed, ({ type }) => (replies += type === "bulk" ? 1 : 0));
   }
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(replies).toBe(count);
   expect(fetchedBytes / (count * 2 * MIB)).toBeLessThan(2.5);
 });
@@ -71,7 +71,7 @@ test("each step of two-phase commit announces its work on many keys before it be
   const announces = (step: () => void): boolean => {
     add.mockClear();
     step();
-    return add.mock.calls.some(([bytes]) => bytes >= batchWorkOf(keys));
+    return add.mock.calls.some(([bytes]) => bytes >= twoPhaseCommitWorkOf(keys));
   };
   const pairs = Array.from({ length: keys }, (_, number) => [`k${number}`, "v"]);
   cluster.submit(parse(["mset", ...pairs.flat()]) as Parsed, () => undefined);

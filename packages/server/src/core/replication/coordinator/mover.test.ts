@@ -10,7 +10,6 @@ import {
 } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import {
-  type CommandOrigin,
   DECIDE,
   EXPORT_ROWS,
   encodeSessionNumber,
@@ -19,6 +18,7 @@ import {
   LOCK,
   Opcode,
   PREPARE,
+  type SessionHeader,
   sessionIdOfBase,
 } from "../../execution/state-machine/index.ts";
 import { RangeScan } from "../replica/range-scan.ts";
@@ -56,7 +56,7 @@ test("merging two shards moves keys, TTLs, collections and scripts, and leaves n
 
 test("changes during the copy arrive, and the destination collects the pages that were waiting for that", () => {
   const cluster = movingA((filled) => filled.direct(["rpush", "a", ...members(20_000)]));
-  cluster.settle(LOCK);
+  cluster.runUntilIdle(LOCK);
   expect(keyCounts(cluster)).toEqual([0, 1]);
   cluster.direct("ltrim a 19000 -1");
   cluster.direct("set {a}new 1");
@@ -90,20 +90,20 @@ test("the former owner refuses reads and writes, and WATCH notices the move", ()
 
 test("a client's retry finds its reply at the new owner, under the id that the old one gave it", () => {
   const base = 2 ** 45;
-  let origin = { session: 0, sequence: base + 1, ackedBelow: base + 1, isFromClient: true };
+  let sessionHeader = { session: 0, sequence: base + 1, ackedBelow: base + 1, isFromClient: true };
   const cluster = movingA((filled) => {
-    origin = {
-      ...origin,
+    sessionHeader = {
+      ...sessionHeader,
       session: Number(shown(filled.shards[1]!.apply(Opcode.sessionOpen, slot(0), [encodeSessionNumber(base)]))),
     };
-    filled.direct("incr a", origin);
+    filled.direct("incr a", sessionHeader);
   });
   cluster.finishMoves();
   cluster.shards[0]!.restart();
-  expect([cluster.direct("incr a", origin), cluster.direct("incr a", { ...origin, sequence: base + 2 })]).toEqual([
-    "1",
-    "2",
-  ]);
+  expect([
+    cluster.direct("incr a", sessionHeader),
+    cluster.direct("incr a", { ...sessionHeader, sequence: base + 2 }),
+  ]).toEqual(["1", "2"]);
 });
 
 test.each([
@@ -112,8 +112,8 @@ test.each([
   ["after the decision", FINISH],
 ])("the next coordinator completes a move that was interrupted %s", (_, before) => {
   const cluster = movingA((filled) => filled.direct("set a 1"));
-  cluster.settle(LOCK);
-  cluster.settle(before);
+  cluster.runUntilIdle(LOCK);
+  cluster.runUntilIdle(before);
   cluster.messages.splice(0, before === DECIDE ? 0 : 2);
   cluster.failOver();
   cluster.finishMoves();
@@ -122,7 +122,7 @@ test.each([
 
 test("a flush of the destination alone makes the move start again", () => {
   const cluster = movingA((filled) => filled.direct("set a 1"));
-  cluster.settle(LOCK);
+  cluster.runUntilIdle(LOCK);
   cluster.shards[0]!.apply(Opcode.flush, slot(0), []);
   cluster.finishMoves();
   expect(cluster.direct("get a")).toBe('"1"');
@@ -149,7 +149,7 @@ test("the coordinator's cache of a key that it has written works after a move as
   const cluster = new TestCluster(2, (shard) => shard);
   const roundsOfRepeatedWrite = (): number => {
     cluster.run("incr a");
-    cluster.settle();
+    cluster.runUntilIdle();
     const { rounds, retries } = cluster.coordinator.counts;
     cluster.run("incr a");
     return cluster.coordinator.counts.rounds + cluster.coordinator.counts.retries - rounds - retries;
@@ -178,7 +178,7 @@ const moveA = (cluster: TestCluster, group: number): void => {
 };
 
 /** Opens a session in a shard. The result gives the origin of each write, which acknowledges no other. */
-function openSession(cluster: TestCluster, shard: number, base: number): (number: number) => CommandOrigin {
+function openSession(cluster: TestCluster, shard: number, base: number): (number: number) => SessionHeader {
   const session = Number(shown(cluster.shards[shard]!.apply(Opcode.sessionOpen, slot(0), [encodeSessionNumber(base)])));
   return (number) => ({ session, sequence: base + number, ackedBelow: base + 1, isFromClient: true });
 }
@@ -231,15 +231,19 @@ test("adopted sessions whose bases are close are not taken for each other", () =
   const [lower, higher] = [openSession(cluster, 1, 2 ** 45), openSession(cluster, 1, 2 ** 45 + 1_000_000)];
   cluster.direct("incr a", higher(1));
   moveA(cluster, 1);
-  expect([higher(1), lower(1), higher(2)].map((origin) => cluster.direct("incr a", origin))).toEqual(["1", "2", "3"]);
+  expect([higher(1), lower(1), higher(2)].map((sessionHeader) => cluster.direct("incr a", sessionHeader))).toEqual([
+    "1",
+    "2",
+    "3",
+  ]);
 });
 
 test("two copies of a write in one batch run once, although they name their session differently", () => {
   const [cluster, base] = [new TestCluster(2), 2 ** 45];
-  const origin = openSession(cluster, 1, base)(1);
+  const sessionHeader = openSession(cluster, 1, base)(1);
   moveA(cluster, 1);
-  cluster.submit(parse(["incr", "a"])!, () => {}, origin);
-  expect(cluster.run("incr a", { ...origin, session: sessionIdOfBase(base) })).toBe("1");
+  cluster.submit(parse(["incr", "a"])!, () => {}, sessionHeader);
+  expect(cluster.run("incr a", { ...sessionHeader, session: sessionIdOfBase(base) })).toBe("1");
 });
 
 test("the chunks of two leaders of the source are not mixed", () => {
@@ -248,7 +252,7 @@ test("the chunks of two leaders of the source are not mixed", () => {
     filled.direct("set {a}1 old");
   });
   const source = cluster.shards[1]!;
-  cluster.settle(EXPORT_ROWS);
+  cluster.runUntilIdle(EXPORT_ROWS);
   // The first leader's reply is lost. It has the key that the second leader's chunk has no room for.
   source.exportRows(cluster.messages[0]!.request.args);
   const changeBack = source.changeExporter();
@@ -261,9 +265,9 @@ test("the chunks of two leaders of the source are not mixed", () => {
 
 test("a prepare that overtakes the last import does not make the move start again", () => {
   const cluster = movingA(() => {});
-  cluster.settle(LOCK);
+  cluster.runUntilIdle(LOCK);
   cluster.direct("set a 1");
-  cluster.settle(IMPORT_ROWS_GROWING);
+  cluster.runUntilIdle(IMPORT_ROWS_GROWING);
   expect(cluster.messages.map(({ request }) => request.spec)).toEqual([IMPORT_ROWS_GROWING, PREPARE, PREPARE]);
   cluster.deliver(2);
   cluster.finishMoves();
@@ -275,7 +279,7 @@ test("a range ends with the slot that reaches its size", () => {
   cluster.moveLimits.rangeBytes = 10_000;
   for (const key of ["b", "c"]) cluster.direct(["set", key, "x".repeat(20_000)]);
   cluster.reshard([{ from: 3_000, to: 4_000, group: groupId(2) }]);
-  cluster.settle(LOCK);
+  cluster.runUntilIdle(LOCK);
   expect(cluster.coordinator.transfer?.range).toEqual({ from: 3_000, to: slotOfKey(latin1Bytes("b")) });
   cluster.finishMoves();
   expect(keyCounts(cluster)).toEqual([1, 1]);
@@ -289,7 +293,7 @@ test("a long garbage collection queue delays the handover without locking the ra
   });
   for (let tick = 1; tick <= 20; tick += 1) {
     cluster.clock.nowMs += 50;
-    cluster.settle(LOCK);
+    cluster.runUntilIdle(LOCK);
     expect([cluster.messages, cluster.direct("incr a")]).toEqual([[], `${tick}`]);
   }
   cluster.shards[1]!.apply(Opcode.collectPages, slot(0), []);
@@ -330,10 +334,10 @@ test("writers of long keys are paused when the names of the changed rows take mu
     Object.assign(filled.moveLimits, { pausingBacklog: 100, chunkRowsMax: 16 });
     filled.direct(["mset", ...members(200, "{a}").flatMap((key) => [key, "0"])]);
   });
-  cluster.settle(EXPORT_ROWS);
+  cluster.runUntilIdle(EXPORT_ROWS);
   cluster.deliver();
   for (const key of members(10, `{a}${"x".repeat(2_000)}`)) cluster.direct(["set", key, "1"]);
-  cluster.settle(LOCK);
+  cluster.runUntilIdle(LOCK);
   expect(cluster.coordinator.transfer?.rows).toBeLessThan(200);
   cluster.finishMoves();
   expect(keyCounts(cluster)).toEqual([210, 0]);

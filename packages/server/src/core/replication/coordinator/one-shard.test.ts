@@ -105,10 +105,10 @@ function compare(steps: readonly Step[], hasOneSeed: boolean): void {
     else if (cluster.messages.length > 0) cluster.deliver(step.deliver % cluster.messages.length);
     cluster.work();
   }
-  cluster.settle();
+  cluster.runUntilIdle();
   cluster.finishMoves();
   cluster.clock.nowMs += 1_000;
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(open).toBe(0);
 
   const count = (of: (shard: TestShard) => number): number => cluster.shards.reduce((sum, shard) => sum + of(shard), 0);

@@ -11,7 +11,7 @@ function start(cluster: TestCluster, jobs: readonly (Job | string)[], fields: Pa
   const replies: string[] = [];
   for (const job of jobs) {
     const parsed = parse(typeof job === "string" ? job.split(" ") : job) as Parsed;
-    cluster.submit({ ...parsed, ...fields }, (reply) => replies.push(shown(reply)), fields.origin);
+    cluster.submit({ ...parsed, ...fields }, (reply) => replies.push(shown(reply)), fields.sessionHeader);
   }
   return replies;
 }
@@ -20,7 +20,7 @@ function start(cluster: TestCluster, jobs: readonly (Job | string)[], fields: Pa
 function runSlowly(cluster: TestCluster, job: Job | string, roundMs: number): string | undefined {
   const { counts } = cluster.coordinator;
   const replies = start(cluster, [job]);
-  for (cluster.settle(FETCH); replies.length === 0 && counts.rounds < 1_000; cluster.settle(FETCH)) {
+  for (cluster.runUntilIdle(FETCH); replies.length === 0 && counts.rounds < 1_000; cluster.runUntilIdle(FETCH)) {
     cluster.clock.nowMs += roundMs;
     while (cluster.messages.length > 0) cluster.deliver();
   }
@@ -45,25 +45,25 @@ test.each([
 ])("a request that has waited %i ms behind another batch gets %s", (waitedMs, reply) => {
   const cluster = new TestCluster(2);
   start(cluster, ["mset a 1 b 1"]);
-  cluster.settle(DECIDE);
+  cluster.runUntilIdle(DECIDE);
   const replies = start(cluster, ["mset a 2 b 2"]);
   cluster.clock.nowMs += waitedMs;
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(replies).toEqual([expect.stringContaining(reply)]);
 });
 
 test("the copies that a node sends of a waiting request run once, and the last one gets the reply", () => {
   const cluster = new TestCluster(2);
-  const origin = { session: openNodeSession(cluster), sequence: 1, ackedBelow: 1 };
+  const sessionHeader = { session: openNodeSession(cluster), sequence: 1, ackedBelow: 1 };
   const replies = [1, 2, 3].flatMap(() => [
-    start(cluster, ["incr a"], { origin }),
+    start(cluster, ["incr a"], { sessionHeader }),
     start(cluster, ["get a"], { forwardId: "node 7" }),
   ]);
-  cluster.settle();
+  cluster.runUntilIdle();
   expect(replies).toEqual([[], [], [], [], ["1"], ['"1"']]);
   expect(cluster.coordinator.counts.requests).toBe(2);
-  const later = start(cluster, ["incr a"], { origin });
-  cluster.settle();
+  const later = start(cluster, ["incr a"], { sessionHeader });
+  cluster.runUntilIdle();
   expect(later).toEqual(["1"]);
 });
 
@@ -85,17 +85,17 @@ test.each([
 test("a commit record that is rejected fails only the request at fault, and releases the locks", () => {
   const cluster = new TestCluster(2);
   cluster.direct("set a poison");
-  const origin = { session: openNodeSession(cluster), sequence: 1, ackedBelow: 1 };
+  const sessionHeader = { session: openNodeSession(cluster), sequence: 1, ackedBelow: 1 };
   const { encode } = DECISION_CODEC;
   vi.spyOn(DECISION_CODEC, "encode").mockImplementation((decision) =>
     decision.replies.some(({ reply }) => reply.type === "bulk") ? new Uint8Array(1) : encode(decision),
   );
   const replies = [
     start(cluster, ["incr b"]),
-    start(cluster, ["getset a new"], { origin }),
+    start(cluster, ["getset a new"], { sessionHeader }),
     start(cluster, ["incr b"]),
   ];
-  cluster.settle();
+  cluster.runUntilIdle();
   vi.restoreAllMocks();
   expect(replies).toEqual([["1"], [expect.stringContaining("could not be committed")], ["2"]]);
   expect(cluster.direct("getset a next")).toBe('"poison"');
@@ -109,7 +109,7 @@ test("a prepare that is too large for a message fails only the request at fault"
     prepare.reads.some(({ key }) => key.length > 1) ? new Uint8Array(ASSEMBLED_BYTES_MAX) : encode(prepare),
   );
   const replies = start(cluster, ["incr a", "mset a 7 b 7 large 7", "incr a"]);
-  cluster.settle();
+  cluster.runUntilIdle();
   vi.restoreAllMocks();
   expect(replies).toEqual(["1", expect.stringContaining("its changes there, exceed"), "2"]);
   expect(cluster.direct("incr b")).toBe("1");

@@ -1,9 +1,9 @@
 import {
   ASSEMBLED_BYTES_MAX,
   assert,
+  coverageProbe,
   type GroupId,
   META_GROUP,
-  mark,
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
@@ -40,7 +40,7 @@ const MESSAGE_TOO_LARGE = err(
 export const isRejection = (reply: Reply): reply is ErrorReply => reply.type === "error" && reply.kind === "ERR";
 
 /** One message to one shard. */
-export interface Call {
+export interface ShardMessage {
   readonly group: GroupId;
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -49,13 +49,13 @@ export interface Call {
 
 class Participant {
   /** The last batch that the shard may hold locks for, until it has acknowledged the `finish`. */
-  unfinished: BatchId | undefined;
+  pendingFinish: BatchId | undefined;
   isFinishInFlight = false;
   isDown = false;
   /** The cached rows that the unfinished batch has committed. They get their version from the shard's reply. */
   written: readonly CachedKey[] = [];
   /** It was down and has acknowledged a `finish`. It counts as up from the next batch on. */
-  isBack = false;
+  isReachableAgain = false;
   needsReport = false;
   contendedUntilMs: number = Number.NEGATIVE_INFINITY;
   diskFull: { readonly error: ErrorReply; readonly untilMs: number } | undefined;
@@ -73,13 +73,13 @@ export class Participants implements Shards {
   /** The latest report of each shard that has sent one. */
   readonly reports: Map<GroupId, SlotReport> = new Map();
   /** Counts the changes of the reports, of the table, and of which shards are down. */
-  changes = 0;
+  changeCount = 0;
   readonly #deps: CoordinatorDependencies;
   readonly #decisions: Decisions;
   readonly #onNewTable: () => void;
   readonly #byGroup: Map<GroupId, Participant> = new Map();
   /** The latest batch that has ended. */
-  #ended: BatchId;
+  #lastEndedBatch: BatchId;
   #map: ClusterMap;
   #isTableStale = true;
 
@@ -88,7 +88,7 @@ export class Participants implements Shards {
     this.#deps = deps;
     this.#decisions = decisions;
     this.#onNewTable = onNewTable;
-    this.#ended = start;
+    this.#lastEndedBatch = start;
     this.#map = deps.map.current;
     for (const group of groupsOf(this.#map)) this.#byGroup.set(group, new Participant());
     this.finish(this.#byGroup.keys(), start);
@@ -96,17 +96,17 @@ export class Participants implements Shards {
 
   /** Waits until the next batch may begin, and takes in what has changed. The caller must hold the mutex of batches. */
   *refresh(): Task<void> {
-    this.#followMap();
+    this.#updateFromMap();
     for (const participant of this.#byGroup.values()) {
-      if (participant.needsReport) participant.unfinished ??= this.#ended;
+      if (participant.needsReport) participant.pendingFinish ??= this.#lastEndedBatch;
       participant.needsReport = false;
     }
     this.resendFinishes();
-    if (!this.#areReady()) yield () => this.#areReady();
+    if (!this.#haveAllFinished()) yield () => this.#haveAllFinished();
     for (const participant of this.#byGroup.values()) {
-      if (!participant.isBack || participant.unfinished !== undefined) continue;
-      mark("coordinator: shard is back");
-      participant.isBack = false;
+      if (!participant.isReachableAgain || participant.pendingFinish !== undefined) continue;
+      coverageProbe("coordinator: shard is back");
+      participant.isReachableAgain = false;
       participant.isDown = false;
       this.#isTableStale = true;
     }
@@ -114,7 +114,7 @@ export class Participants implements Shards {
   }
 
   /** A shard that has just been created has no leader yet, so batches do not wait for it. */
-  #followMap(): void {
+  #updateFromMap(): void {
     if (this.#map === this.#deps.map.current) return;
     this.#map = this.#deps.map.current;
     const groups = groupsOf(this.#map);
@@ -131,7 +131,7 @@ export class Participants implements Shards {
 
   #rebuildTable(): void {
     this.#isTableStale = false;
-    this.changes += 1;
+    this.changeCount += 1;
     this.table = new SlotTable(this.reports);
     const unknown = this.table.hasGaps
       ? [META_GROUP, ...[...this.#byGroup.keys()].filter((group) => this.isDown(group))]
@@ -140,11 +140,11 @@ export class Participants implements Shards {
     this.#onNewTable();
   }
 
-  takeReport(group: GroupId, report: SlotReport): void {
+  recordReport(group: GroupId, report: SlotReport): void {
     if (report.version <= (this.reports.get(group)?.version ?? -1)) return;
     this.reports.set(group, report);
     this.#isTableStale = true;
-    this.changes += 1;
+    this.changeCount += 1;
   }
 
   /** The shard's report may have changed unseen. The next `refresh` asks for it. */
@@ -154,11 +154,11 @@ export class Participants implements Shards {
   }
 
   /** Every shard answers, so that the table and the reports are complete. */
-  get isSettled(): boolean {
+  get isEveryShardUp(): boolean {
     return !this.table.hasGaps && [...this.#byGroup.values()].every(({ isDown }) => !isDown);
   }
 
-  #of(group: GroupId): Participant {
+  #participantOf(group: GroupId): Participant {
     const participant = this.#byGroup.get(group);
     assert(participant !== undefined, "the coordinator knows every shard that it has sent a message");
     return participant;
@@ -186,17 +186,18 @@ export class Participants implements Shards {
   }
 
   isContended(group: GroupId): boolean {
-    return this.#deps.env.monotonicMs() < this.#of(group).contendedUntilMs;
+    return this.#deps.env.monotonicMs() < this.#participantOf(group).contendedUntilMs;
   }
 
   /** Another writer has changed a key in the shard while a batch was using it. */
   markContended(group: GroupId): void {
-    this.#of(group).contendedUntilMs = this.#deps.env.monotonicMs() + CONTENDED_MS;
+    this.#participantOf(group).contendedUntilMs = this.#deps.env.monotonicMs() + CONTENDED_MS;
   }
 
   /** Whether every shard has finished the previous batch, or is down. */
-  #areReady(): boolean {
-    for (const { unfinished, isDown } of this.#byGroup.values()) if (unfinished !== undefined && !isDown) return false;
+  #haveAllFinished(): boolean {
+    for (const { pendingFinish, isDown } of this.#byGroup.values())
+      if (pendingFinish !== undefined && !isDown) return false;
     return true;
   }
 
@@ -204,13 +205,16 @@ export class Participants implements Shards {
    * Sends the calls together and waits for all replies. A reply is undefined if the call has failed. The router bounds
    * the wait: it gives up on a shard that has had no leader for LEADERLESS_HOLD_MS.
    */
-  *call(calls: readonly Call[], onRejection?: (error: ErrorReply) => void): Task<(Uint8Array | undefined)[]> {
+  *sendAll(
+    calls: readonly ShardMessage[],
+    onRejection?: (error: ErrorReply) => void,
+  ): Task<(Uint8Array | undefined)[]> {
     const replies = new Array<Uint8Array | undefined>(calls.length).fill(undefined);
     let open = calls.length;
     for (const [at, call] of calls.entries()) {
       this.#send(call, (reply) => {
         if (reply.type === "bulk") replies[at] = reply.bytes;
-        else this.#onFailure(call, this.#of(call.group), reply);
+        else this.#onFailure(call, this.#participantOf(call.group), reply);
         if (isRejection(reply)) onRejection?.(reply);
         open -= 1;
       });
@@ -220,7 +224,7 @@ export class Participants implements Shards {
   }
 
   /** Like `call`, for a message outside of batches. Its failure does not affect them. */
-  *ask(call: Call): Task<Uint8Array | undefined> {
+  *sendOutsideBatch(call: ShardMessage): Task<Uint8Array | undefined> {
     let result: Reply | undefined;
     this.#send(call, (reply) => {
       result = reply;
@@ -232,19 +236,19 @@ export class Participants implements Shards {
     return undefined;
   }
 
-  #onFailure(call: Call, participant: Participant, reply: Reply): void {
+  #onFailure(call: ShardMessage, participant: Participant, reply: Reply): void {
     const error = reply.type === "error" ? reply : undefined;
     const untilMs = this.#deps.env.monotonicMs() + DISK_FULL_MS;
     if (error?.kind === "MISCONF") participant.diskFull = { error, untilMs };
     else if (error?.kind === "CLUSTERDOWN" || call.spec === FINISH) {
-      if (!participant.isDown) this.changes += 1;
+      if (!participant.isDown) this.changeCount += 1;
       participant.isDown = true;
-      participant.isBack = false;
+      participant.isReachableAgain = false;
     }
     this.#warn(call, reply);
   }
 
-  #warn({ group, spec }: Call, reply: Reply): void {
+  #warn({ group, spec }: ShardMessage, reply: Reply): void {
     const { env, warnings } = this.#deps;
     const fields = { group, operation: spec.name, error: reply.type === "error" ? reply.text : reply.type };
     warnings.log(
@@ -260,14 +264,14 @@ export class Participants implements Shards {
    * Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied.
    */
   finish(groups: Iterable<GroupId>, batch: BatchId, written?: ReadonlyMap<GroupId, readonly CachedKey[]>): void {
-    this.#ended = batch;
+    this.#lastEndedBatch = batch;
     for (const group of groups) {
-      const participant = this.#of(group);
-      participant.unfinished = batch;
+      const participant = this.#participantOf(group);
+      participant.pendingFinish = batch;
       participant.written = written?.get(group) ?? [];
     }
     for (const participant of this.#byGroup.values())
-      if (participant.isDown && !participant.isBack) participant.unfinished ??= batch;
+      if (participant.isDown && !participant.isReachableAgain) participant.pendingFinish ??= batch;
     this.resendFinishes();
   }
 
@@ -275,7 +279,7 @@ export class Participants implements Shards {
   resendFinishes(): void {
     let unfinishedCommits: readonly BatchId[] | undefined;
     for (const [group, participant] of this.#byGroup) {
-      const upTo = participant.unfinished;
+      const upTo = participant.pendingFinish;
       if (upTo === undefined || participant.isFinishInFlight) continue;
       participant.isFinishInFlight = true;
       const committed = this.#decisions.lastCommitOf(group);
@@ -293,8 +297,8 @@ export class Participants implements Shards {
   /** The committed batches that a shard may not have applied. That is only the latest one, unless a shard is down. */
   #unfinishedCommits(): BatchId[] {
     const batches: BatchId[] = [];
-    for (const [group, { unfinished }] of this.#byGroup) {
-      const batch = unfinished === undefined ? NO_BATCH : this.#decisions.lastCommitOf(group);
+    for (const [group, { pendingFinish }] of this.#byGroup) {
+      const batch = pendingFinish === undefined ? NO_BATCH : this.#decisions.lastCommitOf(group);
       const isSame = (other: BatchId): boolean => compareBatchIds(batch, other) === 0;
       if (!isSame(NO_BATCH) && !batches.some(isSame)) batches.push(batch);
     }
@@ -306,13 +310,13 @@ export class Participants implements Shards {
     const versionOf = (slot: Slot): number => version + versionOffsetOfEpoch(this.table.claimOf(slot)?.epoch ?? 1);
     if (compareBatchIds(applied, upTo) === 0) setVersions(participant.written, versionOf);
     participant.written = [];
-    if (participant.unfinished === upTo) participant.unfinished = undefined;
-    if (participant.isDown) this.changes += 1;
-    participant.isBack = participant.isDown;
-    if (this.#byGroup.has(group)) this.takeReport(group, slots);
+    if (participant.pendingFinish === upTo) participant.pendingFinish = undefined;
+    if (participant.isDown) this.changeCount += 1;
+    participant.isReachableAgain = participant.isDown;
+    if (this.#byGroup.has(group)) this.recordReport(group, slots);
   }
 
-  #send({ group, spec, args, slot = NO_SLOT }: Call, onReply: (reply: Reply) => void): void {
+  #send({ group, spec, args, slot = NO_SLOT }: ShardMessage, onReply: (reply: Reply) => void): void {
     const { env } = this.#deps;
     const complete = (reply: Reply): void => {
       onReply(reply);

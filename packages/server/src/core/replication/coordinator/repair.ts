@@ -1,4 +1,4 @@
-import { type GroupId, mark, slot as toSlot } from "../../base/index.ts";
+import { coverageProbe, type GroupId, slot as toSlot } from "../../base/index.ts";
 import { type CommandSpec, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchId,
@@ -26,21 +26,21 @@ const RETRY_MS = 200;
 type Send = (complete: (reply: Reply) => void) => void;
 
 /** Ends an attempt. */
-class Failure extends Error {}
+class RepairFailure extends Error {}
 
 /**
  * The last part of a recovery (docs/inside/recovery.md). The coordinator runs it instead of batches while the map says that a
  * recovery is running. It ends the prepared batches and gives each slot one owner. Every attempt starts from what the shards
  * report, so the next leader simply continues.
  */
-export class Repair {
+export class RecoveryRepair {
   readonly replica: Replica;
   readonly term: number;
   readonly #deps: CoordinatorDependencies;
   readonly #decisions: Decisions;
-  readonly #number: number;
+  readonly #recoveryNumber: number;
   /** It is above the batches of earlier terms, and below those of this one. */
-  readonly #upTo: BatchId;
+  readonly #finishUpTo: BatchId;
   readonly #runner: TaskRunner;
 
   /** The replica must have applied an entry of its own term, so that `decisions` has all commit records. */
@@ -49,8 +49,8 @@ export class Repair {
     this.term = replica.term;
     this.#deps = deps;
     this.#decisions = decisions;
-    this.#number = number;
-    this.#upTo = { term: this.term, counter: 0 };
+    this.#recoveryNumber = number;
+    this.#finishUpTo = { term: this.term, counter: 0 };
     this.#runner = new TaskRunner(deps.env, this.#run());
   }
 
@@ -64,11 +64,11 @@ export class Repair {
     for (;;) {
       try {
         // The map may be outdated. The record in the coordinator's own log tells that clients may have been admitted since.
-        if (this.#decisions.recoveries < this.#number) yield* this.#repair();
-        yield* this.#edit({ recovery: { number: this.#number, isOver: true, emptied: [] } });
+        if (this.#decisions.recoveries < this.#recoveryNumber) yield* this.#repair();
+        yield* this.#editMap({ recovery: { number: this.#recoveryNumber, isOver: true, emptied: [] } });
       } catch (error) {
-        if (!(error instanceof Failure)) throw error;
-        mark("recovery: repair attempted again");
+        if (!(error instanceof RepairFailure)) throw error;
+        coverageProbe("recovery: repair attempted again");
         warnings.log(env.monotonicMs(), "warn", "repair", "the recovery is waiting", { reason: error.message });
       }
       const untilMs = env.monotonicMs() + RETRY_MS;
@@ -83,27 +83,27 @@ export class Repair {
     const shards = yield* this.#describe(groups);
     const { claims, changed, emptied } = repairSlots(shards, layoutOf(map.current));
     if (emptied.length > 0) {
-      mark("recovery: slots without a copy");
+      coverageProbe("recovery: slots without a copy");
       env.log("warn", "no complete copy of these slots has survived, so they start empty", { slots: emptied });
       // They are recorded first, because a later attempt would find them owned.
-      yield* this.#edit({ recovery: { number: this.#number, isOver: false, emptied } });
+      yield* this.#editMap({ recovery: { number: this.#recoveryNumber, isOver: false, emptied } });
     }
     const { libraries, outdated } = yield* this.#newestLibraries(shards, claims);
     const reassign = (group: GroupId): Send => {
       const { version } = (shards.get(group) as ShardDescription).slots;
       const owned = claims.filter((claim) => claim.group === group);
       const message = {
-        finished: this.#upTo,
+        finished: this.#finishUpTo,
         version,
         owned,
         libraries: outdated.includes(group) ? libraries : undefined,
       };
-      return this.#call(group, REASSIGN_SLOTS, REASSIGNMENT_CODEC.encode(message));
+      return this.#requestTo(group, REASSIGN_SLOTS, REASSIGNMENT_CODEC.encode(message));
     };
-    yield* this.#all([...new Set([...changed, ...outdated])].map(reassign));
+    yield* this.#sendAll([...new Set([...changed, ...outdated])].map(reassign));
     const moved = claims.map(({ from, to, group, epoch }) => ({ from, to, group, epoch }));
-    if (changed.length > 0) yield* this.#edit({ moved });
-    yield* this.#record();
+    if (changed.length > 0) yield* this.#editMap({ moved });
+    yield* this.#logEndOfRecovery();
   }
 
   /** Every shard with slots needs the function libraries. They are fetched only if one of them has older ones. */
@@ -120,7 +120,7 @@ export class Repair {
 
   *#describe(groups: readonly GroupId[], withLibraries = false): Task<Descriptions> {
     const argument = Uint8Array.of(Number(withLibraries));
-    const replies = yield* this.#all(groups.map((group) => this.#call(group, DESCRIBE_SHARD, argument)));
+    const replies = yield* this.#sendAll(groups.map((group) => this.#requestTo(group, DESCRIBE_SHARD, argument)));
     const decode = (reply: Reply | undefined): ShardDescription =>
       SHARD_DESCRIPTION_CODEC.decode((reply as Reply & { type: "bulk" }).bytes);
     return new Map(groups.map((group, at) => [group, decode(replies[at])]));
@@ -135,12 +135,12 @@ export class Repair {
     const committing = this.shardsThatCommit(shards);
     const otherCommits = committing.flatMap((group) => shards.get(group)?.prepared?.id ?? []);
     const finish = (group: GroupId, committed: BatchId = NO_BATCH): Send =>
-      this.#call(group, FINISH, FINISH_CODEC.encode({ upTo: this.#upTo, committed, otherCommits }));
-    if (committing.length > 0) mark("recovery: prepared batch committed");
+      this.#requestTo(group, FINISH, FINISH_CODEC.encode({ upTo: this.#finishUpTo, committed, otherCommits }));
+    if (committing.length > 0) coverageProbe("recovery: prepared batch committed");
     if (groups.some((group) => shards.get(group)?.prepared !== undefined && !committing.includes(group)))
-      mark("recovery: prepared batch discarded");
-    yield* this.#all(committing.map((group) => finish(group, shards.get(group)?.prepared?.id)));
-    yield* this.#all(groups.filter((group) => !committing.includes(group)).map((group) => finish(group)));
+      coverageProbe("recovery: prepared batch discarded");
+    yield* this.#sendAll(committing.map((group) => finish(group, shards.get(group)?.prepared?.id)));
+    yield* this.#sendAll(groups.filter((group) => !committing.includes(group)).map((group) => finish(group)));
   }
 
   shardsThatCommit(shards: Descriptions): GroupId[] {
@@ -150,10 +150,10 @@ export class Repair {
     );
   }
 
-  *#record(): Task<void> {
-    const args = [RECOVERY_NUMBER_CODEC.encode(this.#number)];
+  *#logEndOfRecovery(): Task<void> {
+    const args = [RECOVERY_NUMBER_CODEC.encode(this.#recoveryNumber)];
     const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, stale: false };
-    yield* this.#all([
+    yield* this.#sendAll([
       (complete) => {
         const returnToSender = (): void =>
           complete({ type: "error", kind: "TRYAGAIN", text: "the leader has changed" });
@@ -163,8 +163,8 @@ export class Repair {
   }
 
   /** The meta group answers with a conflict if it has nothing to change, which is no failure here. */
-  *#edit(edit: MapEdit): Task<void> {
-    yield* this.#all([
+  *#editMap(edit: MapEdit): Task<void> {
+    yield* this.#sendAll([
       (complete) =>
         this.#deps.proposeEdit(edit, (reply) =>
           complete(reply.type === "error" && reply.kind === MAP_CONFLICT ? OK : reply),
@@ -172,13 +172,13 @@ export class Repair {
     ]);
   }
 
-  #call(group: GroupId, spec: CommandSpec, argument: Uint8Array): Send {
+  #requestTo(group: GroupId, spec: CommandSpec, argument: Uint8Array): Send {
     const request = { spec, args: [argument], slot: toSlot(0), redirect: false, stale: false };
     return (complete) => this.#deps.requests().route(group, { ...request, complete }, request.args);
   }
 
   /** Sends the requests together and waits for all replies. Throws `Failure` if one is an error. */
-  *#all(requests: readonly Send[]): Task<Reply[]> {
+  *#sendAll(requests: readonly Send[]): Task<Reply[]> {
     const replies: Reply[] = [];
     let open = requests.length;
     for (const [at, send] of requests.entries()) {
@@ -189,7 +189,7 @@ export class Repair {
       });
     }
     if (open > 0) yield () => open === 0;
-    for (const reply of replies) if (reply.type === "error") throw new Failure(`${reply.kind} ${reply.text}`);
+    for (const reply of replies) if (reply.type === "error") throw new RepairFailure(`${reply.kind} ${reply.text}`);
     return replies;
   }
 }

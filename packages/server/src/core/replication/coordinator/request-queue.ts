@@ -1,8 +1,8 @@
-import { COORDINATED_MS_MAX, mark, utf8 } from "../../base/index.ts";
+import { COORDINATED_MS_MAX, coverageProbe, utf8 } from "../../base/index.ts";
 import { errorReply, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
-import { type CommandOrigin, type Decisions, REFUSE, type WriterId } from "../../execution/state-machine/index.ts";
-import type { Request, Rerouted } from "../replica/index.ts";
+import { type Decisions, REFUSE, type SessionHeader, type WriterId } from "../../execution/state-machine/index.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
 
 const MIB = 1024 * 1024;
 /** The requests, and their bytes, that may wait for a batch. Further requests wait in the router. */
@@ -10,13 +10,13 @@ const QUEUE_REQUESTS_MAX = 16_384;
 const QUEUE_BYTES_MAX: number = 64 * MIB;
 export const BATCH_REQUESTS_MAX = 512;
 
-const NOT_BEGUN: Reply = errorReply(
+const WAITED_TOO_LONG: Reply = errorReply(
   "CLUSTERDOWN",
   "The coordinator could not run the request in time: it had no effect",
 );
 
 /** A request that waits for a batch, or is in one that has not been decided. */
-export class QueuedRequest implements BatchRequest, Rerouted {
+export class QueuedRequest implements BatchRequest, PendingRequest {
   /** The latest copy of the request, which gets the reply. */
   request: Request;
   /** Equal for the copies of a forwarded request. */
@@ -28,13 +28,13 @@ export class QueuedRequest implements BatchRequest, Rerouted {
   readonly seed: number;
   readonly bytes: number;
   readonly writer: WriterId | undefined;
-  readonly clientOrigin: CommandOrigin | undefined;
+  readonly clientSessionHeader: SessionHeader | undefined;
   /** The session in which a node has forwarded the request. The coordinator's group keeps it. */
-  readonly nodeOrigin: CommandOrigin | undefined;
+  readonly nodeSessionHeader: SessionHeader | undefined;
   fixedReply: Reply | undefined;
 
-  constructor({ request, args, arrivedMs }: Rerouted, seed: number) {
-    const { spec, slot, origin } = request;
+  constructor({ request, args, arrivedMs }: PendingRequest, seed: number) {
+    const { spec, slot, sessionHeader } = request;
     this.request = request;
     this.spec = spec;
     this.slot = slot;
@@ -43,9 +43,11 @@ export class QueuedRequest implements BatchRequest, Rerouted {
     this.seed = seed;
     this.writer = request.writer;
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
-    this.clientOrigin = origin?.isFromClient === true ? origin : undefined;
-    this.nodeOrigin = origin?.isFromClient === true ? undefined : origin;
-    this.name = this.nodeOrigin ? `${this.nodeOrigin.session}:${this.nodeOrigin.sequence}` : request.forwardId;
+    this.clientSessionHeader = sessionHeader?.isFromClient === true ? sessionHeader : undefined;
+    this.nodeSessionHeader = sessionHeader?.isFromClient === true ? undefined : sessionHeader;
+    this.name = this.nodeSessionHeader
+      ? `${this.nodeSessionHeader.session}:${this.nodeSessionHeader.sequence}`
+      : request.forwardId;
     // The router's rejection of a request in a session takes the request's number, in its turn.
     const [kind, text] = args as [Uint8Array, Uint8Array];
     if (spec === REFUSE) this.fixedReply = errorReply(utf8(kind), utf8(text));
@@ -56,7 +58,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
 export class RequestQueue {
   readonly #decisions: Decisions;
   #requests: QueuedRequest[] = [];
-  readonly #byName: Map<string, QueuedRequest> = new Map();
+  readonly #byForwardKey: Map<string, QueuedRequest> = new Map();
   #bytes = 0;
 
   constructor(decisions: Decisions) {
@@ -77,12 +79,12 @@ export class RequestQueue {
    */
   add(queued: QueuedRequest): void {
     const { name } = queued;
-    const earlier = name === undefined ? undefined : this.#byName.get(name);
+    const earlier = name === undefined ? undefined : this.#byForwardKey.get(name);
     if (earlier !== undefined) {
       earlier.request = queued.request;
       return;
     }
-    if (name !== undefined) this.#byName.set(name, queued);
+    if (name !== undefined) this.#byForwardKey.set(name, queued);
     this.#requests.push(queued);
     this.#bytes += queued.bytes;
   }
@@ -98,23 +100,23 @@ export class RequestQueue {
     const numbers = new Set<string>();
     for (const queued of this.#requests) {
       if (selected.length >= countMax) break;
-      const { nodeOrigin, clientOrigin, slot } = queued;
-      const number = clientOrigin && `${slot} ${clientOrigin.sequence}`;
+      const { nodeSessionHeader, clientSessionHeader, slot } = queued;
+      const number = clientSessionHeader && `${slot} ${clientSessionHeader.sequence}`;
       // A client's retry of a write waits for the next batch, where it finds the stored reply. After a move of
       // its slot, the retry may name another session id.
       if (number !== undefined && numbers.has(number)) break;
-      const before = pending.get(nodeOrigin?.session ?? 0) ?? 0;
-      const reply = nodeOrigin && this.#decisions.replyWithoutRunning(nodeOrigin, before);
+      const before = pending.get(nodeSessionHeader?.session ?? 0) ?? 0;
+      const reply = nodeSessionHeader && this.#decisions.replyWithoutRunning(nodeSessionHeader, before);
       if (reply !== undefined || nowMs - queued.arrivedMs > COORDINATED_MS_MAX) {
         answered.set(queued, reply);
         continue;
       }
       if (number !== undefined) numbers.add(number);
-      if (nodeOrigin !== undefined) pending.set(nodeOrigin.session, before + 1);
+      if (nodeSessionHeader !== undefined) pending.set(nodeSessionHeader.session, before + 1);
       selected.push(queued);
     }
     this.remove(answered.keys());
-    for (const [{ request }, reply] of answered) answer(request, reply);
+    for (const [{ request }, reply] of answered) completeWithoutRunning(request, reply);
     return selected;
   }
 
@@ -128,7 +130,7 @@ export class RequestQueue {
     if (removed.size === 0) return;
     for (const { bytes, name } of removed) {
       this.#bytes -= bytes;
-      if (name !== undefined) this.#byName.delete(name);
+      if (name !== undefined) this.#byForwardKey.delete(name);
     }
     this.#requests = this.#requests.filter((queued) => !removed.has(queued));
   }
@@ -136,17 +138,17 @@ export class RequestQueue {
   takeAll(): QueuedRequest[] {
     const all = this.#requests;
     this.#requests = [];
-    this.#byName.clear();
+    this.#byForwardKey.clear();
     this.#bytes = 0;
     return all;
   }
 }
 
 /** Without a reply, the request has waited too long. */
-function answer(request: Request, reply: Reply | undefined): void {
+function completeWithoutRunning(request: Request, reply: Reply | undefined): void {
   if (reply !== undefined) return request.complete(reply);
-  mark("coordinator: request waited too long");
+  coverageProbe("coordinator: request waited too long");
   // A reply to a forwarded write would use up a sequence number that the session has never seen.
   if (request.returnToSender !== undefined) request.returnToSender();
-  else request.complete(NOT_BEGUN);
+  else request.complete(WAITED_TOO_LONG);
 }

@@ -1,6 +1,6 @@
 /** Scripts that visit every job of a queue, as BullMQ's `drain()` does. */
 import { expect, test, vi } from "vitest";
-import { Calls } from "../../execution/scripting/calls.ts";
+import { RedisCalls } from "../../execution/scripting/calls.ts";
 import { TestCluster } from "./testing/cluster.ts";
 
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `job:${at}`);
@@ -40,7 +40,7 @@ test.each([
   for (let at = 0; at < 20; at += 1) cluster.direct(["set", `k${at}`, `k${at + 1} ${"v".repeat(bytes)}`]);
   const text = `local key = KEYS[1]
     while redis.call('exists', key) == 1 do key = string.match(redis.call('get', key), '^%w+') end return key`;
-  const call = vi.spyOn(Calls.prototype, "call");
+  const call = vi.spyOn(RedisCalls.prototype, "call");
   expect(cluster.run(["eval", text, "1", "k0"])).toBe('"k20"');
   expect(call.mock.calls.length).toBeLessThan(callsMax);
   call.mockRestore();

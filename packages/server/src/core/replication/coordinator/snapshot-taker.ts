@@ -1,17 +1,17 @@
-import { type GroupId, latin1, mark, SLOT_COUNT, slot as toSlot } from "../../base/index.ts";
+import { coverageProbe, type GroupId, latin1, SLOT_COUNT, slot as toSlot } from "../../base/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchId,
   CLUSTER_SNAPSHOT_CODEC,
+  CLUSTER_SNAPSHOT_STEP,
   SHARD_SNAPSHOT_CODEC,
   type ShardSnapshot,
-  SNAPSHOT,
   SNAPSHOT_STEP_CODEC,
   SnapshotAction,
 } from "../../execution/state-machine/index.ts";
-import type { Rerouted } from "../replica/index.ts";
+import type { PendingRequest } from "../replica/index.ts";
 import type { Task } from "./tasks.ts";
-import type { TransferServices } from "./transfer.ts";
+import type { BatchLoopServices } from "./transfer.ts";
 
 /** The snapshots that may wait to be taken. Each stops all writes for a moment. */
 const WAITING_SNAPSHOTS_MAX = 8;
@@ -24,16 +24,16 @@ const TOO_MANY = errorReply("TRYAGAIN", `${WAITING_SNAPSHOTS_MAX} snapshots are 
  * rows under that lock. Its commit record proves that no other coordinator has released a lock before all were taken, so
  * the pinned rows all existed at one moment.
  */
-export class SnapshotTaker {
-  readonly #services: TransferServices;
+export class ClusterSnapshotTaker {
+  readonly #services: BatchLoopServices;
   /** The requests by their argument, a random token, because a node repeats a request that it has forwarded. */
-  readonly #waiting: Map<string, Rerouted[]> = new Map();
+  readonly #waiting: Map<string, PendingRequest[]> = new Map();
 
-  constructor(services: TransferServices) {
+  constructor(services: BatchLoopServices) {
     this.#services = services;
   }
 
-  submit(item: Rerouted): void {
+  submit(item: PendingRequest): void {
     const token = latin1(item.args[0] as Uint8Array);
     const copies = this.#waiting.get(token);
     if (copies !== undefined) copies.push(item);
@@ -42,7 +42,7 @@ export class SnapshotTaker {
   }
 
   /** Removes the requests that have no reply yet, for the next coordinator. */
-  takeAll(): Rerouted[] {
+  takeAll(): PendingRequest[] {
     const items = [...this.#waiting.values()].flat();
     this.#waiting.clear();
     return items;
@@ -51,7 +51,7 @@ export class SnapshotTaker {
   *run(): Task<never> {
     for (;;) {
       yield () => this.#waiting.size > 0;
-      const [token, copies] = this.#waiting.entries().next().value as [string, Rerouted[]];
+      const [token, copies] = this.#waiting.entries().next().value as [string, PendingRequest[]];
       const reply = yield* this.#services.mutex.run(this.#take());
       this.#waiting.delete(token);
       for (const { request } of copies) request.complete(reply);
@@ -66,21 +66,28 @@ export class SnapshotTaker {
     const id = this.#services.nextId();
     const startedMs = Math.floor(deps.env.wallMs());
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.take, id })];
-    const replies = yield* shards.call(groups.map((group) => ({ group, spec: SNAPSHOT, args })));
+    const replies = yield* shards.sendAll(groups.map((group) => ({ group, spec: CLUSTER_SNAPSHOT_STEP, args })));
     const parts = replies.flatMap((bytes) => (bytes === undefined ? [] : [SHARD_SNAPSHOT_CODEC.decode(bytes)]));
-    const isWhole = ownEachSlotOnce(parts);
-    if (isWhole) yield* this.#services.commit(id, []);
+    const coversAllSlots = ownEachSlotOnce(parts);
+    if (coversAllSlots) yield* this.#services.commit(id, []);
     shards.finish(groups, id);
-    if (!isWhole) return this.#abandon(groups, id);
+    if (!coversAllSlots) return this.#abandon(groups, id);
     const timeMs = Math.max(startedMs, ...parts.map(({ logTimeMs }) => logTimeMs));
     return bulk(CLUSTER_SNAPSHOT_CODEC.encode({ id, timeMs, shards: parts }));
   }
 
   /** Releases the pins without waiting. Those that this misses end with their lease. */
   #abandon(groups: readonly GroupId[], id: BatchId): Reply {
-    mark("coordinator: snapshot abandoned");
+    coverageProbe("coordinator: snapshot abandoned");
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.close, id })];
-    const request = { spec: SNAPSHOT, args, slot: toSlot(0), redirect: false, stale: false, complete: (): void => {} };
+    const request = {
+      spec: CLUSTER_SNAPSHOT_STEP,
+      args,
+      slot: toSlot(0),
+      redirect: false,
+      stale: false,
+      complete: (): void => {},
+    };
     for (const group of groups) this.#services.deps.requests().route(group, request, args);
     return UNAVAILABLE;
   }

@@ -8,7 +8,7 @@ import type { Env } from "../../env/index.ts";
 export type Task<Result> = Generator<() => boolean, Result, void>;
 
 /** Runs a task up to its first wait, so that its messages are on their way. The caller must later run the result. */
-export function started<Result>(task: Task<Result>): Task<Result> {
+export function startTask<Result>(task: Task<Result>): Task<Result> {
   const first = task.next();
   function* rest(): Task<Result> {
     if (first.done === true) return first.value;
@@ -40,20 +40,20 @@ export class TaskRunner {
 /** A lock between tasks, which they get in the order in which they ask. */
 export class TaskMutex {
   readonly #env: Pick<Env, "requestIteration">;
-  #next = 0;
-  #serving = 0;
+  #nextTicket = 0;
+  #holderTicket = 0;
 
   constructor(env: Pick<Env, "requestIteration">) {
     this.#env = env;
   }
 
   *run<Result>(task: Task<Result>): Task<Result> {
-    const number = this.#next;
-    this.#next += 1;
-    if (this.#serving !== number) yield () => this.#serving === number;
+    const ticket = this.#nextTicket;
+    this.#nextTicket += 1;
+    if (this.#holderTicket !== ticket) yield () => this.#holderTicket === ticket;
     const result = yield* task;
-    this.#serving += 1;
-    if (this.#serving < this.#next) this.#env.requestIteration();
+    this.#holderTicket += 1;
+    if (this.#holderTicket < this.#nextTicket) this.#env.requestIteration();
     return result;
   }
 }

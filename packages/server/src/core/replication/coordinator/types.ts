@@ -4,7 +4,7 @@ import { type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
-import type { MoveLimits, Replica, Request, Rerouted } from "../replica/index.ts";
+import type { MoveLimits, PendingRequest, Replica, Request } from "../replica/index.ts";
 
 /** What the coordinator needs of its node. */
 export interface CoordinatorDependencies {
@@ -14,7 +14,7 @@ export interface CoordinatorDependencies {
   /** These services are constructed after the coordinator. */
   requests(): {
     route(group: GroupId, request: Request, args: readonly Uint8Array[]): void;
-    reroute(group: GroupId, items: readonly Rerouted[]): void;
+    reroute(group: GroupId, items: readonly PendingRequest[]): void;
     /** Tries the requests again that wait for the group. */
     retry(group: GroupId): void;
   };

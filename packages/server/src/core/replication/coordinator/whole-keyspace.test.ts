@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inAnySlots, latin1Bytes, slot } from "../../base/index.ts";
+import { latin1Bytes, slot, withMultiSlotFlag } from "../../base/index.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -20,9 +20,9 @@ function exec(cluster: TestCluster, ...commands: (string | string[])[]): string 
     encoder.add((wholeKeyspaceCommandOf(spec) ?? spec).opcode, args);
   }
   let reply = "no reply";
-  const parsed = { spec: transactions.grow, slot: inAnySlots(slot(0)), args: [encoder.finish([])] };
+  const parsed = { spec: transactions.grow, slot: withMultiSlotFlag(slot(0)), args: [encoder.finish([])] };
   cluster.submit(parsed, (given) => (reply = shown(given)));
-  cluster.settle();
+  cluster.runUntilIdle();
   return reply;
 }
 

@@ -1,4 +1,4 @@
-import { type GroupId, mark, type NodeId, TICK_MS } from "../../base/index.ts";
+import { coverageProbe, type GroupId, type NodeId, TICK_MS } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { WorkMeter } from "../../execution/admission/index.ts";
 import { encodeEmptyHeartbeat, type RaftCore, Role } from "../../raft/index.ts";
@@ -135,7 +135,7 @@ export class BusyNodes {
 
   #substituteHeartbeats(node: NodeId, { leads }: BusyNotice): void {
     const { raft, map, replicas } = this.#deps;
-    mark("leadership: heartbeats of a busy node substituted");
+    coverageProbe("leadership: heartbeats of a busy node substituted");
     for (const { group, term } of leads) {
       const replica = replicas.get(group);
       if (replica === undefined || replica.stopped !== undefined || replica.term !== term) continue;

@@ -71,14 +71,14 @@ export interface LeaderHintsDependencies {
  * Any hint may be lost or delayed, so correctness never depends on one.
  */
 export class LeaderHints {
-  readonly #at: LeaderHintsDependencies;
+  readonly #deps: LeaderHintsDependencies;
   /** Called when a hint names the leader of a group that has no serving replica on this node. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
   /** When each of those hints arrived. */
   readonly #heardMs: Map<GroupId, number> = new Map();
   readonly #levels: Map<GroupId, Level> = new Map();
-  readonly #draining: Set<NodeId> = new Set();
+  readonly #ineligible: Set<NodeId> = new Set();
   readonly #overloaded: Set<NodeId> = new Set();
   readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
   readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
@@ -92,20 +92,20 @@ export class LeaderHints {
   #hostsOf: ClusterMap | undefined;
 
   constructor(at: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
-    this.#at = at;
+    this.#deps = at;
     this.#leaderFound = leaderFound;
   }
 
   /** True for this node and for every connected node. */
   isUp(node: NodeId): boolean {
-    return node === this.#at.self || this.#at.links.isUp(node);
+    return node === this.#deps.self || this.#deps.links.isUp(node);
   }
 
   /** Returns the leader according to the local replica if it serves, and otherwise according to the hints. */
   leaderOf(group: GroupId): LeaderHint | undefined {
-    const replica = this.#at.replicas.get(group);
+    const replica = this.#deps.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
-    const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#at.map.current, group, replica.leader);
+    const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#deps.map.current, group, replica.leader);
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
   }
 
@@ -123,8 +123,8 @@ export class LeaderHints {
   /** Works like `reachableLeader`, but ignores a hint that the leader has stopped repeating, as it does when it steps down. */
   hasActiveLeader(group: GroupId): boolean {
     const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
-    const isRecent = this.#at.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
-    return (this.#at.replicas.get(group)?.serves === true || isRecent) && this.reachableLeader(group) !== undefined;
+    const isRecent = this.#deps.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
+    return (this.#deps.replicas.get(group)?.serves === true || isRecent) && this.reachableLeader(group) !== undefined;
   }
 
   /**
@@ -133,45 +133,45 @@ export class LeaderHints {
    */
   isSteady(node: NodeId): boolean {
     const since = this.#upSinceMs.get(node);
-    return since !== undefined && !this.#draining.has(node) && this.#at.env.monotonicMs() - since >= STEADY_MS;
+    return since !== undefined && !this.#ineligible.has(node) && this.#deps.env.monotonicMs() - since >= STEADY_MS;
   }
 
   /** True if the node has reported that it should not lead. */
   isIneligible(node: NodeId): boolean {
-    return this.#draining.has(node);
+    return this.#ineligible.has(node);
   }
 
   /** True if the node should not attract leaders with its clients' traffic. */
   isOverloaded(node: NodeId): boolean {
-    return node === this.#at.self ? this.load.isOverloaded : this.#overloaded.has(node);
+    return node === this.#deps.self ? this.load.isOverloaded : this.#overloaded.has(node);
   }
 
   /** True if the node's replica of the group only votes, and so cannot take over leadership. */
   abstains(node: NodeId, group: GroupId): boolean {
-    if (node === this.#at.self) return this.#at.replicas.get(group)?.serves === false;
+    if (node === this.#deps.self) return this.#deps.replicas.get(group)?.serves === false;
     return this.#abstains.get(node)?.includes(group) === true;
   }
 
   linkUp(node: NodeId): void {
-    this.#upSinceMs.set(node, this.#at.env.monotonicMs());
+    this.#upSinceMs.set(node, this.#deps.env.monotonicMs());
   }
 
   linkDown(node: NodeId): void {
     this.#upSinceMs.delete(node);
-    this.#draining.delete(node);
+    this.#ineligible.delete(node);
     this.#overloaded.delete(node);
     this.#abstains.delete(node);
     this.clock.forget(node);
     this.quiescence.forget(node);
-    for (const replica of this.#at.replicas.values()) {
-      if (nodeOf(this.#at.map.current, replica.group, replica.leader) === node)
+    for (const replica of this.#deps.replicas.values()) {
+      if (nodeOf(this.#deps.map.current, replica.group, replica.leader) === node)
         replica.leaderHeardMs = Number.NEGATIVE_INFINITY;
     }
     for (const [group, hint] of this.#leaders) if (hint.node === node) this.#leaders.delete(group);
   }
 
   tick(nowMs: number): void {
-    const { self, map, upgrade } = this.#at;
+    const { self, map, upgrade } = this.#deps;
     if (this.#hostsOf !== map.current) {
       this.#hostsOf = map.current;
       this.#hosts = hostsOf(map.current);
@@ -180,16 +180,16 @@ export class LeaderHints {
     const wasOverloaded = this.load.isOverloaded;
     this.load.tick(nowMs);
     if (this.load.isOverloaded && !wasOverloaded)
-      this.#at.env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
+      this.#deps.env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
     this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
   }
 
   /** Sends this node's hints to all connected nodes. */
   send(): void {
-    const { self, env, links, log } = this.#at;
+    const { self, env, links, log } = this.#deps;
     const groups: GroupHint[] = [];
     const abstains: GroupId[] = [];
-    for (const replica of this.#at.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves) abstains.push(replica.group);
       if (!replica.leads) continue;
       replica.heldByAll = this.#heldByAll(replica);
@@ -199,9 +199,9 @@ export class LeaderHints {
       const databases = databasesOf(replica);
       groups.push({ group, term, leader: id, heldByAll, keys: keyspace.keys, last: log.last(group), databases, level });
     }
-    const map = this.#at.map.current;
+    const map = this.#deps.map.current;
     const draining = this.eligibility.isIneligible;
-    const { levels, hashSeeds } = this.#at.upgrade;
+    const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, draining, isOverloaded: this.load.isOverloaded, wallMs };
     const message = encodeHints({ ...state, groups, abstains, levels, hashSeeds });
@@ -214,27 +214,27 @@ export class LeaderHints {
   /** Returns the highest index that every member has. Later entries are kept for lagging members. */
   #heldByAll(replica: Replica): Index {
     let held = replica.applied as number;
-    for (const peer of this.#at.raft.progress(replica.group)) {
+    for (const peer of this.#deps.raft.progress(replica.group)) {
       if (peer.peer !== replica.id) held = Math.min(held, peer.matched);
     }
     return toIndex(held);
   }
 
   receive(from: NodeId, hints: Hints): void {
-    if (hints.draining) this.#draining.add(from);
-    else this.#draining.delete(from);
+    if (hints.draining) this.#ineligible.add(from);
+    else this.#ineligible.delete(from);
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
-    if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#at.env.wallMs());
+    if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#deps.env.wallMs());
     if (hints.abstains === undefined) this.#abstains.delete(from);
     else this.#abstains.set(from, hints.abstains);
-    const nowMs = this.#at.env.monotonicMs();
+    const nowMs = this.#deps.env.monotonicMs();
     this.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);
   }
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
-    const replica = this.#at.replicas.get(hint.group);
+    const replica = this.#deps.replicas.get(hint.group);
     if (hint.level !== undefined && hint.level > this.reportedLevelOf(hint.group))
       this.#levels.set(hint.group, hint.level);
     // A replica that does not serve cannot report its group's leader, so routing needs the hint stored below.

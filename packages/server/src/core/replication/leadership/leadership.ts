@@ -1,4 +1,4 @@
-import { type GroupId, mark, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
+import { coverageProbe, type GroupId, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
 import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
 import {
   type CurrentMap,
@@ -68,7 +68,7 @@ export class Leadership {
       const ticksLeft = Math.ceil((rank * FAILOVER_RANK_DELAY_MS) / TICK_MS);
       this.#failovers.set(replica.group, { rank, ticksLeft, attemptsLeft: ATTEMPTS_MAX });
       if (rank > 0) continue;
-      mark("failover: campaigns at once");
+      coverageProbe("failover: campaigns at once");
       this.#deps.raft.campaign(replica.group);
     }
   }
@@ -138,13 +138,13 @@ export class Leadership {
     failover.ticksLeft -= 1;
     if (failover.ticksLeft > 0) return;
     failover.attemptsLeft -= 1;
-    mark("failover: campaigns again");
+    coverageProbe("failover: campaigns again");
     failover.ticksLeft = RETRY_TICKS + failover.rank;
     this.#deps.raft.campaign(replica.group);
   }
 
   /** Returns the group's member on that node, if the node may lead the group because of its clients' traffic. */
-  #mayAttract(node: NodeId, group: GroupId): ReplicaInfo | undefined {
+  #eligibleMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
     const { map, hints } = this.#deps;
     if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
     if (map.current.membership?.leaving.some((gone) => gone.node === node) === true) return undefined;
@@ -152,15 +152,19 @@ export class Leadership {
   }
 
   /** Whether this node goes on leading the group for the sake of its own clients. */
-  #keeps({ group }: Replica): boolean {
+  #keepsForOwnClients({ group }: Replica): boolean {
     const { self, traffic, hints } = this.#deps;
-    return traffic.keepsLeader(group) && !hints.eligibility.isIneligible && this.#mayAttract(self, group) !== undefined;
+    return (
+      traffic.keepsLeader(group) && !hints.eligibility.isIneligible && this.#eligibleMemberOn(self, group) !== undefined
+    );
   }
 
   /** The member on the other node that has most of the group's traffic, if it may lead. */
   #memberWithTraffic({ group }: Replica): ReplicaInfo | undefined {
     const source = this.#deps.traffic.sourceOf(group);
-    return source === undefined || !this.#deps.hints.isSteady(source) ? undefined : this.#mayAttract(source, group);
+    return source === undefined || !this.#deps.hints.isSteady(source)
+      ? undefined
+      : this.#eligibleMemberOn(source, group);
   }
 
   /** Whether a change of the group's leader would restart a snapshot transfer, a large write or a move of slots. */
@@ -173,10 +177,10 @@ export class Leadership {
   #followTraffic(): void {
     const { replicas, raft, traffic } = this.#deps;
     for (const replica of replicas.values()) {
-      if (!replica.leads || this.#hasLongWork(replica) || this.#keeps(replica)) continue;
+      if (!replica.leads || this.#hasLongWork(replica) || this.#keepsForOwnClients(replica)) continue;
       const member = this.#memberWithTraffic(replica);
       if (member === undefined || !this.#canTakeOver(member, replica)) continue;
-      mark("leadership: given to the node with the traffic");
+      coverageProbe("leadership: given to the node with the traffic");
       traffic.forget(replica.group);
       raft.transferLeader(replica.group, member.replica);
     }
@@ -187,10 +191,10 @@ export class Leadership {
     const { self, replicas, map, raft } = this.#deps;
     for (const replica of replicas.values()) {
       if (!replica.leads || this.#hasLongWork(replica)) continue;
-      if (this.#keeps(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
+      if (this.#keepsForOwnClients(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
       const preferred = preferredLeader(map.current, replica.group);
       if (preferred === undefined || preferred.node === self || !this.#canTakeOver(preferred, replica)) continue;
-      mark("leadership: given to the preferred replica");
+      coverageProbe("leadership: given to the preferred replica");
       raft.transferLeader(replica.group, preferred.replica);
     }
   }

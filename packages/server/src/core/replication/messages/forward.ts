@@ -17,7 +17,6 @@ import {
 } from "../../base/index.ts";
 import { type Reply, replyBytes, ScriptCalls, withScriptCalls } from "../../execution/commands/index.ts";
 import {
-  type CommandOrigin,
   decodeCommandArgs,
   decodeDatabase,
   decodeReply,
@@ -28,6 +27,7 @@ import {
   encodeSequence,
   NO_PIPELINE,
   NO_SESSION,
+  type SessionHeader,
   slotField,
   type WriterId,
 } from "../../execution/state-machine/index.ts";
@@ -40,7 +40,7 @@ export interface Forward {
   readonly group: GroupId;
   readonly opcode: number;
   readonly slot: Slot;
-  readonly origin: CommandOrigin | undefined;
+  readonly sessionHeader: SessionHeader | undefined;
   /** For a read: the sender's number for the client. */
   readonly client?: number | undefined;
   readonly args: readonly Uint8Array[];
@@ -116,10 +116,10 @@ export function encodeForward(forward: Forward): Uint8Array {
   out.u32(forward.group);
   out.u16(forward.opcode);
   out.u16(slotField(forward.slot));
-  const origin = forward.origin;
-  out.u64(origin === undefined ? NO_SESSION : origin.session);
-  if (origin === undefined) out.u32(forward.client === undefined ? NO_CLIENT : forward.client % CLIENTS_MAX);
-  else encodeSequence(out, origin);
+  const sessionHeader = forward.sessionHeader;
+  out.u64(sessionHeader === undefined ? NO_SESSION : sessionHeader.session);
+  if (sessionHeader === undefined) out.u32(forward.client === undefined ? NO_CLIENT : forward.client % CLIENTS_MAX);
+  else encodeSequence(out, sessionHeader);
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
   // Older versions do not read this far.
@@ -149,9 +149,10 @@ export function decodeForward(input: ByteReader): Forward {
   const opcode = input.u16();
   const field = input.u16();
   const session = input.u64();
-  const origin = session === NO_SESSION ? undefined : { session, sequence: 0, ackedBelow: 0, isFromClient: false };
-  if (origin !== undefined) decodeSequence(input, origin);
-  const given = origin === undefined ? input.u32() : NO_CLIENT;
+  const sessionHeader =
+    session === NO_SESSION ? undefined : { session, sequence: 0, ackedBelow: 0, isFromClient: false };
+  if (sessionHeader !== undefined) decodeSequence(input, sessionHeader);
+  const given = sessionHeader === undefined ? input.u32() : NO_CLIENT;
   const client = given === NO_CLIENT ? undefined : given;
   const args = copiesOf(input);
   const slot = decodeDatabase(input, field);
@@ -161,7 +162,7 @@ export function decodeForward(input: ByteReader): Forward {
   const confirmation =
     (flags & FORWARD_CONFIRMED) === 0 ? undefined : { replica: replicaId(input.u64()), term: toTerm(input.u64()) };
   const writer = (flags & FORWARD_WRITER) === 0 ? undefined : latin1(input.block());
-  return { id, group, opcode, slot, origin, client, args, traced, pipelineId, confirmation, writer };
+  return { id, group, opcode, slot, sessionHeader, client, args, traced, pipelineId, confirmation, writer };
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {

@@ -68,20 +68,28 @@ test("a reply of an unknown kind is rejected", () => {
 test.each([
   undefined,
   ...[false, true].map((isFromClient) => ({ session: 2 ** 40, sequence: 3, ackedBelow: 2 ** 50, isFromClient })),
-])("a forwarded command arrives as it was sent, and its arguments are copies (session %o)", (origin) => {
+])("a forwarded command arrives as it was sent, and its arguments are copies (session %o)", (sessionHeader) => {
   const forward: Forward = {
     id: 2 ** 33,
     group: groupId(3),
     opcode: 0x1234,
     slot: slot(16383),
-    origin,
+    sessionHeader,
     args: [utf8Bytes("k"), new Uint8Array(0), new Uint8Array([0, 255])],
   };
   expect(received(encodeForward(forward), decodeForward)).toEqual(forward);
 });
 
 test("a forwarded read identifies its client in 32 bits", () => {
-  const read: Forward = { id: 1, group: groupId(3), opcode: 1, slot: slot(2), origin: undefined, client: 7, args: [] };
+  const read: Forward = {
+    id: 1,
+    group: groupId(3),
+    opcode: 1,
+    slot: slot(2),
+    sessionHeader: undefined,
+    client: 7,
+    args: [],
+  };
   expect(received(encodeForward(read), decodeForward)).toEqual(read);
   expect(received(encodeForward({ ...read, client: 2 ** 32 + 7 }), decodeForward)).toEqual(read);
 });
@@ -115,7 +123,7 @@ test("hints match their golden bytes, and hints without a clock or last index ar
 });
 
 test("tracing only appends bytes to a forwarded command and its reply", async () => {
-  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), origin: undefined, args: [] };
+  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), sessionHeader: undefined, args: [] };
   const traced = { ...plain, traced: true };
   expect([...encodeForward(traced)]).toEqual([...encodeForward(plain), 1]);
   expect(received(encodeForward(traced), decodeForward)).toEqual(traced);
@@ -178,8 +186,8 @@ test("arbitrary bytes decode to a Pub/Sub message within the limits or are rejec
 });
 
 test("a forwarded write carries its pipeline id after the fields that older versions read", () => {
-  const origin = { session: 9, sequence: 2, ackedBelow: 1, isFromClient: false };
-  const plain: Forward = { id: 1, group: groupId(2), opcode: 2, slot: slot(3), origin, args: [utf8Bytes("k")] };
+  const sessionHeader = { session: 9, sequence: 2, ackedBelow: 1, isFromClient: false };
+  const plain: Forward = { id: 1, group: groupId(2), opcode: 2, slot: slot(3), sessionHeader, args: [utf8Bytes("k")] };
   for (const traced of [undefined, true]) {
     const withId = { ...plain, traced, pipelineId: 0x3fff_ffff };
     expect(received(encodeForward(withId), decodeForward)).toEqual(withId);
@@ -189,7 +197,7 @@ test("a forwarded write carries its pipeline id after the fields that older vers
 });
 
 test("a forwarded read carries its sender's term after the fields that older versions read", () => {
-  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), origin: undefined, args: [] };
+  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), sessionHeader: undefined, args: [] };
   const confirmed = { ...plain, confirmation: { replica: replicaId(5), term: term(6) } };
   expect(received(encodeForward(confirmed), decodeForward)).toEqual(confirmed);
   const rest = encodeForward(confirmed).subarray(encodeForward(plain).length);

@@ -17,9 +17,9 @@ export { type GroupFate, isMoreAdvanced, planRecovery, type RecoveryPlan } from 
 export { type RecoveryOutcome, type RecoveryStep, recoverCluster } from "./procedure.ts";
 export { batchesToCommit, type Descriptions, repairSlots, type SlotRepair } from "./reconcile.ts";
 export {
-  decodeFreeze,
+  decodeFreezeOrder,
   encodeSurvey,
-  type Freeze,
+  type FreezeOrder,
   type NodeSurvey,
   QUORUM_NOT_LOST,
   type ReplicaSurvey,

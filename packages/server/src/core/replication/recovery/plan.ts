@@ -18,7 +18,7 @@ import { type NodeSurvey, type ReplicaSurvey, recoveriesOf } from "./survey.ts";
  * The lost nodes may have gone on after the survivors last heard of them, and shards that kept their quorum may remember
  * the terms, map versions and replica ids of that time. A recovery skips this many of each, so that none is used twice.
  */
-const GAP: number = 2 ** 20;
+const COUNTER_GAP: number = 2 ** 20;
 
 interface Survivor extends ReplicaSurvey {
   readonly node: NodeId;
@@ -140,24 +140,24 @@ export function planRecovery(
     return `a cluster can be recovered ${RECOVERIES_MAX} times. Use \`sherd export --data\`, and import into a new cluster`;
   }
   const groups = placementsOf(before).map(({ group }) => fateOf(surveys, before, group));
-  const version = before.version + GAP;
+  const version = before.version + COUNTER_GAP;
   const base = withCoordinator(before, (surveys[0] as NodeSurvey).self.id, version);
-  const placer = new Placer(base, surveys, lost);
+  const builder = new MembershipBuilder(base, surveys, lost);
   for (const { group } of placementsOf(base)) {
     const fate = groups.find((one) => one.group === group);
     // The meta group is always recreated, so that the new map is its state whatever its replicas had.
-    if (group === META_GROUP || fate?.survivor === undefined) placer.recreate(group);
-    else if (fate.kind === "forced") placer.force(fate.survivor);
+    if (group === META_GROUP || fate?.survivor === undefined) builder.recreate(group);
+    else if (fate.kind === "forced") builder.force(fate.survivor);
   }
-  const change = { ...placer.change, ...(before.membership === undefined && { clusterId: newId }) };
+  const change = { ...builder.change, ...(before.membership === undefined && { clusterId: newId }) };
   const terms = surveys.flatMap(({ replicas }) => replicas.map(({ term }) => term));
   const recovery = {
     number,
     version,
-    term: terms.reduce((highest, term) => Math.max(highest, term), before.recovery?.term ?? 0) + GAP,
+    term: terms.reduce((highest, term) => Math.max(highest, term), before.recovery?.term ?? 0) + COUNTER_GAP,
     lost: lost.map(({ id }) => id),
-    forced: placer.forced,
-    recreated: placer.recreated,
+    forced: builder.forced,
+    recreated: builder.recreated,
     isRunning: true,
     emptied: before.recovery?.isRunning === true ? before.recovery.emptied : [],
   };
@@ -171,7 +171,7 @@ function withCoordinator(map: ClusterMap, node: NodeId, version: number): Cluste
 }
 
 /** Builds the membership after a recovery, in which each group without a quorum has a single replica. */
-class Placer {
+class MembershipBuilder {
   readonly forced: ReplicaId[] = [];
   readonly recreated: ReplicaId[] = [];
   readonly #draft: MembershipDraft;
@@ -182,10 +182,10 @@ class Placer {
     const draft = new MembershipDraft(map);
     this.#draft = draft;
     this.#surveys = surveys;
-    draft.set({ nextReplica: draft.membership.nextReplica + GAP });
+    draft.set({ nextReplica: draft.membership.nextReplica + COUNTER_GAP });
     for (const { id } of lost) {
       const leaving = draft.membership.leaving.find(({ node }) => node === id);
-      if (leaving === undefined || leaving.why === "drained") draft.leave(id, { why: "replaced" });
+      if (leaving === undefined || leaving.why === "drained") draft.setLeaving(id, { why: "replaced" });
       draft.refuse(id);
     }
   }

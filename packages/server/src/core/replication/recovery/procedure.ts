@@ -1,7 +1,7 @@
 import { type ClusterId, type NodeId, utf8 } from "../../base/index.ts";
 import { type ClusterMap, encodeMap, membershipOf, type NodeInfo } from "../cluster/index.ts";
 import { newestMapOf, planRecovery, type RecoveryPlan } from "./plan.ts";
-import { decodeSurvey, type Freeze, type NodeSurvey, QUORUM_NOT_LOST, recoveriesOf } from "./survey.ts";
+import { decodeSurvey, type FreezeOrder, type NodeSurvey, QUORUM_NOT_LOST, recoveriesOf } from "./survey.ts";
 
 type Peer = Pick<NodeInfo, "id" | "name">;
 type Answer = { readonly text: string } | { readonly refusal: string };
@@ -103,7 +103,7 @@ class Procedure {
     }
     if (!(yield* confirm(shown))) return yield* this.#cancel(surveys, "declined");
     this.hasBegun = true;
-    const freeze: Freeze = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
+    const freeze: FreezeOrder = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
     yield* this.#freeze(freeze);
     const frozen = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
     const plan = this.#plan(frozen, names);
@@ -113,7 +113,7 @@ class Procedure {
     return yield* this.#awaitEnd(freeze.number);
   }
 
-  *#freeze(freeze: Freeze): Steps<void> {
+  *#freeze(freeze: FreezeOrder): Steps<void> {
     for (;;) {
       try {
         yield* send(this.#nodes, ["FREEZE", JSON.stringify(freeze)]);

@@ -33,7 +33,7 @@ export interface NodeSurvey {
 }
 
 /** The order to stop all work until the recovery with this number is decided or cancelled. */
-export interface Freeze {
+export interface FreezeOrder {
   readonly number: number;
   readonly lost: readonly NodeId[];
 }
@@ -58,8 +58,8 @@ export function decodeSurvey(text: string): NodeSurvey {
 }
 
 /** Returns undefined for invalid bytes. */
-export function decodeFreeze(bytes: Uint8Array): Freeze | undefined {
-  const { number, lost } = (fromJson(bytes) ?? {}) as Partial<Record<keyof Freeze, unknown>>;
+export function decodeFreezeOrder(bytes: Uint8Array): FreezeOrder | undefined {
+  const { number, lost } = (fromJson(bytes) ?? {}) as Partial<Record<keyof FreezeOrder, unknown>>;
   if (!Number.isSafeInteger(number) || !Array.isArray(lost)) return undefined;
   if (!lost.every((node) => typeof node === "string" && isHexId(node))) return undefined;
   return { number: number as number, lost: lost as NodeId[] };

@@ -1,6 +1,6 @@
 import { assert, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "../../execution/state-machine/index.ts";
-import type { FoundKey, KeyCursor, Keyspace, Store } from "../../storage/store/index.ts";
+import type { KeyCursor, Keyspace, ScannedKey, Store } from "../../storage/store/index.ts";
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
 /**
@@ -15,26 +15,30 @@ const PAGE_KEYS = 10_000;
  * and the keyspace may be gone. The result ends with the page that exceeds LISTED_LONG_KEYS_BYTES_MAX.
  */
 export function readAllKeys(
-  store: Pick<Store, "keys">,
+  store: Pick<Store, "scanKeys">,
   keyspace: Keyspace,
   {
     database,
     withExpiries,
     isOver,
   }: { readonly database: number; readonly withExpiries: boolean; readonly isOver: () => boolean },
-  done: (keys: readonly FoundKey[]) => void,
+  done: (keys: readonly ScannedKey[]) => void,
 ): void {
   const own = keyspace.database(database);
   assert(own !== undefined, "a database that has keys has a space for them");
-  const all: FoundKey[] = [];
+  const all: ScannedKey[] = [];
   let longKeyBytes = 0;
   const readOn = (behind: KeyCursor): void =>
-    store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: withExpiries }, (page) => {
-      if (page === undefined || isOver()) return;
-      for (const key of page.keys) all.push(key);
-      longKeyBytes += longKeyBytesOf(page.keys);
-      if (page.complete || longKeyBytes > LISTED_LONG_KEYS_BYTES_MAX) done(all);
-      else readOn(page.upTo);
-    });
+    store.scanKeys(
+      own,
+      { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: withExpiries },
+      (page) => {
+        if (page === undefined || isOver()) return;
+        for (const key of page.keys) all.push(key);
+        longKeyBytes += longKeyBytesOf(page.keys);
+        if (page.complete || longKeyBytes > LISTED_LONG_KEYS_BYTES_MAX) done(all);
+        else readOn(page.upTo);
+      },
+    );
   readOn({ slot: 0 as Slot, key: undefined });
 }

@@ -1,9 +1,9 @@
-import { assert, type Index, mark, index as toIndex } from "../../base/index.ts";
+import { assert, coverageProbe, type Index, index as toIndex } from "../../base/index.ts";
 import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
-import type { EntryBatch } from "./batches.ts";
+import type { Proposal } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -23,7 +23,7 @@ export class Applier {
   readonly #queue: ApplyQueue;
   /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
   #currentIndex: Index = toIndex(0);
-  #batch: EntryBatch | undefined;
+  #proposal: Proposal | undefined;
   /**
    * A configuration change that the Raft core is about to apply. No later entry is applied until the core has reported
    * the new configuration.
@@ -81,7 +81,7 @@ export class Applier {
    * that includes them. The old rows stay in use until the snapshot is durable. The core, however, switches to the
    * snapshot's configuration at once, and applying a queued configuration change would corrupt that configuration.
    */
-  supersede(): void {
+  discardForSnapshot(): void {
     // An iteration runs the Raft core before it applies entries, and the core reports the result of `applyConfChange`
     // before its next Ready.
     assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
@@ -109,17 +109,17 @@ export class Applier {
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
     this.#untilMs = startedMs + this.#node.admission.limits.applyMs;
-    const isOutOfTime = this.#run();
-    store.appliedFor(env.monotonicMs() - startedMs);
+    const isOutOfTime = this.#applyEntries();
+    store.addApplyTime(env.monotonicMs() - startedMs);
     return isOutOfTime;
   }
 
-  #run(): boolean {
+  #applyEntries(): boolean {
     while (this.#confChange === undefined) {
       // Check before every entry, because an entry can write far more than its own size: a short APPEND rewrites a
       // whole value. If the memtable is full, a flush is already running, and it wakes this replica when it ends.
       if (this.#node.store.full && this.#queue.length > 0) {
-        mark("replica: applying waits for a flush");
+        coverageProbe("replica: applying waits for a flush");
         return false;
       }
       // A cluster snapshot, such as a backup, needs the next flush to capture the rows exactly as they are now. That
@@ -128,12 +128,12 @@ export class Applier {
       const entry = this.#queue.next();
       if (entry === undefined) return false;
       if (this.#replica.lease.delaysApplying) {
-        mark("replica: new leader waits for a lease to end");
+        coverageProbe("replica: new leader waits for a lease to end");
         return false;
       }
       // Applying entries can take long, so the loop yields after each time slice. Heartbeats and the node's other
       // replicas run between time slices.
-      if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
+      if (this.#applyEntry(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
       return true;
@@ -144,11 +144,11 @@ export class Applier {
   readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
 
   /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
-  #apply(entry: Entry): boolean {
+  #applyEntry(entry: Entry): boolean {
     const { group } = this.#replica;
     // The batch is looked up only once, when the entry begins.
-    if (this.#currentIndex !== entry.index) this.#batch = this.#batchAt(entry);
-    if (this.#batch !== undefined) this.#batch.load = this.#node.slotLoad;
+    if (this.#currentIndex !== entry.index) this.#proposal = this.#proposalOf(entry);
+    if (this.#proposal !== undefined) this.#proposal.load = this.#node.slotLoad;
     this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
       // The applied index and the configuration must change atomically. A crash in between would repeat or skip the
@@ -160,7 +160,7 @@ export class Applier {
     }
     if (entry.data.length === 0) this.#stateMachine.applied.advance(entry.index, entry.term);
     else if (!this.#applyCommands(entry)) return false;
-    this.#applied(entry);
+    this.#finishEntry(entry);
     return true;
   }
 
@@ -168,34 +168,34 @@ export class Applier {
     const { applied } = this.#stateMachine;
     const { commandsApplied } = applied;
     try {
-      const missing = this.#stateMachine.apply(entry, this.#batch, this.#isTimeSliceOver);
+      const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
       if (applied.commandsApplied > commandsApplied) this.#queue.progressed();
-      const { keysNeeded } = this.#stateMachine;
-      if (keysNeeded !== undefined) this.#queue.waitForKeys(keysNeeded);
+      const { missingKeyList } = this.#stateMachine;
+      if (missingKeyList !== undefined) this.#queue.waitForKeys(missingKeyList);
       if (missing.length > 0) this.#queue.wait(missing);
-      else if (keysNeeded === undefined) mark("replica: applying yields within an entry");
+      else if (missingKeyList === undefined) coverageProbe("replica: applying yields within an entry");
       return false;
     } finally {
       // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
-      if (applied.commandsApplied > commandsApplied) this.#keyspace.applied(applied.index);
+      if (applied.commandsApplied > commandsApplied) this.#keyspace.setAppliedIndex(applied.index);
     }
   }
 
-  #applied(entry: Entry): void {
-    this.#batch = undefined;
+  #finishEntry(entry: Entry): void {
+    this.#proposal = undefined;
     this.#queue.applied(entry.index);
-    this.#keyspace.applied(entry.index);
+    this.#keyspace.setAppliedIndex(entry.index);
     this.#proposals.applied();
-    const steps = this.#stateMachine.takeSnapshotSteps?.();
+    const steps = this.#stateMachine.takeClusterSnapshotSteps?.();
     if (steps !== undefined) for (const step of steps) this.#replica.pinnedSnapshots.follow(step, this.#stateMachine);
   }
 
-  #batchAt(entry: Entry): EntryBatch | undefined {
+  #proposalOf(entry: Entry): Proposal | undefined {
     const { own, lost } = this.#proposals.matchCommitted(entry);
-    if (lost.length > 0) mark("replica: lost batch requeued");
+    if (lost.length > 0) coverageProbe("replica: lost batch requeued");
     if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
     return own;
   }
@@ -207,7 +207,7 @@ export class Applier {
     this.#confChange = undefined;
     this.#stateMachine.applied.confState = confState;
     this.#stateMachine.applied.advance(entry.index, entry.term);
-    this.#applied(entry);
+    this.#finishEntry(entry);
     return entry.index;
   }
 }

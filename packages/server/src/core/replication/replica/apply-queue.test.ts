@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { index, PREFETCH_ENTRIES, SherdError, slot, term } from "../../base/index.ts";
 import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
-import type { FoundKey, KeyPage, Keyspace, RowKey } from "../../storage/store/index.ts";
+import type { Keyspace, RowKey, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 
 const key = (name: string): RowKey => ({ slot: slot(0), key: name });
@@ -13,14 +13,14 @@ const entry = (at: number): Entry => ({
   data: new Uint8Array([1]),
 });
 
-const found = (name: string): FoundKey => ({ slot: slot(0), key: name, expiresAtMs: 0 });
+const found = (name: string): ScannedKey => ({ slot: slot(0), key: name, expiresAtMs: 0 });
 
 /** Which rows are pinned, and how often; fetches are answered when the test says so, the oldest first. */
 class World {
   readonly pinned: Map<string, number> = new Map();
   readonly answers: (() => void)[] = [];
   /** Pages of keys that were asked for. */
-  readonly pages: ((page: KeyPage) => void)[] = [];
+  readonly pages: ((page: ScannedKeys) => void)[] = [];
   keys = "";
   ready = 0;
   /** What the state machine says that entries will want. */
@@ -40,11 +40,11 @@ class World {
       },
     };
     const store = {
-      keys: (_: unknown, __: unknown, done: (page: KeyPage) => void) => this.pages.push(done),
+      scanKeys: (_: unknown, __: unknown, done: (page: ScannedKeys) => void) => this.pages.push(done),
     };
     const machine = {
       keyspace: { expiringKeys: 0 },
-      takeKeys: (_: number, keys: readonly FoundKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
+      takeKeys: (_: number, keys: readonly ScannedKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
       rowsToPrefetch: () => {
         this.looked += 1;
         return this.wanted;

@@ -1,7 +1,7 @@
-import { type Index, mark, PREFETCH_ENTRIES, SherdError } from "../../base/index.ts";
+import { coverageProbe, type Index, PREFETCH_ENTRIES, SherdError } from "../../base/index.ts";
 import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
-import type { FetchUrgency, Keyspace, Pins, RowNeed, Store } from "../../storage/store/index.ts";
+import type { FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
 import { readAllKeys } from "./all-keys.ts";
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
@@ -24,30 +24,30 @@ const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: fals
  * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
  */
 export class ApplyQueue {
-  readonly #store: Pick<Store, "keys">;
+  readonly #store: Pick<Store, "scanKeys">;
   readonly #keyspace: Keyspace;
   readonly #stateMachine: StateMachine;
-  readonly #ready: () => void;
+  readonly #onRowsReady: () => void;
   /** The rows that were fetched when their entries were appended, by index. */
   readonly #prefetched: Map<Index, PinnedRows> = new Map();
   /** The rows of the current command. */
-  #missed: PinnedRows = noPinnedRows();
+  #commandRows: PinnedRows = noPinnedRows();
   /** How many more appended entries are decoded for prefetching. */
   #entriesToPrefetch = 0;
   #entries: Entry[] = [];
-  #head = 0;
+  #nextAt = 0;
 
   /** `ready` is called when the rows that the current command waits for have arrived. */
-  constructor(store: Pick<Store, "keys">, keyspace: Keyspace, stateMachine: StateMachine, ready: () => void) {
+  constructor(store: Pick<Store, "scanKeys">, keyspace: Keyspace, stateMachine: StateMachine, ready: () => void) {
     this.#store = store;
     this.#keyspace = keyspace;
     this.#stateMachine = stateMachine;
-    this.#ready = ready;
+    this.#onRowsReady = ready;
   }
 
   /** The entries that have not been applied completely. */
   get length(): number {
-    return this.#entries.length - this.#head;
+    return this.#entries.length - this.#nextAt;
   }
 
   /** There were cache misses recently, so applying runs at the speed of the engine. */
@@ -81,15 +81,15 @@ export class ApplyQueue {
 
   /** The entry to apply or continue. Returns undefined if there is none, or if its next command waits for rows. */
   next(): Entry | undefined {
-    return this.#missed.waiting > 0 ? undefined : this.#entries[this.#head];
+    return this.#commandRows.waiting > 0 ? undefined : this.#entries[this.#nextAt];
   }
 
   /** Fetches and pins further rows for the current command. */
-  wait(rows: readonly RowNeed[]): void {
-    mark("replica: command waits for its rows");
-    if (this.#missed.pins.length > 0) mark("replica: command waits for its rows again");
+  wait(rows: readonly RowToFetch[]): void {
+    coverageProbe("replica: command waits for its rows");
+    if (this.#commandRows.pins.length > 0) coverageProbe("replica: command waits for its rows again");
     this.#entriesToPrefetch = PREFETCH_ENTRIES;
-    this.#fetch(this.#missed, rows, "now");
+    this.#fetch(this.#commandRows, rows, "now");
   }
 
   /**
@@ -97,8 +97,8 @@ export class ApplyQueue {
    * applied meanwhile.
    */
   waitForKeys(database: number): void {
-    mark("replica: command waits for all keys");
-    const pinned = this.#missed;
+    coverageProbe("replica: command waits for all keys");
+    const pinned = this.#commandRows;
     pinned.waiting += 1;
     const wanted = {
       database,
@@ -107,16 +107,16 @@ export class ApplyQueue {
     };
     readAllKeys(this.#store, this.#keyspace, wanted, (keys) => {
       pinned.waiting -= 1;
-      this.#stateMachine.takeKeys(database, keys);
-      this.#ready();
+      this.#stateMachine.provideKeyList(database, keys);
+      this.#onRowsReady();
     });
   }
 
   /** The command that missed rows is done, so its pins are released. */
   progressed(): void {
-    if (this.#missed.pins.length === 0) return;
-    release(this.#missed);
-    this.#missed = noPinnedRows();
+    if (this.#commandRows.pins.length === 0) return;
+    release(this.#commandRows);
+    this.#commandRows = noPinnedRows();
   }
 
   /** The entry that `next` returned has been applied completely. */
@@ -127,13 +127,13 @@ export class ApplyQueue {
       release(ahead);
       this.#prefetched.delete(index);
     }
-    this.#head += 1;
-    if (this.#head === this.#entries.length) {
+    this.#nextAt += 1;
+    if (this.#nextAt === this.#entries.length) {
       this.#entries = [];
-      this.#head = 0;
-    } else if (this.#head >= 1024) {
-      this.#entries = this.#entries.slice(this.#head);
-      this.#head = 0;
+      this.#nextAt = 0;
+    } else if (this.#nextAt >= 1024) {
+      this.#entries = this.#entries.slice(this.#nextAt);
+      this.#nextAt = 0;
     }
   }
 
@@ -142,23 +142,23 @@ export class ApplyQueue {
    * completely.
    */
   close(): readonly Entry[] {
-    const left = this.#entries.slice(this.#head);
+    const left = this.#entries.slice(this.#nextAt);
     for (const pinned of this.#prefetched.values()) release(pinned);
     this.#prefetched.clear();
-    release(this.#missed);
-    this.#missed = noPinnedRows();
+    release(this.#commandRows);
+    this.#commandRows = noPinnedRows();
     this.#entries = [];
-    this.#head = 0;
+    this.#nextAt = 0;
     return left;
   }
 
-  #fetch(pinned: PinnedRows, rows: readonly RowNeed[], urgency: FetchUrgency): void {
+  #fetch(pinned: PinnedRows, rows: readonly RowToFetch[], urgency: FetchPriority): void {
     pinned.waiting += 1;
     const arrived = (pins: Pins): void => {
       pinned.waiting -= 1;
       if (pinned.isReleased) return pins.release();
       pinned.pins.push(pins);
-      if (pinned === this.#missed) this.#ready();
+      if (pinned === this.#commandRows) this.#onRowsReady();
     };
     this.#keyspace.fetch(rows, arrived, urgency);
   }

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { ENTRY_COST_MAX, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { type CommandSpec, commandByName } from "../../execution/commands/index.ts";
-import { BatchBuilder, ENTRY_BYTES_TARGET } from "./batches.ts";
+import { ENTRY_BYTES_TARGET, ProposalBuilder } from "./batches.ts";
 
-function add(builder: BatchBuilder, line: string): void {
+function add(builder: ProposalBuilder, line: string): void {
   const [name, ...texts] = line.split(" ");
   const args = texts.map(latin1Bytes);
   const spec = commandByName(latin1Bytes(name as string)) as CommandSpec;
@@ -20,7 +20,7 @@ function add(builder: BatchBuilder, line: string): void {
 }
 
 test("small commands share an entry", () => {
-  const builder = new BatchBuilder(() => 0);
+  const builder = new ProposalBuilder(() => 0);
   for (let n = 0; n < 1000; n += 1) add(builder, `setrange k${n} 1 x`);
   expect(builder.take(1)).toHaveLength(1);
   expect(builder.bytes).toBeLessThan(100);
@@ -29,7 +29,7 @@ test("small commands share an entry", () => {
 test("an entry's size includes the large values that its short commands create, because it is applied at once", () => {
   const offsets = ["setrange k 8000000 x", "setbit k 64000000 1", "bitfield k set u8 64000000 1"];
   for (const line of offsets) {
-    const builder = new BatchBuilder(() => 0);
+    const builder = new ProposalBuilder(() => 0);
     for (let n = 0; n < 3; n += 1) add(builder, line);
     add(builder, "setrange k 8000000 ");
     expect(builder.bytes, line).toBeGreaterThan(3 * 8_000_000);
@@ -44,7 +44,7 @@ test("an entry's size includes the large values that its short commands create, 
 
 test("an entry is closed before its estimated cost exceeds the limit", () => {
   const part = ENTRY_COST_MAX / 4;
-  const builder = new BatchBuilder(
+  const builder = new ProposalBuilder(
     (_, [key, suffix]) => (suffix?.length ?? 0) * ((key?.length ?? 0) > 1 ? 8 : 1) * part,
   );
   // Four parts fill an entry; one more, or a command that needs more than an entry may, has one of its own.
@@ -59,7 +59,7 @@ test("an entry is closed before its estimated cost exceeds the limit", () => {
 });
 
 test("taking entries one by one frees their capacity", () => {
-  const builder = new BatchBuilder(() => 0);
+  const builder = new ProposalBuilder(() => 0);
   for (let n = 0; n < 4; n += 1) add(builder, `setrange k ${ENTRY_BYTES_TARGET / 2} x`);
   expect(builder.bytes).toBeGreaterThan(2 * ENTRY_BYTES_TARGET);
   expect(builder.takeFirst(1).requests).toHaveLength(2);

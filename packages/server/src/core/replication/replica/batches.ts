@@ -4,12 +4,12 @@ import { growthOf, type Reply } from "../../execution/commands/index.ts";
 import {
   EntryDecoder,
   EntryEncoder,
-  originAt,
   type ReplySink,
+  sessionHeaderAt,
   type WriterId,
 } from "../../execution/state-machine/index.ts";
 import type { SlotLoad } from "./slot-load.ts";
-import type { Request, Rerouted } from "./types.ts";
+import type { PendingRequest, Request } from "./types.ts";
 
 const KIB = 1024;
 /** An entry collects commands up to this size. A single larger command gets an entry of its own. */
@@ -28,7 +28,7 @@ export function rejectUnproposed(request: Request, reply: Reply): void {
 }
 
 /** The writes of one entry, before and after it is proposed. */
-export class EntryBatch implements ReplySink {
+export class Proposal implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
   /**
@@ -41,7 +41,7 @@ export class EntryBatch implements ReplySink {
    * `bytes` already counts (see `estimatedCostOf`).
    */
   readonly cost: number;
-  /** The value of `BatchBuilder.cumulativeBytes` after the batch's last request. */
+  /** The value of `ProposalBuilder.cumulativeBytes` after the batch's last request. */
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
@@ -49,7 +49,7 @@ export class EntryBatch implements ReplySink {
    * Set if the entry belongs to a large write, which is split over several entries. Each of them stores a part of the
    * write, except the last, which runs the write. Only that last entry has a request.
    */
-  readonly largeWrite: Rerouted | undefined;
+  readonly largeWrite: PendingRequest | undefined;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
@@ -68,7 +68,7 @@ export class EntryBatch implements ReplySink {
       readonly cumulativeBytesBefore: number;
       readonly arrivedMs: number;
     },
-    largeWrite?: Rerouted,
+    largeWrite?: PendingRequest,
   ) {
     this.largeWrite = largeWrite;
     this.data = data;
@@ -117,7 +117,7 @@ export class EntryBatch implements ReplySink {
    * Returns the requests for rerouting, with their arguments decoded from the entry. The batch must certainly have had
    * no effect.
    */
-  withdraw(): Rerouted[] {
+  withdraw(): PendingRequest[] {
     if (this.#isCompleted) return [];
     this.#isCompleted = true;
     if (this.largeWrite !== undefined) return this.requests.length === 0 ? [] : [this.largeWrite];
@@ -145,7 +145,7 @@ export type CostEstimator = (request: Request, args: readonly Uint8Array[], leve
 /**
  * Group commit: all writes that arrive between two event-loop iterations become one entry, up to the entry's limits.
  */
-export class BatchBuilder {
+export class ProposalBuilder {
   readonly #estimateCost: CostEstimator;
   readonly #costMax: number;
   readonly #encoder: EntryEncoder = new EntryEncoder();
@@ -159,7 +159,7 @@ export class BatchBuilder {
   #cost = 0;
   /** The arrival time of the open batch's first request. */
   #arrivedMs = 0;
-  #finished: EntryBatch[] = [];
+  #finished: Proposal[] = [];
   #finishedBytes = 0;
   #finishedCommands = 0;
   #cumulativeBytes = 0;
@@ -188,21 +188,27 @@ export class BatchBuilder {
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     const cost = this.#estimateCost(request, args, level);
-    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishBatch(logTimeOf(clocks));
+    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(logTimeOf(clocks));
     this.#cost += cost;
     const pipelineId = level >= LEVEL_3 ? request.pipelineId : undefined;
-    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args, pipelineId);
+    this.#encoder.add(
+      request.spec.opcode,
+      request.slot,
+      sessionHeaderAt(level, request.sessionHeader),
+      args,
+      pipelineId,
+    );
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args, level);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
-      this.#finishBatch(logTimeOf(clocks));
+      this.#finishProposal(logTimeOf(clocks));
     }
   }
 
   /** Removes and returns all batches, in order. */
-  take(logTimeMs: number): EntryBatch[] {
-    if (this.#requests.length > 0) this.#finishBatch(logTimeMs);
+  take(logTimeMs: number): Proposal[] {
+    if (this.#requests.length > 0) this.#finishProposal(logTimeMs);
     const batches = this.#finished;
     this.#finished = [];
     this.#finishedBytes = 0;
@@ -211,9 +217,9 @@ export class BatchBuilder {
   }
 
   /** Removes and returns the oldest batch. The builder must not be empty. */
-  takeFirst(logTimeMs: number): EntryBatch {
-    if (this.#finished.length === 0) this.#finishBatch(logTimeMs);
-    const batch = this.#finished.shift() as EntryBatch;
+  takeFirst(logTimeMs: number): Proposal {
+    if (this.#finished.length === 0) this.#finishProposal(logTimeMs);
+    const batch = this.#finished.shift() as Proposal;
     this.#finishedBytes -= batch.bytes;
     this.#finishedCommands -= batch.requests.length;
     return batch;
@@ -223,16 +229,16 @@ export class BatchBuilder {
    * Removes and returns each batch whose oldest request arrived before `arrivedBeforeMs`. The batch's newer requests
    * are removed with it.
    */
-  takeOlder(arrivedBeforeMs: number): EntryBatch[] {
-    const older: EntryBatch[] = [];
+  takeOlder(arrivedBeforeMs: number): Proposal[] {
+    const older: Proposal[] = [];
     while (!this.empty && (this.#finished[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
       older.push(this.takeFirst(0));
     return older;
   }
 
-  #finishBatch(logTimeMs: number): void {
+  #finishProposal(logTimeMs: number): void {
     const data = this.#encoder.finish(logTimeMs);
-    const batch = new EntryBatch(data, this.#requests, {
+    const batch = new Proposal(data, this.#requests, {
       growth: this.#growth,
       cost: this.#cost,
       cumulativeBytesBefore: this.#cumulativeBytes,

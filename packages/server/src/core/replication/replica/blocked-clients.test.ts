@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inAnySlots, latin1, latin1Bytes, type Slot, slot } from "../../base/index.ts";
+import { latin1, latin1Bytes, type Slot, slot, withMultiSlotFlag } from "../../base/index.ts";
 import {
   type BlockingRequest,
   commandByName,
@@ -53,7 +53,7 @@ class Leader {
   ask(name: string, line: string, waitedMs = 0, leftMs?: number): void {
     const [command = "", ...args] = line.split(" ").map(latin1Bytes);
     const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as BlockingRequest;
-    this.waits.add(inAnySlots(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
+    this.waits.add(withMultiSlotFlag(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
       const told = decodeKeyOffer(reply);
       const sent = told === undefined ? ["again"] : blocking.from(told.at, told.countMax).map(latin1);
       this.#said.push(`${name}: ${sent.join(" ")}`);
@@ -63,7 +63,7 @@ class Leader {
   /** One command, or a transaction; then whoever waits is told. */
   run(...lines: readonly string[]): string[] {
     for (const line of lines) this.rows.ask(line);
-    if (this.waits.isHit) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
+    if (this.waits.hasReadyKeys) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
     this.waits.applied();
     return this.said;
   }

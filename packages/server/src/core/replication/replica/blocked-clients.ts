@@ -1,7 +1,7 @@
 import { hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   type CommandSpec,
   commandByName,
   entriesReady,
@@ -14,8 +14,8 @@ import {
   type BlockingKey,
   decodeKeyWait,
   encodeKeyOffer,
-  type KeyWatch,
   NO_POLL_ID,
+  type ReadyKeyTracker,
   type StateMachine,
 } from "../../execution/state-machine/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
@@ -27,7 +27,7 @@ import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
  */
 export const KEY_WAIT_MS = 1_000;
 /** A client that was offered elements must take them within this time. Then they are offered to other clients. */
-const TAKE_MS = 2_000;
+const OFFER_TIMEOUT_MS = 2_000;
 
 const FOR_ALL = Number.POSITIVE_INFINITY;
 const NOT_YET = integer(0);
@@ -47,7 +47,7 @@ interface Waiter extends QueuedClient {
 }
 
 /** Elements that have been offered to one client. They are offered to no other until they are taken. */
-interface Share {
+interface Offer {
   readonly pollId: number;
   countMax: number;
   readonly toldMs: number;
@@ -61,7 +61,7 @@ interface WaitedKey extends BlockingKey {
   /** The clients for which this key has elements once earlier clients have taken theirs. */
   readonly next: WaitQueue<Waiter>;
   /** The open offers in the order in which they are taken, and their sum. */
-  readonly shares: Share[];
+  readonly shares: Offer[];
   shared: number;
   /** The number of elements that the key had when it was last checked. */
   count: number;
@@ -73,21 +73,21 @@ interface WaitedKey extends BlockingKey {
  * nodes the clients use. A blocked client is only a long-running read. Nothing about it is logged, and a new leader
  * learns of it when its node polls again.
  */
-export class BlockedClients implements KeyWatch {
+export class BlockedClients implements ReadyKeyTracker {
   readonly #stateMachine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
   /** The same keys by name alone, and their number in each hash slot. */
-  readonly #named: Map<string, Set<WaitedKey>> = new Map();
+  readonly #keysByName: Map<string, Set<WaitedKey>> = new Map();
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
   readonly #waitersById: Map<number, Waiter> = new Map();
-  #asked = 0;
+  #pollCount = 0;
   /** The keys that the last command has written, in order. */
   readonly #written: Set<WaitedKey> = new Set();
   /** Keys that were not written but may now have elements for other clients. */
-  readonly #freed: Set<WaitedKey> = new Set();
+  readonly #toRecheck: Set<WaitedKey> = new Set();
   /** Replies are held back while an entry is being applied. */
-  #answers: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
+  #heldReplies: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
   readonly #env: Pick<Env, "monotonicMs">;
 
   constructor(env: Pick<Env, "monotonicMs">, stateMachine: () => StateMachine) {
@@ -99,19 +99,19 @@ export class BlockedClients implements KeyWatch {
     const nowMs = this.#env.monotonicMs();
     const { kind, waitedMs, leftMs, pollId, countMax, keys } = decodeKeyWait(given, args);
     const waited = keys.map((key) => this.#keyOf(key, kind));
-    this.#stateMachine().watchKeys(this);
+    this.#stateMachine().trackReadyKeys(this);
     if (leftMs === 0) {
       this.#withdraw(pollId, waited);
       done(NOT_YET);
     } else {
       // A client whose timeout has passed would be first in the queue and take nothing.
       const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
-      this.#asked += 1;
+      this.#pollCount += 1;
       const sinceMs = nowMs - waitedMs;
       const waiter: Waiter = {
         pollId,
         sinceMs,
-        number: this.#asked,
+        number: this.#pollCount,
         countMax,
         untilMs,
         keys: waited,
@@ -122,32 +122,32 @@ export class BlockedClients implements KeyWatch {
       if (pollId !== NO_POLL_ID) this.#waitersById.set(pollId, waiter);
       for (const { waiters } of waited) waiters.add(waiter);
     }
-    for (const key of waited) this.#freed.add(key);
-    this.#shareFreed(nowMs);
-    this.#answer();
+    for (const key of waited) this.#toRecheck.add(key);
+    this.#recheckKeys(nowMs);
+    this.#sendReplies();
   }
 
   /** The client has gone, or is done with its offer. Whatever was meant for it goes to the next client. */
   #withdraw(pollId: number, keys: readonly WaitedKey[]): void {
     const waiter = this.#waitersById.get(pollId);
-    if (waiter !== undefined) this.#end(waiter, NOT_YET);
+    if (waiter !== undefined) this.#endPoll(waiter, NOT_YET);
     for (const key of keys) {
       const at = pollId === NO_POLL_ID ? 0 : key.shares.findIndex((share) => share.pollId === pollId);
       if (at >= 0) key.shared -= key.shares.splice(at, 1)[0]?.countMax ?? 0;
     }
   }
 
-  #keyOf({ slot, key, mark }: BlockingKey, kind: number): WaitedKey {
+  #keyOf({ slot, key, condition }: BlockingKey, kind: number): WaitedKey {
     const mapKey = mapKeyOf(latin1(key));
-    const name = `${kind} ${slot} ${key.length} ${mapKey}${mark === undefined ? "" : latin1(mark)}`;
+    const name = `${kind} ${slot} ${key.length} ${mapKey}${condition === undefined ? "" : latin1(condition)}`;
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
-    const kept = { slot, key: key.slice(), mark: mark?.slice() };
+    const kept = { slot, key: key.slice(), condition: condition?.slice() };
     const queues = { waiters: new WaitQueue<Waiter>(), next: new WaitQueue<Waiter>() };
     const waited: WaitedKey = { ...kept, name, kind, ...queues, shares: [], shared: 0, count: 0 };
     this.#keys.set(name, waited);
-    const named = this.#named.get(mapKey);
-    if (named === undefined) this.#named.set(mapKey, new Set([waited]));
+    const named = this.#keysByName.get(mapKey);
+    if (named === undefined) this.#keysByName.set(mapKey, new Set([waited]));
     else named.add(waited);
     const hashSlot = hashSlotOf(slot);
     this.#slots.set(hashSlot, (this.#slots.get(hashSlot) ?? 0) + 1);
@@ -157,9 +157,9 @@ export class BlockedClients implements KeyWatch {
   #forget(waited: WaitedKey): void {
     this.#keys.delete(waited.name);
     const name = mapKeyOf(latin1(waited.key));
-    const named = this.#named.get(name);
+    const named = this.#keysByName.get(name);
     named?.delete(waited);
-    if (named?.size === 0) this.#named.delete(name);
+    if (named?.size === 0) this.#keysByName.delete(name);
     const hashSlot = hashSlotOf(waited.slot);
     const others = (this.#slots.get(hashSlot) ?? 0) - 1;
     if (others > 0) this.#slots.set(hashSlot, others);
@@ -169,29 +169,29 @@ export class BlockedClients implements KeyWatch {
   /** Allocates nothing unless a client is blocked on a key of the same slot. */
   written(slot: Slot, key: Uint8Array): void {
     if (!this.#slots.has(hashSlotOf(slot))) return;
-    for (const waited of this.#named.get(mapKeyOf(latin1(key))) ?? []) this.#written.add(waited);
+    for (const waited of this.#keysByName.get(mapKeyOf(latin1(key))) ?? []) this.#written.add(waited);
   }
 
   allWritten(): void {
     for (const waited of this.#keys.values()) this.#written.add(waited);
   }
 
-  get isHit(): boolean {
+  get hasReadyKeys(): boolean {
     return this.#written.size > 0;
   }
 
   serveBlocked(isBlockingCommand: boolean): void {
     const nowMs = this.#env.monotonicMs();
-    for (const key of this.#written) this.#shareOut(key, isBlockingCommand, nowMs);
+    for (const key of this.#written) this.#offerElements(key, isBlockingCommand, nowMs);
     this.#written.clear();
-    this.#shareFreed(nowMs);
+    this.#recheckKeys(nowMs);
   }
 
   /** A client that gets an offer from one key frees its other keys, so the set may grow during this loop. */
-  #shareFreed(nowMs: number): void {
-    for (const key of this.#freed) {
-      this.#freed.delete(key);
-      this.#shareOut(key, false, nowMs);
+  #recheckKeys(nowMs: number): void {
+    for (const key of this.#toRecheck) {
+      this.#toRecheck.delete(key);
+      this.#offerElements(key, false, nowMs);
     }
   }
 
@@ -200,20 +200,20 @@ export class BlockedClients implements KeyWatch {
    * shrunk. Only clients whose situation has changed are touched, because thousands may be blocked on one key and this
    * runs for every element taken.
    */
-  #shareOut(key: WaitedKey, isBlockingCommand: boolean, nowMs: number): void {
+  #offerElements(key: WaitedKey, isBlockingCommand: boolean, nowMs: number): void {
     const { waiters, next, shares } = key;
     const count = this.#countOf(key);
     // BLMOVE may push the element back onto the same list.
     if (isBlockingCommand && (count < key.count || (count === key.count && key.kind === RowKind.list)))
-      this.#dropFirst(key);
+      this.#dropFirstOffer(key);
     key.count = count;
-    if (count === FOR_ALL || (key.mark !== undefined && servesAllWaiters(key.mark))) {
+    if (count === FOR_ALL || (key.condition !== undefined && servesAllWaiters(key.condition))) {
       // Every XREAD client gets all new entries.
       for (let { first } = waiters; first !== undefined && count > 0; { first } = waiters)
-        this.#tell(first, key, count);
+        this.#sendOffer(first, key, count);
       return;
     }
-    this.#cut(key);
+    this.#shrinkOffers(key);
     const left = count - key.shared;
     for (let { first } = waiters; first !== undefined; { first } = waiters) {
       // A client may have arrived that has waited longer than those that are next.
@@ -227,7 +227,7 @@ export class BlockedClients implements KeyWatch {
       last.from = undefined;
       for (const other of last.keys) {
         other.waiters.add(last);
-        if (other !== key && other.count > 0) this.#freed.add(other);
+        if (other !== key && other.count > 0) this.#toRecheck.add(other);
       }
     }
     for (let { first } = next; first !== undefined; { first } = next) {
@@ -237,12 +237,12 @@ export class BlockedClients implements KeyWatch {
       const countMax = Math.min(first.countMax, count - key.shared);
       shares.push({ pollId: first.pollId, countMax, toldMs: nowMs });
       key.shared += countMax;
-      this.#tell(first, key, countMax);
+      this.#sendOffer(first, key, countMax);
     }
   }
 
   /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
-  #cut(key: WaitedKey): void {
+  #shrinkOffers(key: WaitedKey): void {
     for (let last = key.shares.at(-1); last !== undefined && key.shared > key.count; last = key.shares.at(-1)) {
       const less = Math.min(last.countMax, key.shared - key.count);
       last.countMax -= less;
@@ -251,7 +251,7 @@ export class BlockedClients implements KeyWatch {
     }
   }
 
-  #dropFirst(key: WaitedKey): void {
+  #dropFirstOffer(key: WaitedKey): void {
     key.shared -= key.shares.shift()?.countMax ?? 0;
   }
 
@@ -259,72 +259,76 @@ export class BlockedClients implements KeyWatch {
    * How many elements the key has for its blocked clients. FOR_ALL means that each of them gets a reply, if only an
    * error.
    */
-  #countOf({ kind, slot, key, mark }: WaitedKey): number {
-    const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
-    const args = mark === undefined ? [key] : [key, mark];
+  #countOf({ kind, slot, key, condition }: WaitedKey): number {
+    const spec = condition !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
+    const args = condition === undefined ? [key] : [key, condition];
     const reply = this.#stateMachine().reads.run(spec, slot, args, 0, Number.POSITIVE_INFINITY, 0);
-    const isShared = mark === undefined || !servesAllWaiters(mark);
+    const isShared = condition === undefined || !servesAllWaiters(condition);
     // A value that is not in memory may have elements. The woken client finds out.
-    if (reply === CACHE_MISS) return isShared ? 1 : FOR_ALL;
+    if (reply === ABORTED) return isShared ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
     // The key has moved. Its clients try their commands again, and then wait at the new owner.
     if (needsCoordinator(reply)) return FOR_ALL;
     // If the group or the stream is gone, its consumers are woken. Other clients stay blocked while the key has another
     // type.
-    return mark !== undefined && isShared ? FOR_ALL : 0;
+    return condition !== undefined && isShared ? FOR_ALL : 0;
   }
 
-  #tell(waiter: Waiter, key: WaitedKey, countMax: number): void {
-    this.#end(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), countMax }));
+  #sendOffer(waiter: Waiter, key: WaitedKey, countMax: number): void {
+    this.#endPoll(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), countMax }));
   }
 
-  #end(waiter: Waiter, reply: Reply): void {
+  #endPoll(waiter: Waiter, reply: Reply): void {
     for (const { waiters } of waiter.keys) waiters.delete(waiter);
     waiter.from?.next.delete(waiter);
     this.#waiters.delete(waiter);
     this.#waitersById.delete(waiter.pollId);
-    this.#answers.push({ waiter, reply });
+    this.#heldReplies.push({ waiter, reply });
   }
 
-  #answer(): void {
-    if (this.#answers.length === 0) return;
-    const answers = this.#answers;
-    this.#answers = [];
+  #sendReplies(): void {
+    if (this.#heldReplies.length === 0) return;
+    const answers = this.#heldReplies;
+    this.#heldReplies = [];
     for (const { waiter, reply } of answers) waiter.done(reply);
   }
 
   /** Sends the replies that were held back while entries were applied. */
   applied(): void {
-    this.#answer();
+    this.#sendReplies();
   }
 
   tick(nowMs: number): void {
     if (this.#keys.size === 0) return;
     for (const waiter of this.#waiters) {
       if (nowMs < waiter.untilMs) continue;
-      this.#end(waiter, NOT_YET);
-      if (waiter.from !== undefined) this.#freed.add(waiter.from);
+      this.#endPoll(waiter, NOT_YET);
+      if (waiter.from !== undefined) this.#toRecheck.add(waiter.from);
     }
     for (const key of this.#keys.values()) {
-      for (let [first] = key.shares; first !== undefined && nowMs - first.toldMs >= TAKE_MS; [first] = key.shares) {
-        this.#dropFirst(key);
-        this.#freed.add(key);
+      for (
+        let [first] = key.shares;
+        first !== undefined && nowMs - first.toldMs >= OFFER_TIMEOUT_MS;
+        [first] = key.shares
+      ) {
+        this.#dropFirstOffer(key);
+        this.#toRecheck.add(key);
       }
     }
-    this.#shareFreed(nowMs);
+    this.#recheckKeys(nowMs);
     for (const key of this.#keys.values()) {
       if (key.shares.length === 0 && key.next.first === undefined && key.waiters.first === undefined) this.#forget(key);
     }
-    if (this.#keys.size === 0) this.#stateMachine().watchKeys(undefined);
-    this.#answer();
+    if (this.#keys.size === 0) this.#stateMachine().trackReadyKeys(undefined);
+    this.#sendReplies();
   }
 
   /** The replica no longer leads. All polls end, and the nodes poll the new leader. */
   giveUp(): void {
-    this.#stateMachine().watchKeys(undefined);
-    for (const waiter of this.#waiters) this.#end(waiter, NOT_YET);
+    this.#stateMachine().trackReadyKeys(undefined);
+    for (const waiter of this.#waiters) this.#endPoll(waiter, NOT_YET);
     for (const waited of this.#keys.values()) this.#forget(waited);
     this.#written.clear();
-    this.#answer();
+    this.#sendReplies();
   }
 }

@@ -34,7 +34,7 @@ import { applyEntry } from "../../execution/state-machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace, Pins, Row } from "../../storage/store/index.ts";
 import { World } from "../../storage/store/testing/world.ts";
-import type { EntryBatch } from "./batches.ts";
+import type { Proposal } from "./batches.ts";
 import { ENTRY_BYTES_TARGET } from "./batches.ts";
 import { Proposals } from "./proposals.ts";
 import type { Request } from "./types.ts";
@@ -148,7 +148,7 @@ class Leader {
   /** Of the entry that is applied. */
   cost: Cost = new Cost();
   readonly #counted: Map<number, CommandSpec> = new Map();
-  #applying: EntryBatch | undefined;
+  #applying: Proposal | undefined;
   #last = BOOTSTRAP.index as number;
   #proposalId = 0;
   #nowMs = 1_000;
@@ -163,7 +163,7 @@ class Leader {
     this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
-      onFreeze: () => this.machine.freeze(),
+      onFreeze: () => this.machine.saveSystemRows(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -185,7 +185,7 @@ class Leader {
       ...known,
       run: (context, at, args) => {
         // All rows of the entry are in memory, and nothing of it is done.
-        if (this.machine.applied.commandsApplied === 0) this.cost.held = this.#held(this.#applying as EntryBatch);
+        if (this.machine.applied.commandsApplied === 0) this.cost.held = this.#held(this.#applying as Proposal);
         if (known.commandsIn === undefined) {
           for (const key of level1.valuesOf(known, args)) this.cost.looked += context.lengthOf(at, key) as number;
           this.cost.plainWork += level1.workOf(context, at, known, args) as number;
@@ -231,10 +231,10 @@ class Leader {
   }
 
   /** The next entry is committed. Undefined: there is none. */
-  apply(): { readonly batch: EntryBatch; readonly cost: Cost } | undefined {
+  apply(): { readonly batch: Proposal; readonly cost: Cost } | undefined {
     const entry = this.log.shift();
     if (entry === undefined) return undefined;
-    const batch = this.proposals.matchCommitted(entry).own as EntryBatch;
+    const batch = this.proposals.matchCommitted(entry).own as Proposal;
     this.#applying = batch;
     const replies = { reply: (at: number, reply: Reply): void => batch.reply(at, reply) };
     this.cost = new Cost();
@@ -245,7 +245,7 @@ class Leader {
     return { batch, cost: this.cost };
   }
 
-  #held({ requests }: EntryBatch): number {
+  #held({ requests }: Proposal): number {
     const keys = new Set(
       requests.flatMap(({ spec, args, slot: at }) => level1.valuesOf(spec, args).map((key) => `${at} ${latin1(key)}`)),
     );
@@ -264,14 +264,14 @@ class Leader {
   }
 
   /** All that waits, and what each entry took; each must keep what its leader promised of it. */
-  finish(): EntryBatch[] {
-    const batches: EntryBatch[] = [];
+  finish(): Proposal[] {
+    const batches: Proposal[] = [];
     while (!this.proposals.empty) this.propose();
     for (let applied = this.applyWithin(); applied !== undefined; applied = this.applyWithin()) batches.push(applied);
     return batches;
   }
 
-  applyWithin(): EntryBatch | undefined {
+  applyWithin(): Proposal | undefined {
     const applied = this.apply();
     if (applied === undefined) return undefined;
     const { batch, cost } = applied;
@@ -454,6 +454,6 @@ test("ordinary transactions share an entry up to its size limit", () => {
   expect(others).toEqual([]);
   expect(batch?.requests).toHaveLength(clients);
   // Nothing of it is near the limits: the bytes of an entry come first.
-  expect((batch as EntryBatch).cost / ENTRY_COST_MAX).toBeLessThan(1);
-  expect((batch as EntryBatch).bytes).toBeLessThan(ENTRY_BYTES_TARGET);
+  expect((batch as Proposal).cost / ENTRY_COST_MAX).toBeLessThan(1);
+  expect((batch as Proposal).bytes).toBeLessThan(ENTRY_BYTES_TARGET);
 });

@@ -12,7 +12,7 @@ import type { Row } from "../../storage/store/index.ts";
 import { FORWARD_RETRY_MS } from "../routing/limits.ts";
 import { READS_PER_CLOCK_CHECK } from "./read-server.ts";
 import { ServingWorld } from "./testing/serving-world.ts";
-import type { Request, Rerouted } from "./types.ts";
+import type { PendingRequest, Request } from "./types.ts";
 
 /** Values of which BITCOUNT costs much, and small ones. */
 class World extends ServingWorld {
@@ -23,14 +23,14 @@ class World extends ServingWorld {
   }
 
   /** Commands of one client, `get small` or `bitcount` of a large key. */
-  of(client: number, lines: readonly string[], rest: Partial<Request> = {}): Rerouted[] {
+  of(client: number, lines: readonly string[], rest: Partial<Request> = {}): PendingRequest[] {
     return lines.map((line) => {
       const [command, key] = line.split(" ") as [string, string];
       return this.read(key, rest.stale === true, command, { client, ...rest });
     });
   }
 
-  serve(...reads: readonly Rerouted[]): void {
+  serve(...reads: readonly PendingRequest[]): void {
     this.serving.serve(reads, false);
   }
 
@@ -188,8 +188,11 @@ test("a replica that stops returns all reads and unpins their rows", () => {
 
 test("reads that a reply's callback causes to be returned in mid-iteration are neither answered twice nor lost", () => {
   const world = new World("a");
-  let given: Rerouted[] = [];
-  const [first, ...others] = world.of(1, ["bitcount a", "bitcount a", "get small"]) as [Rerouted, ...Rerouted[]];
+  let given: PendingRequest[] = [];
+  const [first, ...others] = world.of(1, ["bitcount a", "bitcount a", "get small"]) as [
+    PendingRequest,
+    ...PendingRequest[],
+  ];
   const complete = (): void => {
     given = world.serving.takeLinearizable();
     world.serve(...world.of(1, ["bitcount a"]));

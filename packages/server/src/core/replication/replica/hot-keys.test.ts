@@ -1,10 +1,10 @@
 import { textSlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { inDatabase, slot, utf8Bytes } from "../../base/index.ts";
+import { slot, utf8Bytes, withDatabaseNumber } from "../../base/index.ts";
 import { SlotLoad } from "./slot-load.ts";
 
 function run(load: SlotLoad, key: string, database = 0, before: readonly string[] = []): void {
-  const request = { spec: { name: "get", opcode: 1 }, slot: inDatabase(database, slot(textSlot(key))) };
+  const request = { spec: { name: "get", opcode: 1 }, slot: withDatabaseNumber(database, slot(textSlot(key))) };
   load.countRequest(request, [...before, key].map(utf8Bytes));
 }
 

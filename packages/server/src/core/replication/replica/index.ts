@@ -29,11 +29,11 @@
 export { readAllKeys } from "./all-keys.ts";
 export type { HotKey } from "./hot-keys.ts";
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
-export { PinnedSnapshots } from "./pinned-snapshots.ts";
+export { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";
 export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
-export type { Request, Rerouted, TermConfirmation, TransferHolder } from "./types.ts";
+export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";

@@ -6,9 +6,9 @@ import { scaled } from "../../base/testing/scale.ts";
 import { needsCoordinator, type Reply } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import {
-  encodeKeyPageRequest,
+  encodeKeyScanRequest,
   encodeLastSlot,
-  KEY_PAGE,
+  KEY_SCAN,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
@@ -115,9 +115,9 @@ test("keys that expired by log time are omitted; if only by the clock, the read 
   expect(replica.page(0).texts.toSorted()).toEqual(["ends", "stays"]);
   replica.clockMs = 1_500;
   const early = replica.read(
-    KEY_PAGE,
+    KEY_SCAN,
     0,
-    encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 9, pattern: undefined }),
+    encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 9, pattern: undefined }),
   );
   expect(early.awaitsLogTime).toBe(true);
   log.logTimeMs = 1_500;
@@ -228,7 +228,7 @@ test("pages and counts end before slots that have moved, and a read that starts 
   expect(replica.page(8_000)).toMatchObject({ texts: ["a"], next: undefined });
   const count = (from: number): Reply => replica.read(SLOT_KEYS, from, [encodeLastSlot(16_383)]).reply;
   expect([count(0), count(8_000)].map(shown)).toEqual(["[1 7000]", "[1 16384]"]);
-  const page = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16_383), keysMax: 10, pattern: undefined });
-  const refused = [count(7_000), replica.read(SLOT_KEYS, 7_365).reply, replica.read(KEY_PAGE, 7_000, page).reply];
+  const page = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16_383), keysMax: 10, pattern: undefined });
+  const refused = [count(7_000), replica.read(SLOT_KEYS, 7_365).reply, replica.read(KEY_SCAN, 7_000, page).reply];
   expect(refused.map(needsCoordinator)).toEqual([true, true, true]);
 });

@@ -1,28 +1,28 @@
 import {
   assert,
+  coverageProbe,
   databaseOf,
   Glob,
   handlingWorkOf,
   hashSlotOf,
-  inDatabase,
   KEY_BYTES_MAX,
-  KEY_PAGE_KEYS_MAX,
   latin1,
   latin1Bytes,
-  mark,
+  SCAN_STEP_KEYS_MAX,
   SLOT_COUNT,
   type Slot,
   SMALL_SLOT_KEYS,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 import { array, bulk, integer, NEEDS_COORDINATOR, NIL, OK, type Reply } from "../../execution/commands/index.ts";
 import {
-  decodeKeyPageRequest,
+  decodeKeyScanRequest,
   decodeLastSlot,
   EXPORT_ROWS,
-  encodeKeyPageReply,
-  KEY_PAGE,
+  encodeKeyScanReply,
+  KEY_SCAN,
   KEY_WAIT,
-  type KeyPageRequest,
+  type KeyScanRequest,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_STATS,
@@ -32,9 +32,9 @@ import {
   type StateMachine,
   TRANSFER_STEP_CODEC,
 } from "../../execution/state-machine/index.ts";
-import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../storage/store/index.ts";
+import type { Database, KeyCursor, Keyspace, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
-import type { PinnedSnapshots } from "./pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";
@@ -50,7 +50,7 @@ const RANDOM_KEY_STEPS_MAX = 10_000;
 interface ReadReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
-  readonly pinnedSnapshots: PinnedSnapshots;
+  readonly pinnedSnapshots: ClusterSnapshotPins;
 }
 
 /** The times by which a read judges whether a key has expired. */
@@ -60,7 +60,7 @@ interface Now {
 }
 
 /** The part of a page that a read returns. */
-interface Taken {
+interface ScanResult {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
   /** Where to continue. It is undefined when the range has been scanned. */
@@ -105,8 +105,8 @@ export class KeyReads {
     const { logTimeMs } = stateMachine.applied;
     const now: Now = { logTimeMs, clockMs: Math.max(logTimeMs, clockMs) };
     const database = databaseOf(at);
-    if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
-    else if (spec === RANDOM_KEY) this.#random(database, now, done);
+    if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
+    else if (spec === RANDOM_KEY) this.#randomKey(database, now, done);
     else if (spec === SHARD_KEYS) done(integer(stateMachine.keyspace.database(database).keys), false);
     else done(this.#countKeys(at, args[0]), false);
   }
@@ -127,7 +127,7 @@ export class KeyReads {
     if (to === undefined) return NEEDS_COORDINATOR;
     let count = 0;
     for (let slot: number = from; slot <= to; slot += 1) {
-      count += this.#replica.stateMachine.keyspace.keysInSlot(inDatabase(databaseOf(at), slot as Slot));
+      count += this.#replica.stateMachine.keyspace.keysInSlot(withDatabaseNumber(databaseOf(at), slot as Slot));
     }
     return lastSlot === undefined ? integer(count) : array([integer(count), integer(to + 1)]);
   }
@@ -138,8 +138,8 @@ export class KeyReads {
     return keyspace.database(stateMachine.keyspace.database(database).number);
   }
 
-  #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
-    const request = decodeKeyPageRequest(args);
+  #scanStep(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
+    const request = decodeKeyScanRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#cursorOf(slot, request.cursorId);
     const keyspace = this.#keysOf(database);
@@ -147,18 +147,19 @@ export class KeyReads {
     if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
     // The rest of the range has moved, so the scan continues at its new owner.
     const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
-    if (keyspace === undefined) return done(encodeKeyPageReply({ keys: [], examined: 0, next: rest }), false);
+    if (keyspace === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
-    this.#node.store.keys(keyspace, range, (page) => {
+    this.#node.store.scanKeys(keyspace, range, (page) => {
       // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
-      if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
-      const { keys, examined, next, awaitsLogTime } = this.#take(database, page, after, request, now);
+      if (page === undefined || slotsVersion !== this.#slotsVersion)
+        return this.#scanStep(database, slot, args, now, done);
+      const { keys, examined, next, awaitsLogTime } = this.#selectKeys(database, page, after, request, now);
       const cursorId = next?.key === undefined ? 0 : this.#cursors.add(next, request.cursorId);
       done(
-        encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),
+        encodeKeyScanReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),
         awaitsLogTime,
       );
     });
@@ -172,12 +173,12 @@ export class KeyReads {
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
   #cursorOf(slot: Slot, number: number): KeyCursor {
     const cursor = number === 0 ? undefined : this.#cursors.at(number);
-    if (number !== 0 && cursor?.slot !== slot) mark("replica: key scan restarts its slot");
+    if (number !== 0 && cursor?.slot !== slot) coverageProbe("replica: key scan restarts its slot");
     return cursor?.slot === slot ? cursor : { slot, key: undefined };
   }
 
   #isSmall(database: number, slot: Slot): boolean {
-    return this.#replica.stateMachine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
+    return this.#replica.stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot)) <= SMALL_SLOT_KEYS;
   }
 
   #hasExpiries(database: number): boolean {
@@ -185,25 +186,25 @@ export class KeyReads {
   }
 
   /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
-  #take(
+  #selectKeys(
     database: number,
-    page: KeyPage,
+    page: ScannedKeys,
     after: KeyCursor,
-    request: KeyPageRequest,
+    request: KeyScanRequest,
     { logTimeMs, clockMs }: Now,
-  ): Taken {
+  ): ScanResult {
     const { upTo, complete } = page;
     // If the page ends within a small slot, that whole slot is left for the next read.
-    const leaves = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
-    const keys = leaves ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
-    const end = leaves ? { slot: upTo.slot, key: undefined } : upTo;
+    const defersLastSlot = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
+    const keys = defersLastSlot ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
+    const end = defersLastSlot ? { slot: upTo.slot, key: undefined } : upTo;
     const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
     const taken: Uint8Array[] = [];
     let takenBytes = 0;
     let awaitsLogTime = false;
     for (const [at, { key, expiresAtMs }] of keys.entries()) {
-      const tired = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
-      const next = at >= request.keysMax || tired ? this.#endBefore(database, keys, at, tired) : undefined;
+      const isAtLimit = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
+      const next = at >= request.keysMax || isAtLimit ? this.#endBefore(database, keys, at, isAtLimit) : undefined;
       if (next !== undefined) return { keys: taken, examined: at, next, awaitsLogTime };
       this.#node.meter.add(handlingWorkOf(key.length));
       if (glob?.matches(key) === false) continue;
@@ -218,30 +219,30 @@ export class KeyReads {
    * Where the next read begins if this one ends before the key at index `at`. Returns undefined if this read should
    * continue.
    */
-  #endBefore(database: number, keys: readonly FoundKey[], at: number, tired: boolean): KeyCursor | undefined {
+  #endBefore(database: number, keys: readonly ScannedKey[], at: number, isAtLimit: boolean): KeyCursor | undefined {
     const [last, next] = [keys[at - 1], keys[at]];
     if (last === undefined || next === undefined) return undefined;
     if (last.slot !== next.slot) return { slot: next.slot, key: undefined };
-    return tired || !this.#isSmall(database, last.slot) ? last : undefined;
+    return isAtLimit || !this.#isSmall(database, last.slot) ? last : undefined;
   }
 
   /**
    * Chooses a key by rank: first the slot, then the position in it. Reaching that position means skipping keys, so
    * their number is limited.
    */
-  #random(database: number, { clockMs }: Now, done: Done): void {
+  #randomKey(database: number, { clockMs }: Now, done: Done): void {
     const { stateMachine } = this.#replica;
     const { keys } = stateMachine.keyspace.database(database);
     if (keys === 0) return done(NIL, false);
-    const slot = stateMachine.keyspace.slotOfKey(this.#draw(keys), database);
-    const steps = this.#draw(
-      Math.min(stateMachine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX),
+    const slot = stateMachine.keyspace.slotOfKey(this.#randomBelow(keys), database);
+    const steps = this.#randomBelow(
+      Math.min(stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot)), RANDOM_KEY_STEPS_MAX),
     );
     const after = { slot, key: undefined };
-    this.#step(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
+    this.#skipKeys(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
   }
 
-  #step(
+  #skipKeys(
     database: number,
     after: KeyCursor,
     steps: number,
@@ -251,18 +252,18 @@ export class KeyReads {
     const keyspace = this.#keysOf(database);
     if (keyspace === undefined) return done(undefined);
     const withExpiries = this.#hasExpiries(database);
-    const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries, meter: this.#node.meter };
-    this.#node.store.keys(keyspace, range, (page) => {
-      if (page === undefined) return this.#step(database, after, steps, clockMs, done);
+    const range = { after, toSlot: after.slot, keysMax: SCAN_STEP_KEYS_MAX, withExpiries, meter: this.#node.meter };
+    this.#node.store.scanKeys(keyspace, range, (page) => {
+      if (page === undefined) return this.#skipKeys(database, after, steps, clockMs, done);
       const { keys, complete, upTo } = page;
-      if (steps >= keys.length && !complete) return this.#step(database, upTo, steps - keys.length, clockMs, done);
-      const there = keys.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > clockMs);
-      const chosen = there[steps % Math.max(1, there.length)];
+      if (steps >= keys.length && !complete) return this.#skipKeys(database, upTo, steps - keys.length, clockMs, done);
+      const unexpired = keys.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > clockMs);
+      const chosen = unexpired[steps % Math.max(1, unexpired.length)];
       done(chosen && latin1Bytes(chosen.key));
     });
   }
 
-  #draw(below: number): number {
+  #randomBelow(below: number): number {
     return Math.floor((this.#node.env.random32() / 2 ** 32) * below);
   }
 }

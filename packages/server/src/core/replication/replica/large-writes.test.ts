@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { index, LEVEL_3, latin1Bytes, REQUEST_MS_MAX, type Term, term } from "../../base/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import {
-  type CommandOrigin,
   CommandSplitter,
   decodeAssembledCommand,
   decodeCommandPart,
   type InternalRequest,
   type JobServices,
   SESSION_OPEN,
+  type SessionHeader,
 } from "../../execution/state-machine/index.ts";
 import { Entries, Replica, SLOT } from "../../execution/state-machine/testing/replica.ts";
 import { BOOTSTRAP, EntryKind } from "../../raft/index.ts";
@@ -27,15 +27,15 @@ class Leader {
   term: Term = BOOTSTRAP.term;
   readonly #clocks = { monotonicMs: () => 0, wallMs: () => 1_000 };
 
-  submit(spec: CommandSpec, args: readonly Uint8Array[], origin?: CommandOrigin): void {
+  submit(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader?: SessionHeader): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
-    const request: Request = { spec, args, slot: SLOT, origin, redirect: false, stale: false, complete };
+    const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, stale: false, complete };
     this.proposals.add(request, args, this.#clocks, LEVEL_3);
   }
 
-  write(line: string, origin?: CommandOrigin): void {
+  write(line: string, sessionHeader?: SessionHeader): void {
     const [name, ...args] = line.split(" ").map(latin1Bytes);
-    this.submit(commandByName(name!)!, args, origin);
+    this.submit(commandByName(name!)!, args, sessionHeader);
   }
 
   next(): Uint8Array {

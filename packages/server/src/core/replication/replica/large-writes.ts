@@ -1,9 +1,9 @@
 import {
   ASSEMBLED_BYTES_MAX,
+  coverageProbe,
   ENTRY_COST_MAX,
   type LargeRequestLimits,
   LEVEL_3,
-  mark,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply } from "../../execution/commands/index.ts";
@@ -12,10 +12,10 @@ import {
   CommandSplitter,
   EntryEncoder,
   Opcode,
-  originAt,
+  sessionHeaderAt,
 } from "../../execution/state-machine/index.ts";
-import { EntryBatch, rejectUnproposed } from "./batches.ts";
-import type { Rerouted } from "./types.ts";
+import { Proposal, rejectUnproposed } from "./batches.ts";
+import type { PendingRequest } from "./types.ts";
 
 /** The maximum number of parts that are proposed but not applied. An ordinary write waits behind at most these. */
 const PARTS_IN_FLIGHT_MAX = 4;
@@ -25,7 +25,7 @@ const WAITING_BYTES_MAX: number = 3 * ASSEMBLED_BYTES_MAX;
 const TOO_MANY = errorReply("CLUSTERDOWN", "Too many large writes wait for the shard: this one had no effect");
 const TOO_LARGE = err(`the command is longer than the ${ASSEMBLED_BYTES_MAX} bytes that the log can take`);
 
-interface LargeWrite extends Rerouted {
+interface LargeWrite extends PendingRequest {
   readonly bytes: number;
 }
 
@@ -42,7 +42,7 @@ export class LargeWrites {
   #attempt: { readonly term: Term; readonly splitter: CommandSplitter } | undefined;
   #attempts = 0;
   /** A part that the Raft core had no room for. */
-  #dropped: EntryBatch | undefined;
+  #dropped: Proposal | undefined;
   /** The batches that are in the log and not applied yet. */
   inFlight = 0;
 
@@ -58,7 +58,7 @@ export class LargeWrites {
     return this.#waiting.length > 0 && this.inFlight < PARTS_IN_FLIGHT_MAX;
   }
 
-  add(write: Rerouted): void {
+  add(write: PendingRequest): void {
     const bytes = assembledBytesOf(write.args);
     if (bytes > ASSEMBLED_BYTES_MAX) return rejectUnproposed(write.request, TOO_LARGE);
     const waitingBytes = this.#waiting.reduce((sum, other) => sum + other.bytes, bytes);
@@ -67,7 +67,7 @@ export class LargeWrites {
   }
 
   /** Returns the next batch to propose. `isNextDue` must be true. */
-  next(term: Term, logTimeMs: number, nowMs: number): EntryBatch {
+  next(term: Term, logTimeMs: number, nowMs: number): Proposal {
     const write = this.#waiting[0] as LargeWrite;
     const { request, args } = write;
     // Another leader may have replaced the parts of an earlier term.
@@ -84,23 +84,29 @@ export class LargeWrites {
     const totals = { growth: 0, cost: 0, cumulativeBytesBefore: 0, arrivedMs: nowMs };
     if (!splitter.isDone) {
       encoder.add(Opcode.stagePart, request.slot, undefined, splitter.next(this.#limits.partBytes));
-      return new EntryBatch(encoder.finish(logTimeMs), [], totals, write);
+      return new Proposal(encoder.finish(logTimeMs), [], totals, write);
     }
     this.#removeFirst(1);
-    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id], request.pipelineId);
+    encoder.add(
+      Opcode.runStaged,
+      request.slot,
+      sessionHeaderAt(LEVEL_3, request.sessionHeader),
+      [splitter.id],
+      request.pipelineId,
+    );
     const arrivedMs = nowMs + this.#limits.extraMs;
-    return new EntryBatch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
+    return new Proposal(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
   }
 
   /** The Raft core was full and has dropped this batch. If it is a part of the first write, `next` returns it again. */
-  retry(batch: EntryBatch): void {
+  retry(batch: Proposal): void {
     if (batch.largeWrite === undefined || batch.largeWrite !== this.#waiting[0]) return;
-    mark("replica: part proposed again");
+    coverageProbe("replica: part proposed again");
     this.#dropped = batch;
   }
 
   /** Removes and returns all writes whose final entry has not been proposed. */
-  takeAll(): Rerouted[] {
+  takeAll(): PendingRequest[] {
     return this.#removeFirst(this.#waiting.length);
   }
 

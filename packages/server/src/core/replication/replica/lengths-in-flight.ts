@@ -5,32 +5,32 @@ import { type FutureLengths, NUMBER_BYTES_MAX } from "../../execution/commands/i
  * Returns the length of a key's value in the present state, or undefined if it is unknown. `mayMove` says that an
  * unapplied write may give the key another key's value.
  */
-export type LengthNow = (slot: Slot, key: Uint8Array, mayMove: boolean) => number | undefined;
+export type AppliedLengthOf = (slot: Slot, key: Uint8Array, mayMove: boolean) => number | undefined;
 
 /**
  * Computes an upper bound on the length that a value will have when a newly batched write is applied. The earlier
  * writes that are not applied yet will run first. Each of them lengthens a value by at most its own bytes and its
  * `growth`, so their sum bounds the growth of any value.
  */
-export class LengthsInFlight implements FutureLengths {
-  readonly #now: LengthNow;
+export class ValueLengthBounds implements FutureLengths {
+  readonly #appliedLengthOf: AppliedLengthOf;
   readonly #cumulativeBytes: () => number;
-  #settled = 0;
+  #resolvedBytes = 0;
   /** The value of `cumulativeBytes` when the last write arrived that may move values between keys. */
   #movedAt = -1;
 
   /** `cumulativeBytes` returns the bytes and the `growth` of all writes so far. It never decreases. */
-  constructor(now: LengthNow, cumulativeBytes: () => number) {
-    this.#now = now;
+  constructor(now: AppliedLengthOf, cumulativeBytes: () => number) {
+    this.#appliedLengthOf = now;
     this.#cumulativeBytes = cumulativeBytes;
   }
 
   longest(slot: Slot, key: Uint8Array): number {
-    const now = this.#now(slot, key, this.#movedAt >= this.#settled);
+    const now = this.#appliedLengthOf(slot, key, this.#movedAt >= this.#resolvedBytes);
     if (now === undefined) return VALUE_BYTES_MAX;
     // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
     // number.
-    return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#settled);
+    return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#resolvedBytes);
   }
 
   moves(): void {
@@ -41,7 +41,7 @@ export class LengthsInFlight implements FutureLengths {
    * Records that all writes up to this value of `cumulativeBytes` have been applied or never will be. Writes that are
    * dropped without this call keep counting until a later call covers them.
    */
-  settled(cumulativeBytes: number): void {
-    this.#settled = cumulativeBytes;
+  resolvedUpTo(cumulativeBytes: number): void {
+    this.#resolvedBytes = cumulativeBytes;
   }
 }

@@ -8,4 +8,4 @@ export const SNAPSHOT_KEEPALIVE_TICKS = 40;
  * A side waits at most this long (10 minutes) for its disk. A hung engine must not hold the node's only transfer slot
  * for ever.
  */
-export const SNAPSHOT_WORK_TICKS_MAX = 12_000;
+export const SNAPSHOT_STORE_WAIT_TICKS_MAX = 12_000;

@@ -23,12 +23,12 @@ export class OpenSnapshot {
    * extends the time.
    */
   untilMs: number;
-  #reached = 0;
+  #acknowledgedChunks = 0;
   /** The number of chunks that have been read. */
-  #made = 0;
+  #chunksRead = 0;
   #next = 0;
   /** A chunk is being read, perhaps for a transfer that has ended. */
-  #busy = false;
+  #isReading = false;
   #whenIdle: (() => void) | undefined;
 
   constructor(peer: ReplicaId, name: number, position: SnapshotPosition, reader: SnapshotReader, nowMs: number) {
@@ -46,8 +46,8 @@ export class OpenSnapshot {
 
   /** The peer has this many chunks. */
   acknowledged(chunks: number, nowMs: number): void {
-    if (chunks <= this.#reached) return;
-    this.#reached = chunks;
+    if (chunks <= this.#acknowledgedChunks) return;
+    this.#acknowledgedChunks = chunks;
     this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
   }
 
@@ -55,8 +55,8 @@ export class OpenSnapshot {
    * Resumes after the chunks that the peer has, and returns their number. Returns 0 if they cannot be from this
    * snapshot.
    */
-  goOn(chunks: number): number {
-    this.#next = chunks <= this.#made ? chunks : 0;
+  resumeAfter(chunks: number): number {
+    this.#next = chunks <= this.#chunksRead ? chunks : 0;
     return this.#next;
   }
 
@@ -66,19 +66,19 @@ export class OpenSnapshot {
       this.#reader.seek(this.#next);
       ready();
     };
-    if (this.#busy) this.#whenIdle = begin;
+    if (this.#isReading) this.#whenIdle = begin;
     else begin();
   }
 
   next(done: (chunk: Uint8Array | undefined) => void): void {
-    this.#busy = true;
+    this.#isReading = true;
     this.#reader.next((chunk) => {
-      this.#busy = false;
+      this.#isReading = false;
       const waiting = this.#whenIdle;
       this.#whenIdle = undefined;
       if (waiting !== undefined) return waiting();
       if (chunk !== undefined) this.#next += 1;
-      this.#made = Math.max(this.#made, this.#next);
+      this.#chunksRead = Math.max(this.#chunksRead, this.#next);
       done(chunk);
     });
   }

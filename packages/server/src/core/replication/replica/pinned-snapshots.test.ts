@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { SNAPSHOT_LOST, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows } from "../../storage/store/index.ts";
 import {
+  ClusterSnapshotPins,
   FULL_DISK_WRITTEN_BYTES_MAX,
   PINNED_SNAPSHOTS_MAX,
-  PinnedSnapshots,
   SNAPSHOT_LEASE_MS,
 } from "./pinned-snapshots.ts";
 
@@ -22,7 +22,7 @@ function newReplica() {
     pinRows: (_: Keyspace, done: (rows: PinnedRows) => void) => void state.flushes.push(done),
   };
   const env = { monotonicMs: () => state.nowMs, log() {} };
-  const pins = new PinnedSnapshots({ env, store, isDiskNearlyFull: () => state.isDiskFull }, {} as Keyspace);
+  const pins = new ClusterSnapshotPins({ env, store, isDiskNearlyFull: () => state.isDiskFull }, {} as Keyspace);
   const stateMachine = { keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
   return {
     state,

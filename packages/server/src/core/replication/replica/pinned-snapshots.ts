@@ -1,14 +1,14 @@
-import { DATABASES, mark } from "../../base/index.ts";
+import { coverageProbe, DATABASES } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchId,
+  type ClusterSnapshotStep,
   SNAPSHOT_LOST,
   SNAPSHOT_PAGES_CODEC,
   SNAPSHOT_ROWS_CODEC,
   SnapshotAction,
   type SnapshotRead,
-  type SnapshotStep,
   type StateMachine,
 } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows, Store } from "../../storage/store/index.ts";
@@ -52,7 +52,7 @@ const nameOf = ({ term, counter }: BatchId): string => `${term}-${counter}`;
  * One replica's rows for cluster snapshots (docs/inside/cross-shard.md). Every replica pins them at the same log
  * position, so a reader can change to another replica at any time. Pins do not survive a restart.
  */
-export class PinnedSnapshots {
+export class ClusterSnapshotPins {
   /** No entry may be applied, because the next flush has to capture the present rows. */
   awaitsFlush = false;
   readonly #node: PinServices;
@@ -65,7 +65,7 @@ export class PinnedSnapshots {
   }
 
   /** Must be called between entries, with a step of the entry that was applied last. */
-  follow({ action, id }: SnapshotStep, stateMachine: StateMachine): void {
+  follow({ action, id }: ClusterSnapshotStep, stateMachine: StateMachine): void {
     const name = nameOf(id);
     if (action === SnapshotAction.close) this.#release(name);
     else if (this.#renew(name) === undefined && action === SnapshotAction.take) this.#take(name, stateMachine);
@@ -110,7 +110,7 @@ export class PinnedSnapshots {
   read(read: SnapshotRead, done: (reply: Reply) => void): void {
     const pin = this.#renew(nameOf(read.id));
     if (pin === undefined) {
-      mark("replica: cluster snapshot is not pinned");
+      coverageProbe("replica: cluster snapshot is not pinned");
       return done(LOST);
     }
     if (pin.rows === undefined) {

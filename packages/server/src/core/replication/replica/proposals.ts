@@ -1,5 +1,6 @@
 import {
   assert,
+  coverageProbe,
   INFLIGHT_COST_MAX,
   type Index,
   isLargeRequest,
@@ -7,15 +8,14 @@ import {
   type LargeRequestLimits,
   LEVEL_3,
   type Level,
-  mark,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { BatchBuilder, type Clocks, type EntryBatch, logTimeOf } from "./batches.ts";
+import { type Clocks, logTimeOf, type Proposal, ProposalBuilder } from "./batches.ts";
 import { LargeWrites } from "./large-writes.ts";
-import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
-import type { Request, Rerouted } from "./types.ts";
+import { type AppliedLengthOf, ValueLengthBounds } from "./lengths-in-flight.ts";
+import type { PendingRequest, Request } from "./types.ts";
 
 const NOT_BEGUN: ErrorReply = {
   type: "error",
@@ -31,7 +31,7 @@ const NOT_BEGUN: ErrorReply = {
  * A *large write* is too big for one entry. Its parts are logged in several entries, and a final entry runs it.
  */
 export class Proposals {
-  readonly #builder: BatchBuilder;
+  readonly #builder: ProposalBuilder;
   readonly #large: LargeWrites;
   readonly #largeLimits: LargeRequestLimits;
   /**
@@ -39,25 +39,25 @@ export class Proposals {
    * time. With two, a core that is at its limit of uncommitted entries might drop the first and accept the second,
    * which would reorder the writes.
    */
-  #proposing: { readonly proposalId: number; readonly batch: EntryBatch } | undefined;
+  #proposing: { readonly proposalId: number; readonly batch: Proposal } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
-  #outstanding: EntryBatch[] = [];
+  #outstanding: Proposal[] = [];
   /** The estimated cost of the outstanding batches. */
   #cost = 0;
   /** The batch that is being applied. Some of its commands may have their replies. */
-  #applying: EntryBatch | undefined;
-  readonly #lengths: LengthsInFlight;
+  #applying: Proposal | undefined;
+  readonly #lengths: ValueLengthBounds;
   readonly #costMax: number;
 
   /**
-   * `lengthNow` returns the length that a key's value has in the applied state. The cost estimate of a new write needs
-   * an upper bound on that length, so `LengthsInFlight` adds the bytes that this replica's unapplied batches can
-   * append. Unapplied entries of an earlier leader are not counted. While such entries may exist, `lengthNow` must
+   * `appliedLengthOf` returns the length that a key's value has in the applied state. The cost estimate of a new write needs
+   * an upper bound on that length, so `ValueLengthBounds` adds the bytes that this replica's unapplied batches can
+   * append. Unapplied entries of an earlier leader are not counted. While such entries may exist, `appliedLengthOf` must
    * return undefined if the shard relies on the bound, which only a shard at format level 1 does. Only tests override
    * the limits.
    */
   constructor(
-    lengthNow: LengthNow,
+    appliedLengthOf: AppliedLengthOf,
     entryCostMax?: number,
     inFlightCostMax: number = INFLIGHT_COST_MAX,
     largeLimits: LargeRequestLimits = LARGE_REQUEST_LIMITS,
@@ -65,9 +65,9 @@ export class Proposals {
     this.#largeLimits = largeLimits;
     this.#large = new LargeWrites(largeLimits);
     this.#costMax = inFlightCostMax;
-    const lengths = new LengthsInFlight(lengthNow, () => this.#builder.cumulativeBytes);
+    const lengths = new ValueLengthBounds(appliedLengthOf, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
-    this.#builder = new BatchBuilder(
+    this.#builder = new ProposalBuilder(
       ({ spec, slot }, args, level) => estimatedCostOf(spec, slot, args, lengths, level),
       entryCostMax,
     );
@@ -128,11 +128,11 @@ export class Proposals {
   }
 
   /** Removes and returns all writes that have not been proposed, in order. */
-  takeUnproposed(): Rerouted[] {
-    return this.#takeBatched().concat(this.#large.takeAll());
+  takeUnproposed(): PendingRequest[] {
+    return this.#takeFromBuilder().concat(this.#large.takeAll());
   }
 
-  #takeBatched(): Rerouted[] {
+  #takeFromBuilder(): PendingRequest[] {
     return this.#builder.take(0).flatMap((batch) => batch.withdraw());
   }
 
@@ -151,14 +151,14 @@ export class Proposals {
    * The Raft core has dropped the batch. Returns its writes and all later ones, in order. If the replica still leads
    * and the core was merely full, the large writes stay, so that their parts need not be logged again.
    */
-  dropped(proposalId: number, keepsLargeWrites = false): Rerouted[] {
+  dropped(proposalId: number, keepsLargeWrites = false): PendingRequest[] {
     const batch = this.#takeProposing(proposalId);
     if (!keepsLargeWrites) return batch.withdraw().concat(this.takeUnproposed());
     this.#large.retry(batch);
-    return batch.withdraw().concat(this.#takeBatched());
+    return batch.withdraw().concat(this.#takeFromBuilder());
   }
 
-  #takeProposing(proposalId: number): EntryBatch {
+  #takeProposing(proposalId: number): Proposal {
     const proposing = this.#proposing;
     assert(proposing?.proposalId === proposalId, "the Raft core reports on the latest proposal");
     this.#proposing = undefined;
@@ -186,9 +186,9 @@ export class Proposals {
    * the replica could wait forever for the batch's own index: a new leader proposes nothing until its batches of older
    * terms are resolved.
    */
-  matchCommitted(entry: Entry): { readonly own: EntryBatch | undefined; readonly lost: readonly Rerouted[] } {
-    const lost: Rerouted[] = [];
-    let own: EntryBatch | undefined;
+  matchCommitted(entry: Entry): { readonly own: Proposal | undefined; readonly lost: readonly PendingRequest[] } {
+    const lost: PendingRequest[] = [];
+    let own: Proposal | undefined;
     for (let batch = this.#outstanding[0]; batch !== undefined; batch = this.#outstanding[0]) {
       assert(batch.index >= entry.index, "a batch is outstanding until its index is applied");
       if (batch.index > entry.index && batch.term >= entry.term) break;
@@ -200,7 +200,7 @@ export class Proposals {
         this.#applying = batch;
         break;
       }
-      this.#settle(batch);
+      this.#stopCountingBytes(batch);
       lost.push(...batch.withdraw());
     }
     return { own, lost };
@@ -212,16 +212,16 @@ export class Proposals {
    */
   applied(): void {
     if (this.#applying === undefined) return;
-    this.#settle(this.#applying);
+    this.#stopCountingBytes(this.#applying);
     this.#applying = undefined;
   }
 
   /**
-   * The batch has been applied or lost, so `LengthsInFlight` stops counting the bytes that the batch could add to
+   * The batch has been applied or lost, so `ValueLengthBounds` stops counting the bytes that the batch could add to
    * values. Large writes bypass the builder, so they were never counted.
    */
-  #settle(batch: EntryBatch): void {
-    if (batch.largeWrite === undefined) this.#lengths.settled(batch.cumulativeBytes);
+  #stopCountingBytes(batch: Proposal): void {
+    if (batch.largeWrite === undefined) this.#lengths.resolvedUpTo(batch.cumulativeBytes);
   }
 
   /**
@@ -235,7 +235,7 @@ export class Proposals {
       this.#applying.completeAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
       if (batch.arrivedMs >= arrivedBeforeMs) continue;
-      mark("replica: write timed out");
+      coverageProbe("replica: write timed out");
       batch.completeAll(INDETERMINATE);
     }
   }

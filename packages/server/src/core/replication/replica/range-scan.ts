@@ -2,13 +2,13 @@ import {
   DATABASES,
   databaseOf,
   hashSlotOf,
-  inDatabase,
   type Slot,
   type SlotRange,
   slot as toSlot,
+  withDatabaseNumber,
 } from "../../base/index.ts";
 import { PAGE_NAME_BYTES } from "../../execution/state-machine/index.ts";
-import type { KeyCursor, Keyspace, RowNeed, Store } from "../../storage/store/index.ts";
+import type { KeyCursor, Keyspace, RowToFetch, Store } from "../../storage/store/index.ts";
 
 /** The engine serves no other read during a step of a scan. */
 const STEP_BYTES_MAX = 4 * 1024 * 1024;
@@ -19,8 +19,8 @@ export type RowName = string;
 export const nameOf = (slot: Slot, name: string, isPage: boolean): RowName =>
   String.fromCharCode(databaseOf(slot) + (isPage ? DATABASES : 0), hashSlotOf(slot)) + name;
 
-export const needOf = (name: RowName): RowNeed => ({
-  slot: inDatabase(name.charCodeAt(0) % DATABASES, toSlot(name.charCodeAt(1))),
+export const needOf = (name: RowName): RowToFetch => ({
+  slot: withDatabaseNumber(name.charCodeAt(0) % DATABASES, toSlot(name.charCodeAt(1))),
   key: name.slice(2),
   isPage: name.charCodeAt(0) >= DATABASES,
 });
@@ -30,7 +30,7 @@ export const isMovedPage = (nameBytes: number): boolean => nameBytes === PAGE_NA
 
 /** `numbers` has the store's number for each of the clients' databases. */
 export const slotForClients = (stored: Slot, numbers: readonly number[]): Slot =>
-  inDatabase(numbers.indexOf(databaseOf(stored)), stored);
+  withDatabaseNumber(numbers.indexOf(databaseOf(stored)), stored);
 
 /** Finds the names of the keys and pages of a range of slots, in all databases. It misses no row that exists throughout. */
 export class RangeScan {
@@ -70,10 +70,10 @@ export class RangeScan {
     }
     const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
     const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, withExpiries: false, ofPages };
-    this.#store.keys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (page) => {
+    this.#store.scanKeys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (page) => {
       if (page === undefined) return done(false);
       for (const { slot, key } of page.keys) {
-        if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(inDatabase(number, slot), key, ofPages));
+        if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(withDatabaseNumber(number, slot), key, ofPages));
       }
       this.#after = page.complete ? undefined : page.upTo;
       if (page.complete) this.#part += 1;

@@ -1,4 +1,4 @@
-import { LEVEL_3, mark, type Term } from "../../base/index.ts";
+import { coverageProbe, LEVEL_3, type Term } from "../../base/index.ts";
 import { encodeLeases, InternalRequest, SET_LEASES } from "../../execution/state-machine/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -122,7 +122,7 @@ export class ReadLease {
     if (this.#isProposing || !writer.accepts) return;
     const isWanted = this.#node.wantsLeases(group);
     if (isWanted ? this.#isAllowed() : !allowsLeases) return;
-    mark("replica: read leases switched");
+    coverageProbe("replica: read leases switched");
     if (!isWanted) this.#forbiddenInTerm = term;
     this.#isProposing = true;
     const request = new InternalRequest(SET_LEASES, [encodeLeases(isWanted, term)], (reply) => {

@@ -1,20 +1,27 @@
-import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, REQUEST_MS_MAX, type Slot, slot } from "../../base/index.ts";
-import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { CACHE_MISS, errorReply, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import {
-  type HeldBatch,
+  CONNECTION_OUTPUT_BYTES_MAX,
+  coverageProbe,
+  type GroupId,
+  REQUEST_MS_MAX,
+  type Slot,
+  slot,
+} from "../../base/index.ts";
+import type { ScheduledWork } from "../../execution/admission/index.ts";
+import { ABORTED, errorReply, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import {
   isClientCommand,
   isKeyRead,
+  type LockingBatch,
   Opcode,
-  type Restarts,
+  type RestartTracker,
   SlicedRead,
   type StateMachine,
   TIME,
 } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
-import type { PinnedSnapshots } from "./pinned-snapshots.ts";
-import type { NodeServices, Request, Rerouted } from "./types.ts";
+import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
+import type { NodeServices, PendingRequest, Request } from "./types.ts";
 
 /** What serving reads needs of the replica. */
 export interface ServingReplica {
@@ -22,7 +29,7 @@ export interface ServingReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
   readonly leads: boolean;
-  readonly pinnedSnapshots: PinnedSnapshots;
+  readonly pinnedSnapshots: ClusterSnapshotPins;
 }
 
 interface Writer {
@@ -32,7 +39,7 @@ interface Writer {
 /** The clock is read after this many cheap reads. */
 export const READS_PER_CLOCK_CHECK = 512;
 /** A read-only transaction starts at most this often in time slices. After that it runs in one piece. */
-const PARTS_BEGUN_MAX = 3;
+const SLICED_ATTEMPTS_MAX = 3;
 const NO_ARGS: readonly Uint8Array[] = [];
 const NO_SLOT: Slot = slot(0);
 /** A forwarded read that has waited this long is postponed. Any later, its sender would take it for lost. */
@@ -47,7 +54,7 @@ const STILL_LOCKED: Reply = errorReply(
 
 /** A read that may be served from the local state and has not been answered yet. */
 class PendingRead implements ScheduledWork {
-  readonly read: Rerouted;
+  readonly read: PendingRequest;
   readonly stale: boolean;
   /** The LSN that was next to be applied when the read first had to wait, and could first be overtaken. */
   since: number | undefined = undefined;
@@ -55,15 +62,15 @@ class PendingRead implements ScheduledWork {
   clockMs: number | undefined = undefined;
   pinned: Pins[] | undefined = undefined;
   /** The last batch of the coordinator whose locks the read has waited for. */
-  batch: HeldBatch | undefined = undefined;
-  restarts: Restarts | undefined = undefined;
+  batch: LockingBatch | undefined = undefined;
+  restarts: RestartTracker | undefined = undefined;
   /**
    * The progress of a transaction that runs in time slices, and the applied LSN at which all its replies so far were
    * right.
    */
   slices: SlicedRead | undefined = undefined;
-  partsLsn = 0;
-  partsBegun = 0;
+  slicesLsn = 0;
+  slicedAttempts = 0;
   /**
    * Since when the read has been waiting for reply memory. It is set if the read is known or likely to have a large
    * reply, so that it does not run while that memory is full.
@@ -73,7 +80,7 @@ class PendingRead implements ScheduledWork {
   /** The seed for random elements in the reply. */
   readonly seed: number;
 
-  constructor(owner: ReadServer, read: Rerouted, stale: boolean, seed: number) {
+  constructor(owner: ReadServer, read: PendingRequest, stale: boolean, seed: number) {
     this.owner = owner;
     this.seed = seed;
     this.read = read;
@@ -115,11 +122,11 @@ export class ReadServer {
   /** The reads that wait for a batch of the coordinator, oldest first. */
   #locked: PendingRead[] = [];
   /** The number of reads that wait for admission. */
-  #waiting = 0;
+  #awaitingAdmission = 0;
   /** Together with the time, this gives each read its seed. */
   #seed = 0;
   /** The applied LSN of the last snapshot that was installed. */
-  #replacedAt = 0;
+  #snapshotLsn = 0;
 
   constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
     this.#writer = writer;
@@ -131,7 +138,11 @@ export class ReadServer {
   /** The number of reads that wait for anything. */
   get open(): number {
     return (
-      this.#fetching.size + this.#awaitingLogTime.length + this.#resumable.length + this.#locked.length + this.#waiting
+      this.#fetching.size +
+      this.#awaitingLogTime.length +
+      this.#resumable.length +
+      this.#locked.length +
+      this.#awaitingAdmission
     );
   }
 
@@ -140,7 +151,7 @@ export class ReadServer {
   }
 
   /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
-  serve(reads: readonly Rerouted[], stale: boolean): void {
+  serve(reads: readonly PendingRequest[], stale: boolean): void {
     // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
     const nowMs = this.#nowMs();
     const { env, admission } = this.#node;
@@ -151,11 +162,11 @@ export class ReadServer {
       if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.stateMachine.reads.warmCpuCache?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
-      if (isLate || !this.#answer(read, stale, nowMs, seed)) {
-        const serving = new PendingRead(this, read, stale, seed);
+      if (isLate || !this.#tryFastPath(read, stale, nowMs, seed)) {
+        const pending = new PendingRead(this, read, stale, seed);
         // The time slice is over, so the read waits however cheap it is.
-        if (isLate) this.#wait(serving, false);
-        else this.#begin(serving, nowMs);
+        if (isLate) this.#waitForAdmission(pending, false);
+        else this.#runOrQueue(pending, nowMs);
       }
       count += 1;
       if (count % READS_PER_CLOCK_CHECK > 0) continue;
@@ -166,15 +177,15 @@ export class ReadServer {
   }
 
   /** Admission control lets the read do `workMax` of work. Returns false if the read needs more and keeps waiting. */
-  runTimeSlice(serving: PendingRead, workMax: number): boolean {
-    const { request } = serving.read;
+  runTimeSlice(pending: PendingRead, workMax: number): boolean {
+    const { request } = pending.read;
     if (request.unwanted === true) {
-      release(serving);
+      unpin(pending);
       request.postpone?.(POSTPONED_READ_BYTES);
-    } else if (!this.#try(serving, this.#nowMs(), workMax)) {
+    } else if (!this.#runWithin(pending, this.#nowMs(), workMax)) {
       return false;
     }
-    this.#waiting -= 1;
+    this.#awaitingAdmission -= 1;
     return true;
   }
 
@@ -184,23 +195,23 @@ export class ReadServer {
     this.#keyReads.exports.tick(nowMs);
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
-    for (const serving of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
-      release(serving).request.complete(STILL_LOCKED);
+    for (const pending of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
+      unpin(pending).request.complete(STILL_LOCKED);
     }
-    if (this.#waiting === 0) return;
-    const late = this.#takeWaiting(({ read: { arrivedMs, request }, slices }) => {
+    if (this.#awaitingAdmission === 0) return;
+    const late = this.#takeAwaitingAdmission(({ read: { arrivedMs, request }, slices }) => {
       // A transaction that has begun will be answered soon.
       if (slices !== undefined) return false;
       return (
         request.returnToSender !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS
       );
     });
-    for (const serving of late) this.#postpone(serving);
+    for (const pending of late) this.#postpone(pending);
   }
 
-  #postpone(serving: PendingRead): void {
-    const { request } = release(serving);
-    const { needsMemorySinceMs } = serving;
+  #postpone(pending: PendingRead): void {
+    const { request } = unpin(pending);
+    const { needsMemorySinceMs } = pending;
     if (needsMemorySinceMs !== undefined)
       this.#node.admission.replies.keepQueuePosition(request.client, needsMemorySinceMs);
     request.postpone?.(POSTPONED_READ_BYTES);
@@ -209,54 +220,54 @@ export class ReadServer {
   /** Call this after entries have been applied. */
   resume(): void {
     this.#keyReads.waits.applied();
-    const { heldBatch } = this.#replica.stateMachine;
-    const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.batch !== heldBatch;
+    const { lockingBatch } = this.#replica.stateMachine;
+    const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.batch !== lockingBatch;
     if (this.#resumable.length === 0 && !isUnlocked) return;
-    const resumable = this.#resumable.concat(this.#takeLocked(({ batch }) => batch !== heldBatch));
+    const resumable = this.#resumable.concat(this.#takeLocked(({ batch }) => batch !== lockingBatch));
     this.#resumable = [];
     const nowMs = this.#nowMs();
-    for (const serving of resumable) this.#begin(serving, nowMs);
+    for (const pending of resumable) this.#runOrQueue(pending, nowMs);
   }
 
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
   stateReplaced(): void {
-    this.#replacedAt = this.#replica.stateMachine.applied.lsn;
+    this.#snapshotLsn = this.#replica.stateMachine.applied.lsn;
   }
 
   /** Takes back the reads that need a leader, because this replica no longer leads. */
-  takeLinearizable(): Rerouted[] {
+  takeLinearizable(): PendingRequest[] {
     this.#keyReads.waits.giveUp();
-    return this.#takeAwaitingLogTime().concat(this.#takeWaiting(({ stale }) => !stale).map(release));
+    return this.#takeAwaitingLogTime().concat(this.#takeAwaitingAdmission(({ stale }) => !stale).map(unpin));
   }
 
-  takeAll(): Rerouted[] {
-    const fetching = Array.from(this.#fetching, release);
+  takeAll(): PendingRequest[] {
+    const fetching = Array.from(this.#fetching, unpin);
     this.#fetching.clear();
-    return fetching.concat(this.#takeAwaitingLogTime(), this.#takeWaiting(() => true).map(release));
+    return fetching.concat(this.#takeAwaitingLogTime(), this.#takeAwaitingAdmission(() => true).map(unpin));
   }
 
-  #takeWaiting(which: (serving: PendingRead) => boolean): PendingRead[] {
+  #takeAwaitingAdmission(which: (pending: PendingRead) => boolean): PendingRead[] {
     const taken: PendingRead[] = [];
     this.#node.admission.remove((turn) => {
       if (!(turn instanceof PendingRead) || turn.owner !== this || !which(turn)) return false;
       taken.push(turn);
       return true;
     });
-    this.#waiting -= taken.length;
+    this.#awaitingAdmission -= taken.length;
     return taken;
   }
 
-  #takeLocked(which: (serving: PendingRead) => boolean): PendingRead[] {
+  #takeLocked(which: (pending: PendingRead) => boolean): PendingRead[] {
     const taken = this.#locked.filter(which);
-    if (taken.length > 0) this.#locked = this.#locked.filter((serving) => !which(serving));
+    if (taken.length > 0) this.#locked = this.#locked.filter((pending) => !which(pending));
     return taken;
   }
 
-  #takeAwaitingLogTime(): Rerouted[] {
+  #takeAwaitingLogTime(): PendingRequest[] {
     const taken = this.#awaitingLogTime.concat(this.#resumable, this.#locked.splice(0));
     this.#awaitingLogTime = [];
     this.#resumable = [];
-    return taken.map((serving) => release(serving));
+    return taken.map((pending) => unpin(pending));
   }
 
   #nowMs(): number {
@@ -267,10 +278,11 @@ export class ReadServer {
    * The fast path for cheap reads, which are answered or start a fetch. Returns false, without effect, if the read
    * needs `#begin`.
    */
-  #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
+  #tryFastPath(read: PendingRequest, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
     const { admission } = this.#node;
-    if (isKeyRead(request.spec.opcode) || admission.holds(request.client) || admission.replies.isFull) return false;
+    if (isKeyRead(request.spec.opcode) || admission.hasQueuedWork(request.client) || admission.replies.isFull)
+      return false;
     const { stateMachine } = this.#replica;
     const reply = stateMachine.reads.run(
       request.spec,
@@ -283,44 +295,44 @@ export class ReadServer {
       undefined,
       !stale,
     );
-    if (stateMachine.reads.locked) return false;
-    if (reply === CACHE_MISS ? stateMachine.reads.stopped : stateMachine.reads.awaitsLogTime && !stale) return false;
+    if (stateMachine.reads.isBlockedByLock) return false;
+    if (reply === ABORTED ? stateMachine.reads.wasPreempted : stateMachine.reads.awaitsLogTime && !stale) return false;
     admission.foregroundLoad.reads += 1;
-    if (reply === CACHE_MISS) this.#fetch(new PendingRead(this, read, stale, seed));
+    if (reply === ABORTED) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
-      stateMachine.reads.commit();
+      stateMachine.reads.completeRead();
       if (!stale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;
   }
 
-  #begin(serving: PendingRead, nowMs: number): void {
+  #runOrQueue(pending: PendingRead, nowMs: number): void {
     const { admission } = this.#node;
-    if (admission.holds(serving.read.request.client)) this.#wait(serving, false);
-    else if (this.#try(serving, nowMs, admission.limits.freeReadBytes)) admission.foregroundLoad.reads += 1;
-    else this.#wait(serving, true);
+    if (admission.hasQueuedWork(pending.read.request.client)) this.#waitForAdmission(pending, false);
+    else if (this.#runWithin(pending, nowMs, admission.limits.freeReadBytes)) admission.foregroundLoad.reads += 1;
+    else this.#waitForAdmission(pending, true);
   }
 
-  #wait(serving: PendingRead, isExpensive: boolean): void {
-    this.#waiting += 1;
-    this.#node.admission.wait(serving, isExpensive);
+  #waitForAdmission(pending: PendingRead, isExpensive: boolean): void {
+    this.#awaitingAdmission += 1;
+    this.#node.admission.enqueue(pending, isExpensive);
   }
 
   /** Returns false, without effect, if the read needs more work than `workMax`. */
-  #try(serving: PendingRead, nowMs: number, workMax: number): boolean {
+  #runWithin(pending: PendingRead, nowMs: number, workMax: number): boolean {
     const { stateMachine } = this.#replica;
-    const { request, args } = serving.read;
+    const { request, args } = pending.read;
     if (isKeyRead(request.spec.opcode)) {
-      this.#readKeys(serving, nowMs);
+      this.#readKeys(pending, nowMs);
       return true;
     }
-    if (serving.needsMemorySinceMs !== undefined && this.#node.admission.replies.isFull)
-      return this.#waitForMemory(serving);
+    if (pending.needsMemorySinceMs !== undefined && this.#node.admission.replies.isFull)
+      return this.#waitForMemory(pending);
     // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
     // moment, so a read that took a new time for each attempt might never finish.
-    const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
-    const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(serving, clockMs) : undefined;
+    const clockMs = Math.min(pending.clockMs ?? nowMs, nowMs);
+    const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(pending, clockMs) : undefined;
     const { replies } = this.#node.admission;
     const { largeBytes } = replies.limits;
     const isFull = replies.isFull && isClientCommand(request.spec.opcode);
@@ -332,51 +344,51 @@ export class ReadServer {
       args,
       clockMs,
       allowed,
-      serving.seed,
+      pending.seed,
       isFull ? undefined : slices,
-      serving.restarts,
-      !serving.stale,
+      pending.restarts,
+      !pending.stale,
     );
-    const isStopped = reply === CACHE_MISS && stateMachine.reads.stopped;
-    if (isFull && (isStopped ? allowed < workMax : reply !== CACHE_MISS && replyBytes(reply) > largeBytes)) {
-      return this.#waitForMemory(serving);
+    const isStopped = reply === ABORTED && stateMachine.reads.wasPreempted;
+    if (isFull && (isStopped ? allowed < workMax : reply !== ABORTED && replyBytes(reply) > largeBytes)) {
+      return this.#waitForMemory(pending);
     }
     if (isStopped) return false;
-    serving.slices = undefined;
-    if (stateMachine.reads.locked) {
-      this.#waitForBatch(serving);
-    } else if (reply === CACHE_MISS) {
-      this.#fetch(serving);
-    } else if (stateMachine.reads.awaitsLogTime && !serving.stale) {
-      serving.clockMs = clockMs;
-      this.#awaitLogTime(serving);
+    pending.slices = undefined;
+    if (stateMachine.reads.isBlockedByLock) {
+      this.#waitForUnlock(pending);
+    } else if (reply === ABORTED) {
+      this.#fetch(pending);
+    } else if (stateMachine.reads.awaitsLogTime && !pending.stale) {
+      pending.clockMs = clockMs;
+      this.#waitForLogTime(pending);
     } else {
       const { lsn } = stateMachine.applied;
-      const { since = lsn } = serving;
-      if (this.#changedSince(serving, since)) request.retried?.();
-      stateMachine.reads.commit();
-      release(serving);
-      if (!serving.stale) this.#node.slotLoad.countReply(request, reply);
+      const { since = lsn } = pending;
+      if (this.#changedSince(pending, since)) request.retried?.();
+      stateMachine.reads.completeRead();
+      unpin(pending);
+      if (!pending.stale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;
   }
 
   /** The read holds no rows while it waits. A forwarded read is postponed before its sender would take it for lost. */
-  #waitForMemory(serving: PendingRead): true {
-    mark("replica: read waits for reply memory");
+  #waitForMemory(pending: PendingRead): true {
+    coverageProbe("replica: read waits for reply memory");
     const { env, admission } = this.#node;
-    const { request, arrivedMs } = release(serving);
+    const { request, arrivedMs } = unpin(pending);
     const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
-    serving.needsMemorySinceMs ??= admission.replies.takeQueuePosition(request.client) ?? arrivedMs;
-    serving.since ??= this.#replica.stateMachine.applied.lsn;
+    pending.needsMemorySinceMs ??= admission.replies.takeQueuePosition(request.client) ?? arrivedMs;
+    pending.since ??= this.#replica.stateMachine.applied.lsn;
     if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
-    else if (isLate) this.#postpone(serving);
+    else if (isLate) this.#postpone(pending);
     else {
-      this.#fetching.add(serving);
+      this.#fetching.add(pending);
       admission.replies.wait(
-        serving.needsMemorySinceMs,
-        () => this.#fetching.delete(serving) && this.#wait(serving, true),
+        pending.needsMemorySinceMs,
+        () => this.#fetching.delete(pending) && this.#waitForAdmission(pending, true),
       );
     }
     return true;
@@ -387,45 +399,45 @@ export class ReadServer {
     const { stateMachine } = this.#replica;
     if (stateMachine.applied.lsn === since) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
-    return since < this.#replacedAt || stateMachine.reads.changedSince(request.spec, request.slot, args, since);
+    return since < this.#snapshotLsn || stateMachine.reads.changedSince(request.spec, request.slot, args, since);
   }
 
   /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
-  #slicesOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
+  #slicesOf(pending: PendingRead, clockMs: number): SlicedRead | undefined {
     const { stateMachine } = this.#replica;
-    if (serving.read.request.spec.commandsIn === undefined) return undefined;
+    if (pending.read.request.spec.commandsIn === undefined) return undefined;
     const { lsn } = stateMachine.applied;
-    const since = serving.partsLsn;
-    serving.partsLsn = lsn;
-    if (serving.slices !== undefined) {
-      if (!this.#changedSince(serving, since)) return serving.slices;
-      mark("replica: sliced read restarts");
+    const since = pending.slicesLsn;
+    pending.slicesLsn = lsn;
+    if (pending.slices !== undefined) {
+      if (!this.#changedSince(pending, since)) return pending.slices;
+      coverageProbe("replica: sliced read restarts");
     }
-    serving.partsBegun += 1;
+    pending.slicedAttempts += 1;
     // A transaction whose keys keep changing runs in one piece.
-    serving.slices =
-      serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
+    pending.slices =
+      pending.slicedAttempts > SLICED_ATTEMPTS_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
     // No key may expire between the time slices.
-    serving.clockMs = clockMs;
-    return serving.slices;
+    pending.clockMs = clockMs;
+    return pending.slices;
   }
 
   /**
    * Fetches and pins the missing rows, and runs the read again on the state of that later moment. Rows that were in
    * memory the first time may have been evicted by then, so the pins accumulate until all rows are there.
    */
-  #fetch(serving: PendingRead): void {
-    mark("replica: read fetches its rows");
+  #fetch(pending: PendingRead): void {
+    coverageProbe("replica: read fetches its rows");
     const { stateMachine, keyspace } = this.#replica;
-    serving.since ??= stateMachine.applied.lsn;
-    serving.restarts = stateMachine.reads.noteRestart?.(serving.restarts);
-    this.#fetching.add(serving);
-    keyspace.fetch(stateMachine.reads.missing, (pins) => {
+    pending.since ??= stateMachine.applied.lsn;
+    pending.restarts = stateMachine.reads.recordCacheMiss?.(pending.restarts);
+    this.#fetching.add(pending);
+    keyspace.fetch(stateMachine.reads.missingRows, (pins) => {
       // The read has been rerouted meanwhile.
-      if (!this.#fetching.delete(serving)) return pins.release();
-      serving.pinned ??= [];
-      serving.pinned.push(pins);
-      this.#begin(serving, this.#nowMs());
+      if (!this.#fetching.delete(pending)) return pins.release();
+      pending.pinned ??= [];
+      pending.pinned.push(pins);
+      this.#runOrQueue(pending, this.#nowMs());
     });
   }
 
@@ -433,36 +445,36 @@ export class ReadServer {
    * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
    * memory.
    */
-  #readKeys(serving: PendingRead, nowMs: number): void {
-    const { request, args } = serving.read;
+  #readKeys(pending: PendingRead, nowMs: number): void {
+    const { request, args } = pending.read;
     // The read may meet any key, so it waits for the batch that holds locks when it arrives, but not for later ones.
-    const mayMeetLocks = !serving.stale && serving.batch === undefined && request.spec.opcode < Opcode.keyWait;
-    if (mayMeetLocks && this.#replica.stateMachine.heldBatch !== undefined) return this.#waitForBatch(serving);
-    // The time is fixed for the same reason as in `#try`.
-    serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
-    this.#fetching.add(serving);
-    this.#keyReads.read(request, args, serving.clockMs, (reply, awaitsLogTime) => {
+    const mayMeetLocks = !pending.stale && pending.batch === undefined && request.spec.opcode < Opcode.keyWait;
+    if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
+    // The time is fixed for the same reason as in `#runWithin`.
+    pending.clockMs = Math.min(pending.clockMs ?? nowMs, nowMs);
+    this.#fetching.add(pending);
+    this.#keyReads.read(request, args, pending.clockMs, (reply, awaitsLogTime) => {
       // The read has been rerouted meanwhile.
-      if (!this.#fetching.delete(serving)) return;
-      if (awaitsLogTime && !serving.stale) return this.#awaitLogTime(serving);
+      if (!this.#fetching.delete(pending)) return;
+      if (awaitsLogTime && !pending.stale) return this.#waitForLogTime(pending);
       request.complete(reply);
     });
   }
 
-  #waitForBatch(serving: PendingRead): void {
-    if (!this.#replica.leads) return this.#reroute([release(serving)]);
-    mark("replica: read waits for a batch");
-    const { applied, heldBatch } = this.#replica.stateMachine;
-    serving.since ??= applied.lsn;
-    serving.batch = heldBatch;
-    this.#locked.push(serving);
+  #waitForUnlock(pending: PendingRead): void {
+    if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
+    coverageProbe("replica: read waits for a batch");
+    const { applied, lockingBatch } = this.#replica.stateMachine;
+    pending.since ??= applied.lsn;
+    pending.batch = lockingBatch;
+    this.#locked.push(pending);
   }
 
-  #awaitLogTime(serving: PendingRead): void {
-    if (!this.#replica.leads) return this.#reroute([release(serving)]);
-    mark("replica: read waits for log time");
-    serving.since ??= this.#replica.stateMachine.applied.lsn;
-    this.#awaitingLogTime.push(serving);
+  #waitForLogTime(pending: PendingRead): void {
+    if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
+    coverageProbe("replica: read waits for log time");
+    pending.since ??= this.#replica.stateMachine.applied.lsn;
+    this.#awaitingLogTime.push(pending);
     if (this.#awaitingLogTime.length > 1) return;
     const reroute = (): void => this.#reroute(this.#takeAwaitingLogTime());
     const complete = (reply: Reply): void => {
@@ -483,14 +495,14 @@ export class ReadServer {
     this.#writer.submitWrite(request, NO_ARGS);
   }
 
-  #reroute(reads: readonly Rerouted[]): void {
+  #reroute(reads: readonly PendingRequest[]): void {
     if (reads.length > 0) this.#node.reroute(this.#replica.group, reads);
   }
 }
 
-function release(serving: PendingRead): Rerouted {
+function unpin(pending: PendingRead): PendingRequest {
   // Most reads have no pins.
-  if (serving.pinned !== undefined) for (const pins of serving.pinned) pins.release();
-  serving.pinned = undefined;
-  return serving.read;
+  if (pending.pinned !== undefined) for (const pins of pending.pinned) pins.release();
+  pending.pinned = undefined;
+  return pending.read;
 }

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { index } from "../../base/index.ts";
-import { ReadQueue } from "./reads.ts";
+import { ReadIndexQueue } from "./reads.ts";
 import type { Request } from "./types.ts";
 
 /** A queue whose rounds are numbered from 1 on. */
-function newQueue(): { add: (count: number) => void; begin: () => number | undefined; queue: ReadQueue } {
-  const queue = new ReadQueue();
+function newQueue(): { add: (count: number) => void; begin: () => number | undefined; queue: ReadIndexQueue } {
+  const queue = new ReadIndexQueue();
   let rounds = 0;
   const add = (count: number): void => {
     for (let left = count; left > 0; left -= 1) queue.add({} as Request, [], 0);

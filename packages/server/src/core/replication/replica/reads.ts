@@ -1,6 +1,6 @@
 import type { Index } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import type { Request, Rerouted } from "./types.ts";
+import type { PendingRequest, Request } from "./types.ts";
 
 /** The ReadIndex rounds that one group may have in flight. */
 const READ_ROUNDS_MAX = 2;
@@ -9,7 +9,7 @@ interface Round {
   /** Undefined if the reads needed no messages, because the leadership was confirmed in another way. */
   readonly context: number | undefined;
   readonly arrivedMs: number;
-  readonly reads: Rerouted[];
+  readonly reads: PendingRequest[];
   /** The read index. It is known once a quorum has confirmed the leader after the round began. */
   index: Index | undefined;
 }
@@ -21,8 +21,8 @@ interface Round {
  *
  * Reads leave the queue in the order of their arrival, including those that need no round.
  */
-export class ReadQueue {
-  #waiting: Rerouted[] = [];
+export class ReadIndexQueue {
+  #waiting: PendingRequest[] = [];
   #rounds: Round[] = [];
 
   get mayBegin(): boolean {
@@ -54,7 +54,7 @@ export class ReadQueue {
   }
 
   /** Adds a read that may be served once `index` is applied. If earlier reads still need a round, it joins them. */
-  addConfirmed(read: Rerouted, index: Index, clock: Pick<Env, "monotonicMs">): void {
+  addConfirmed(read: PendingRequest, index: Index, clock: Pick<Env, "monotonicMs">): void {
     const last = this.#rounds.at(-1);
     if (this.#waiting.length > 0) this.#waiting.push(read);
     else if (last?.context === undefined && last?.index === index) last.reads.push(read);
@@ -80,8 +80,8 @@ export class ReadQueue {
   }
 
   /** Removes and returns the reads of all confirmed rounds whose index has been applied. */
-  takeServable(applied: Index): Rerouted[] | undefined {
-    let taken: Rerouted[] | undefined;
+  takeServable(applied: Index): PendingRequest[] | undefined {
+    let taken: PendingRequest[] | undefined;
     while (this.#rounds.length > 0) {
       const round = this.#rounds[0] as Round;
       if (round.index === undefined || round.index > applied) break;
@@ -93,27 +93,27 @@ export class ReadQueue {
   }
 
   /** Removes and returns the reads of a round that will not be confirmed. */
-  drop(context: number): readonly Rerouted[] {
+  drop(context: number): readonly PendingRequest[] {
     const at = this.#rounds.findIndex((round) => round.context === context);
     if (at < 0) return [];
     return (this.#rounds.splice(at, 1)[0] as Round).reads;
   }
 
-  takeWaiting(): Rerouted[] {
+  takeWaiting(): PendingRequest[] {
     const waiting = this.#waiting;
     this.#waiting = [];
     return waiting;
   }
 
   /** Removes and returns all reads, oldest first. */
-  takeAll(): Rerouted[] {
+  takeAll(): PendingRequest[] {
     const all = this.#rounds.flatMap((round) => [...round.reads]);
     this.#rounds = [];
     return all.concat(this.takeWaiting());
   }
 
   /** Removes and returns the reads of rounds that began before `arrivedBeforeMs`. */
-  takeOlder(arrivedBeforeMs: number): Rerouted[] {
+  takeOlder(arrivedBeforeMs: number): PendingRequest[] {
     const old = this.#rounds.filter((round) => round.arrivedMs < arrivedBeforeMs);
     if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.arrivedMs >= arrivedBeforeMs);
     return old.flatMap((round) => [...round.reads]);

@@ -1,4 +1,13 @@
-import { assert, type GroupId, type Index, index, mark, NO_REPLICA, SherdError, type Term } from "../../base/index.ts";
+import {
+  assert,
+  coverageProbe,
+  type GroupId,
+  type Index,
+  index,
+  NO_REPLICA,
+  SherdError,
+  type Term,
+} from "../../base/index.ts";
 import type { AppliedPosition } from "../../execution/state-machine/index.ts";
 import { BOOTSTRAP, type HardState } from "../../raft/index.ts";
 import type { RecoveredGroup } from "../../storage/wal/index.ts";
@@ -75,7 +84,7 @@ function fresh(applied: AppliedPosition): RecoveryPlan {
  * leaders.
  */
 function discard(log: RecoveredGroup, applied: AppliedPosition): RecoveryPlan {
-  mark("recovery: log discarded for the store");
+  coverageProbe("recovery: log discarded for the store");
   const newer = applied.term > log.hardState.term;
   const hardState: HardState = {
     term: newer ? applied.term : log.hardState.term,

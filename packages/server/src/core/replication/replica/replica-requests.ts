@@ -1,13 +1,13 @@
-import { type Index, LEVEL_1, META_GROUP, mark, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
+import { coverageProbe, type Index, LEVEL_1, META_GROUP, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
-import type { LengthNow } from "./lengths-in-flight.ts";
+import type { AppliedLengthOf } from "./lengths-in-flight.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReadLease } from "./read-lease.ts";
 import { ReadServer } from "./read-server.ts";
-import { ReadQueue } from "./reads.ts";
-import type { NodeServices, ReplicaView, Request, Rerouted } from "./types.ts";
+import { ReadIndexQueue } from "./reads.ts";
+import type { NodeServices, PendingRequest, ReplicaView, Request } from "./types.ts";
 
 const MIB = 1024 * 1024;
 /** The commands, and their bytes, that may wait in one replica to be proposed. Further requests wait in the router. */
@@ -27,8 +27,8 @@ export class ReplicaRequests {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
   /** Reads that wait for their ReadIndex round, or for the state to reach its index. */
-  readonly #reads: ReadQueue = new ReadQueue();
-  readonly #serving: ReadServer;
+  readonly #readQueue: ReadIndexQueue = new ReadIndexQueue();
+  readonly #readServer: ReadServer;
   readonly #lease: ReadLease;
   /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
   #holdUntilTick = false;
@@ -37,8 +37,8 @@ export class ReplicaRequests {
     this.#lease = lease;
     this.#node = node;
     this.#replica = replica;
-    this.#serving = new ReadServer(node, replica, this);
-    const lengthNow: LengthNow = (slot, key, mayMove) => {
+    this.#readServer = new ReadServer(node, replica, this);
+    const appliedLengthOf: AppliedLengthOf = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
       // From format level 2 on, rows are fetched command by command, so the length of a row that is not in memory does
       // not matter.
@@ -48,7 +48,7 @@ export class ReplicaRequests {
     };
     // A large write is split into parts. The meta group's state machine cannot join them, and its writes are small.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
-    this.proposals = new Proposals(lengthNow, undefined, undefined, largeLimits);
+    this.proposals = new Proposals(appliedLengthOf, undefined, undefined, largeLimits);
   }
 
   /** Whether a request may be submitted now. If not, it has to wait in the router. */
@@ -64,7 +64,7 @@ export class ReplicaRequests {
 
   /** Whether `readStale` may be called now. It needs no leadership. */
   get hasRoomForReads(): boolean {
-    return this.#reads.open + this.#serving.open < REPLICA_PENDING_READS_MAX;
+    return this.#readQueue.open + this.#readServer.open < REPLICA_PENDING_READS_MAX;
   }
 
   /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
@@ -79,7 +79,7 @@ export class ReplicaRequests {
 
   /** Whether the replica is the source of a move of slots, or was within the last minute. */
   get isExportingSlots(): boolean {
-    return this.#serving.isExportingSlots;
+    return this.#readServer.isExportingSlots;
   }
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
@@ -92,14 +92,14 @@ export class ReplicaRequests {
     this.#node.slotLoad.countRequest(request, args);
     const { confirmation } = request;
     if (confirmation !== undefined && confirmsLeader(confirmation, this.#replica)) {
-      this.#reads.addConfirmed({ request, args, arrivedMs }, this.#replica.committed, this.#node.env);
-    } else this.#reads.add(request, args, arrivedMs);
+      this.#readQueue.addConfirmed({ request, args, arrivedMs }, this.#replica.committed, this.#node.env);
+    } else this.#readQueue.add(request, args, arrivedMs);
     this.#replica.wake();
   }
 
   /** Reads the local state, however old it is. */
   readStale(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
-    this.#serving.serve([{ request, args, arrivedMs }], true);
+    this.#readServer.serve([{ request, args, arrivedMs }], true);
   }
 
   // --- Proposals and ReadIndex rounds
@@ -109,8 +109,8 @@ export class ReplicaRequests {
     if (!this.#replica.leads) return;
     const node = this.#node;
     if (this.#mayPropose()) this.#propose();
-    else if (node.store.full) mark("store: memtable full");
-    if (this.#reads.hasWaiting) this.#confirmReads();
+    else if (node.store.full) coverageProbe("store: memtable full");
+    if (this.#readQueue.hasWaiting) this.#confirmReads();
   }
 
   #confirmReads(): void {
@@ -118,10 +118,10 @@ export class ReplicaRequests {
     const lease = this.#lease.check();
     const nowMs = node.env.monotonicMs();
     let context: number | undefined;
-    if (lease === "none") context = this.#reads.begin(() => node.nextNumber(), nowMs);
-    else this.#reads.confirmWaiting(this.#replica.committed, nowMs);
+    if (lease === "none") context = this.#readQueue.begin(() => node.nextNumber(), nowMs);
+    else this.#readQueue.confirmWaiting(this.#replica.committed, nowMs);
     if (lease === "renew") {
-      mark("replica: read lease renewed");
+      coverageProbe("replica: read lease renewed");
       context = node.nextNumber();
     }
     if (context === undefined) return;
@@ -131,7 +131,7 @@ export class ReplicaRequests {
 
   /** Whether `submitToRaft` has something to submit now. */
   get wantsToSubmit(): boolean {
-    return this.#replica.leads && (this.#mayPropose() || this.#reads.mayBegin);
+    return this.#replica.leads && (this.#mayPropose() || this.#readQueue.mayBegin);
   }
 
   #mayPropose(): boolean {
@@ -150,7 +150,7 @@ export class ReplicaRequests {
   }
 
   onDropped(proposalId: number, reason: DropReason): void {
-    if (reason === DropReason.full) mark("replica: proposal refused at capacity");
+    if (reason === DropReason.full) coverageProbe("replica: proposal refused at capacity");
     if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
     const keepsLargeWrites = reason === DropReason.full && this.#replica.leads;
     this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId, keepsLargeWrites));
@@ -158,49 +158,49 @@ export class ReplicaRequests {
 
   onReadReady(context: number, index: Index): void {
     this.#lease.onRoundConfirmed(context);
-    this.#reads.confirm(context, index);
+    this.#readQueue.confirm(context, index);
     this.#replica.wake();
   }
 
   onReadDropped(context: number): void {
-    mark("replica: read round dropped");
+    coverageProbe("replica: read round dropped");
     this.#lease.onRoundDropped(context);
-    this.#node.reroute(this.#replica.group, [...this.#reads.drop(context)]);
+    this.#node.reroute(this.#replica.group, [...this.#readQueue.drop(context)]);
   }
 
   // --- Changes of the state and of the role
 
   /** Serves the reads that the applied index allows now. */
   serveReads(applied: Index): void {
-    const reads = this.#reads.takeServable(applied);
-    if (reads !== undefined) this.#serving.serve(reads, false);
-    this.#serving.resume();
+    const reads = this.#readQueue.takeServable(applied);
+    if (reads !== undefined) this.#readServer.serve(reads, false);
+    this.#readServer.resume();
   }
 
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
   onStateReplaced(): void {
-    this.#serving.stateReplaced();
+    this.#readServer.stateReplaced();
   }
 
   /**
    * Removes and returns the requests that need a leader and have had no effect. Proposed writes stay, because the next
    * leader may commit them.
    */
-  takeOnStepDown(): Rerouted[] {
+  takeOnStepDown(): PendingRequest[] {
     // Until the Raft core has accepted or dropped the last proposed entry, later writes stay too. Otherwise they could
     // overtake the writes in that entry.
     const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();
     // Reads with a confirmed ReadIndex are rerouted too. By the time they ran here, the new leader might have served
     // requests that were sent after them.
-    return writes.concat(this.#serving.takeLinearizable(), this.#reads.takeAll());
+    return writes.concat(this.#readServer.takeLinearizable(), this.#readQueue.takeAll());
   }
 
   /**
    * Removes and returns every request that has had no effect. Proposed writes fail, because this replica will not learn
    * their outcome.
    */
-  takeAll(): Rerouted[] {
-    const items = this.proposals.takeUnproposed().concat(this.#serving.takeAll(), this.#reads.takeAll());
+  takeAll(): PendingRequest[] {
+    const items = this.proposals.takeUnproposed().concat(this.#readServer.takeAll(), this.#readQueue.takeAll());
     this.proposals.fail();
     return items;
   }
@@ -215,13 +215,13 @@ export class ReplicaRequests {
 
   /** Fails the requests that have waited too long. */
   tick(nowMs: number, graceMs: number): void {
-    this.#serving.tick(nowMs, graceMs);
+    this.#readServer.tick(nowMs, graceMs);
     const limit = nowMs - graceMs - REQUEST_MS_MAX;
     this.proposals.expire(limit);
-    for (const read of this.#reads.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
+    for (const read of this.#readQueue.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
   }
 
   get isIdle(): boolean {
-    return this.proposals.empty && this.#reads.idle;
+    return this.proposals.empty && this.#readQueue.idle;
   }
 }

@@ -1,14 +1,14 @@
 import type { Index, SherdError } from "../../base/index.ts";
 import {
   type AppliedState,
-  keptAfter,
   type LeaderJob,
   putVoteOnlyRows,
   type StateMachine,
+  walKeptAfter,
 } from "../../execution/state-machine/index.ts";
 import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
 import { Applier } from "./applier.ts";
-import { PinnedSnapshots } from "./pinned-snapshots.ts";
+import { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -27,7 +27,7 @@ export interface StateEvents {
  */
 export class ReplicaState implements KeyspaceOwner {
   readonly keyspace: Keyspace;
-  readonly pinnedSnapshots: PinnedSnapshots;
+  readonly pinnedSnapshots: ClusterSnapshotPins;
   stateMachine: StateMachine;
   applier: Applier;
   /** The applied index that the store has durably flushed. */
@@ -47,7 +47,7 @@ export class ReplicaState implements KeyspaceOwner {
     this.#replica = replica;
     this.#requests = requests;
     this.keyspace = keyspace;
-    this.pinnedSnapshots = new PinnedSnapshots(node, keyspace);
+    this.pinnedSnapshots = new ClusterSnapshotPins(node, keyspace);
     this.stateMachine = node.createStateMachine(keyspace);
     this.durable = this.stateMachine.applied.index;
     this.#inTables = this.durable;
@@ -67,7 +67,7 @@ export class ReplicaState implements KeyspaceOwner {
    * rows were discarded.
    */
   get releasable(): Index {
-    return this.keyspace.corruption === undefined ? this.#inTables : (keptAfter(this.keyspace) ?? this.#inTables);
+    return this.keyspace.corruption === undefined ? this.#inTables : (walKeptAfter(this.keyspace) ?? this.#inTables);
   }
 
   /** Stops applying entries and releases the pinned rows, because the state is replaced or the replica stops. */
@@ -110,7 +110,7 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   onFreeze(): void {
-    this.stateMachine.freeze();
+    this.stateMachine.saveSystemRows();
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
     this.#replica.onFrozen(this.stateMachine.applied);
     if (this.pinnedSnapshots.awaitsFlush) this.#replica.wake();

@@ -24,7 +24,7 @@ import { ENTRY_BYTES_TARGET } from "./batches.ts";
 import { type HostingNode, Replica } from "./replica.ts";
 import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
 import { SlotLoad } from "./slot-load.ts";
-import type { Request, Rerouted } from "./types.ts";
+import type { PendingRequest, Request } from "./types.ts";
 
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
 const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
@@ -49,7 +49,7 @@ class World {
   readonly replies: Map<string, Reply> = new Map();
   readonly givenBack: string[] = [];
   /** What the router holds. */
-  waiting: Rerouted[] = [];
+  waiting: PendingRequest[] = [];
   /** What the router sent to another leader. */
   readonly forwarded: string[] = [];
   roleChanged: () => void = () => {};
@@ -106,7 +106,7 @@ class World {
       wake: () => {
         this.wakes += 1;
       },
-      reroute: (_: unknown, items: readonly Rerouted[]) => {
+      reroute: (_: unknown, items: readonly PendingRequest[]) => {
         this.waiting = [...items, ...this.waiting];
       },
       roleChanged: () => this.roleChanged(),
@@ -141,7 +141,7 @@ class World {
   /** As the router does it. */
   drain(): void {
     while (this.waiting.length > 0 && this.replica.requests.accepts) {
-      const { request, args } = this.waiting.shift() as Rerouted;
+      const { request, args } = this.waiting.shift() as PendingRequest;
       this.replica.requests.submitWrite(request, args);
     }
     this.replica.submitToRaft();
@@ -150,7 +150,7 @@ class World {
   /** As the router does it when another node leads. */
   forward(): void {
     while (this.waiting.length > 0 && !this.replica.requests.hasWritesInDoubt) {
-      const { args } = this.waiting.shift() as Rerouted;
+      const { args } = this.waiting.shift() as PendingRequest;
       this.forwarded.push(latin1(args[0] as Uint8Array));
     }
   }

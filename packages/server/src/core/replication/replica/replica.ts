@@ -1,7 +1,7 @@
 import {
+  coverageProbe,
   type GroupId,
   type Index,
-  mark,
   NO_REPLICA,
   type ReplicaId,
   SherdError,
@@ -12,7 +12,7 @@ import {
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
-import type { PinnedSnapshots } from "./pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -26,7 +26,7 @@ export interface HostingNode extends NodeServices {
   /** The replica's role, leader or term has changed, or the replica has stopped. */
   roleChanged(replica: Replica): void;
   /** The replica no longer leads, and the outcome of all its proposals is known. */
-  settled(replica: Replica): void;
+  onWritesResolved(replica: Replica): void;
 }
 
 /**
@@ -89,7 +89,7 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.keyspace;
   }
 
-  get pinnedSnapshots(): PinnedSnapshots {
+  get pinnedSnapshots(): ClusterSnapshotPins {
     return this.#state.pinnedSnapshots;
   }
 
@@ -179,7 +179,7 @@ export class Replica implements ReplicaView, StateEvents {
       this.#node.admission.foregroundLoad.entries += this.applied - before;
       this.#node.raft.applied(this.group, this.applied);
     }
-    if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.settled(this);
+    if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.onWritesResolved(this);
     this.requests.serveReads(this.applied);
     return isOutOfTime;
   }
@@ -251,7 +251,7 @@ export class Replica implements ReplicaView, StateEvents {
   onReady(ready: Ready): void {
     const { applier } = this.#state;
     if (ready.hardState !== undefined) this.committed = ready.hardState.commit;
-    if (ready.snapshot !== undefined) applier.supersede();
+    if (ready.snapshot !== undefined) applier.discardForSnapshot();
     for (const entry of ready.entries) applier.prefetch(entry);
   }
 
@@ -295,12 +295,12 @@ export class Replica implements ReplicaView, StateEvents {
     const wasVoteOnly = this.corruption !== undefined;
     const { proposals } = this.requests;
     this.#state.close();
-    if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
+    if (proposals.outstanding > 0) coverageProbe("replica: outcome lost with a snapshot");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
     this.requests.onStateReplaced();
     this.#state.attach();
-    if (keyspace.corruption !== undefined) this.#voteOnly(keyspace.corruption);
+    if (keyspace.corruption !== undefined) this.#becomeVoteOnly(keyspace.corruption);
     else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
   }
 
@@ -308,7 +308,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The Raft core has opened the group. */
   opened(): void {
-    if (this.corruption !== undefined) this.#voteOnly(this.corruption);
+    if (this.corruption !== undefined) this.#becomeVoteOnly(this.corruption);
   }
 
   /**
@@ -319,11 +319,11 @@ export class Replica implements ReplicaView, StateEvents {
     if (this.corruption === undefined) return this.stop(error);
     this.#state.becomeVoteOnly();
     this.transfers.stopSending();
-    this.#voteOnly(error);
+    this.#becomeVoteOnly(error);
     this.#rerouteAll();
   }
 
-  #voteOnly({ code, detail, advice }: SherdError): void {
+  #becomeVoteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
     this.#node.env.log("error", "replica damaged: it votes and does not serve", { group, code, detail, advice });
     this.#node.raft.abstain(group, true);

@@ -5,7 +5,7 @@ import type { KeyCursor } from "../../storage/store/index.ts";
 /** How many scan cursors a replica remembers. Each holds one key, and the oldest is evicted first. */
 export const SCAN_CURSORS_MAX = 4_096;
 
-interface Given {
+interface SavedCursor {
   readonly cursor: KeyCursor;
   /** The id of the scan's previous cursor. It is 0 at the start of a slot, or if that cursor is unknown. */
   readonly before: number;
@@ -22,7 +22,7 @@ interface Given {
  */
 export class ScanCursors {
   readonly #env: Env;
-  readonly #given: Map<number, Given> = new Map();
+  readonly #cursors: Map<number, SavedCursor> = new Map();
   #last: number | undefined;
 
   constructor(env: Env) {
@@ -30,18 +30,18 @@ export class ScanCursors {
   }
 
   at(number: number): KeyCursor | undefined {
-    return this.#given.get(number)?.cursor;
+    return this.#cursors.get(number)?.cursor;
   }
 
   /** Returns the id of a new cursor. `before` is the id of the cursor at which this read began. */
   add({ slot, key }: KeyCursor, before: number): number {
     const number = this.#next();
-    const passed = this.#given.get(before)?.before;
-    if (passed !== undefined) this.#given.delete(passed);
-    this.#given.set(number, { cursor: { slot, key }, before });
-    if (this.#given.size > SCAN_CURSORS_MAX) {
-      for (const oldest of this.#given.keys()) {
-        this.#given.delete(oldest);
+    const passed = this.#cursors.get(before)?.before;
+    if (passed !== undefined) this.#cursors.delete(passed);
+    this.#cursors.set(number, { cursor: { slot, key }, before });
+    if (this.#cursors.size > SCAN_CURSORS_MAX) {
+      for (const oldest of this.#cursors.keys()) {
+        this.#cursors.delete(oldest);
         break;
       }
     }

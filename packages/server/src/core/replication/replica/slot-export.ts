@@ -1,4 +1,4 @@
-import { isInRange, latin1Bytes, mark, type Slot } from "../../base/index.ts";
+import { coverageProbe, isInRange, latin1Bytes, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { bulk, errorReply, type Reply, type RowChange } from "../../execution/commands/index.ts";
 import {
@@ -20,8 +20,8 @@ import {
   NEVER_MS,
   newRow,
   type Pins,
-  type RowNeed,
   type RowObserver,
+  type RowToFetch,
 } from "../../storage/store/index.ts";
 import { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 import { isMovedPage, nameOf, needOf, RangeScan, type RowName, slotForClients } from "./range-scan.ts";
@@ -142,7 +142,7 @@ export class SlotExport implements RowObserver {
   }
 
   /** Runs `then` with the rows in memory, unless they change again meanwhile or come after about `bytes` of values. */
-  #fetch(needs: readonly RowNeed[], bytes: number, then: () => void): void {
+  #fetch(needs: readonly RowToFetch[], bytes: number, then: () => void): void {
     const budget = { bytesLeft: bytes };
     const held: Pins[] = [];
     const fetchFrom = (first: number): void => {
@@ -167,7 +167,7 @@ export class SlotExport implements RowObserver {
     const names = takesChanged ? this.#changed : this.#scan.names;
     const chunk = new ChunkBuilder(this.#keyspace, this.#numbers, step.isCleanup);
     const taken: RowName[] = [];
-    const missing: RowNeed[] = [];
+    const missing: RowToFetch[] = [];
     for (const name of names) {
       if (chunk.bytes >= chunkBytes || taken.length + missing.length >= this.#rowsPerChunk) break;
       const need = needOf(name);
@@ -187,7 +187,7 @@ export class SlotExport implements RowObserver {
     const isScanned = this.#scan.isOver;
     const backlog = this.#backlog;
     const isCollecting = this.#source.gcItemCount > this.#limits.gcItemsMax;
-    let handover: Handover | RowNeed[] | undefined;
+    let handover: Handover | RowToFetch[] | undefined;
     if (step.isFinal && isScanned && backlog === 0 && !isCollecting) handover = this.#source.handoverOf(step);
     if (Array.isArray(handover))
       return this.#fetch(handover, Number.POSITIVE_INFINITY, () => this.#complete(step, changes, rows));
@@ -212,7 +212,7 @@ class ChunkBuilder {
   }
 
   /** Returns false if the row is not in memory. */
-  add({ slot: stored, key, isPage }: RowNeed): boolean {
+  add({ slot: stored, key, isPage }: RowToFetch): boolean {
     const [slot, name] = [slotForClients(stored, this.#numbers), latin1Bytes(key)];
     if (isPage === true) {
       const page = this.#deletesAll ? null : this.#keyspace.page(stored, name, false);
@@ -262,7 +262,7 @@ export class SlotExports {
       this.#current?.close();
       this.#current = new SlotExport(this.#node, this.#replica, source, step);
     } else if (order !== 0 || this.#current === undefined) {
-      mark("move: export unknown");
+      coverageProbe("move: export unknown");
       return done(NOT_EXPORTING);
     }
     this.#current.usedMs = this.#node.env.monotonicMs();

@@ -1,4 +1,4 @@
-import { DATABASES, inDatabase, type Slot, type SlotRange } from "../../base/index.ts";
+import { DATABASES, type Slot, type SlotRange, withDatabaseNumber } from "../../base/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
 import { encodeSlotStats } from "../../execution/state-machine/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
@@ -18,7 +18,7 @@ export function readSlotStats(
   const counted = slots.map((slot) => {
     let keys = 0;
     for (let database = 0; database < DATABASES; database += 1) {
-      keys += stateMachine.keyspace.keysInSlot(inDatabase(database, slot));
+      keys += stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot));
     }
     const commandsPerMinute = Math.round(60 * slotLoad.commandsPerSecond({ from: slot, to: slot }, nowMs));
     return { keys, commandsPerMinute, ...slotLoad.countsOf(slot) };

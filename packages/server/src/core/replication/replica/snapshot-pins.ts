@@ -17,7 +17,7 @@ interface Pin {
  * until the peer has caught up with the log as it was at the installation. If the entries were dropped earlier, the
  * snapshot would be useless, and so might the next one. A peer that makes no progress loses its pin.
  */
-export class SnapshotPins {
+export class WalPins {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
   readonly #pins: Map<ReplicaId, Pin> = new Map();
@@ -30,7 +30,7 @@ export class SnapshotPins {
   /** Pins the entries from this index on. The peer's snapshot will include at least all earlier ones. */
   hold(peer: ReplicaId, from: Index): void {
     this.#pins.set(peer, { from, until: undefined, idleTicks: 0 });
-    this.#tell();
+    this.#updateWal();
   }
 
   /** The peer has installed its snapshot, and now needs the entries that were proposed meanwhile. */
@@ -41,12 +41,12 @@ export class SnapshotPins {
   }
 
   drop(peer: ReplicaId): void {
-    if (this.#pins.delete(peer)) this.#tell();
+    if (this.#pins.delete(peer)) this.#updateWal();
   }
 
   clear(): void {
     this.#pins.clear();
-    this.#tell();
+    this.#updateWal();
   }
 
   tick(): void {
@@ -60,10 +60,10 @@ export class SnapshotPins {
       if (matched >= pin.from) pin.from = toIndex(matched + 1);
       if (matched >= (pin.until as Index) || pin.idleTicks >= SNAPSHOT_STALL_TICKS) this.#pins.delete(peer);
     }
-    this.#tell();
+    this.#updateWal();
   }
 
-  #tell(): void {
+  #updateWal(): void {
     let from: Index | undefined;
     for (const pin of this.#pins.values()) if (from === undefined || pin.from < from) from = pin.from;
     this.#node.log.pin(this.#replica.group, from);

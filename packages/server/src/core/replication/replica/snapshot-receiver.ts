@@ -1,6 +1,6 @@
-import { type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
-import type { Stage } from "../../storage/store/index.ts";
-import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { coverageProbe, type Index, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
+import type { IncomingSnapshot } from "../../storage/store/index.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -16,15 +16,15 @@ export class SnapshotReceiver {
   readonly #replica: ReplicaView;
   /** Makes the owner end this transfer. */
   readonly #abort: () => void;
-  readonly #early: Uint8Array[] = [];
-  #stage: Stage | undefined;
+  readonly #earlyChunks: Uint8Array[] = [];
+  #incoming: IncomingSnapshot | undefined;
   /** The chunks received, including those from an earlier transfer of the same snapshot. */
   #received: number;
-  #added: number;
-  #end: number | undefined;
+  #written: number;
+  #totalChunks: number | undefined;
   #phase: Phase = "staging";
   #idleTicks = 0;
-  #workTicks = 0;
+  #storeWaitTicks = 0;
 
   /** `snapshot` is the sender's id of the snapshot. */
   constructor(
@@ -43,14 +43,14 @@ export class SnapshotReceiver {
     const name = `${from}:${snapshot}`;
     const kept = node.store.keptChunks(replica.keyspace, name) ?? 0;
     this.#received = kept;
-    this.#added = kept;
-    node.store.stage(replica.keyspace, name, (stage) => {
-      if (this.#phase === "closed") return stage.keep();
-      this.#stage = stage;
+    this.#written = kept;
+    node.store.receiveSnapshot(replica.keyspace, name, (incoming) => {
+      if (this.#phase === "closed") return incoming.keep();
+      this.#incoming = incoming;
       // The kept chunks have become corrupt meanwhile.
-      if (stage.chunks < kept) return abort();
-      for (const chunk of this.#early.splice(0)) this.#add(stage, chunk);
-      this.#endMaybe();
+      if (incoming.chunks < kept) return abort();
+      for (const chunk of this.#earlyChunks.splice(0)) this.#add(incoming, chunk);
+      this.#reportIfComplete();
     });
     this.send({ type: "granted", id, chunks: kept });
   }
@@ -63,23 +63,24 @@ export class SnapshotReceiver {
     switch (message.type) {
       case "chunk":
         // A repeated or skipped chunk means that messages were lost. The transfer then starts again.
-        if (message.sequence !== this.#received || this.#received - this.#added >= SNAPSHOT_WINDOW_CHUNKS) return false;
+        if (message.sequence !== this.#received || this.#received - this.#written >= SNAPSHOT_WINDOW_CHUNKS)
+          return false;
         this.#received += 1;
-        if (this.#stage === undefined) this.#early.push(message.bytes);
-        else this.#add(this.#stage, message.bytes);
+        if (this.#incoming === undefined) this.#earlyChunks.push(message.bytes);
+        else this.#add(this.#incoming, message.bytes);
         return true;
       case "end":
         if (message.chunks !== this.#received) {
-          mark("snapshot: part missing");
+          coverageProbe("snapshot: part missing");
           return false;
         }
-        this.#end = message.chunks;
-        this.#endMaybe();
+        this.#totalChunks = message.chunks;
+        this.#reportIfComplete();
         return true;
       case "install":
-        if (this.#phase !== "staged" || this.#stage === undefined) return false;
+        if (this.#phase !== "staged" || this.#incoming === undefined) return false;
         this.#phase = "stepped";
-        this.#node.raft.stepSnapshot(this.#replica.group, this.#stage.keyspace.appliedIndex, message.message);
+        this.#node.raft.stepSnapshot(this.#replica.group, this.#incoming.keyspace.appliedIndex, message.message);
         this.#replica.wake();
         return true;
       case "cancelled":
@@ -92,13 +93,13 @@ export class SnapshotReceiver {
   /**
    * The Raft core has accepted the snapshot. `done` is called when its rows are durable and have replaced the old ones.
    */
-  install(index: Index, done: (stage: Stage) => void): void {
-    const stage = this.#stage;
-    if (this.#phase !== "stepped" || stage === undefined || index !== stage.keyspace.appliedIndex) {
+  install(index: Index, done: (incoming: IncomingSnapshot) => void): void {
+    const incoming = this.#incoming;
+    if (this.#phase !== "stepped" || incoming === undefined || index !== incoming.keyspace.appliedIndex) {
       this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} without its rows`));
     }
     this.#phase = "installing";
-    stage.commit(() => done(stage));
+    incoming.commit(() => done(incoming));
   }
 
   /**
@@ -113,9 +114,9 @@ export class SnapshotReceiver {
   }
 
   /** The receiver waits for its own store: to open the stage, to write a chunk, or to install the rows. */
-  get #worksHere(): boolean {
+  get #waitsForStore(): boolean {
     if (this.#phase === "installing") return true;
-    return this.#phase === "staging" && (this.#stage === undefined || this.#added < this.#received);
+    return this.#phase === "staging" && (this.#incoming === undefined || this.#written < this.#received);
   }
 
   /**
@@ -123,16 +124,16 @@ export class SnapshotReceiver {
    * snapshot.
    */
   tick(): boolean {
-    if (this.#worksHere) {
-      this.#workTicks += 1;
-      const patient = this.#workTicks < SNAPSHOT_WORK_TICKS_MAX;
-      if (patient && this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
+    if (this.#waitsForStore) {
+      this.#storeWaitTicks += 1;
+      const patient = this.#storeWaitTicks < SNAPSHOT_STORE_WAIT_TICKS_MAX;
+      if (patient && this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
       return patient || this.#phase === "installing";
     }
     this.#idleTicks += 1;
     if (this.#phase !== "stepped") return this.#idleTicks < SNAPSHOT_STALL_TICKS;
     if (this.#idleTicks < 2) return true;
-    mark("snapshot: no longer needed");
+    coverageProbe("snapshot: no longer needed");
     return false;
   }
 
@@ -141,8 +142,8 @@ export class SnapshotReceiver {
    */
   end(): void {
     if (this.#phase === "closed" || this.#phase === "installing") return;
-    if (this.#phase === "stepped") this.#stage?.drop();
-    else this.#stage?.keep();
+    if (this.#phase === "stepped") this.#incoming?.drop();
+    else this.#incoming?.keep();
     this.#phase = "closed";
     this.send({ type: "refused", id: this.id });
   }
@@ -151,24 +152,24 @@ export class SnapshotReceiver {
     this.#node.sendTransfer(this.#replica.group, this.from, encodeTransfer(message));
   }
 
-  #add(stage: Stage, chunk: Uint8Array): void {
-    stage.add(chunk, (sound) => {
+  #add(incoming: IncomingSnapshot, chunk: Uint8Array): void {
+    incoming.add(chunk, (isIntact) => {
       if (this.#phase === "closed") return;
-      if (!sound) {
+      if (!isIntact) {
         this.#node.env.log("warn", "a snapshot chunk is damaged", { group: this.#replica.group });
         this.#abort();
         return;
       }
-      this.#added += 1;
-      this.#workTicks = 0;
+      this.#written += 1;
+      this.#storeWaitTicks = 0;
       this.#idleTicks = 0;
-      this.send({ type: "ack", id: this.id, chunks: this.#added });
-      this.#endMaybe();
+      this.send({ type: "ack", id: this.id, chunks: this.#written });
+      this.#reportIfComplete();
     });
   }
 
-  #endMaybe(): void {
-    if (this.#phase !== "staging" || this.#stage === undefined || this.#added !== this.#end) return;
+  #reportIfComplete(): void {
+    if (this.#phase !== "staging" || this.#incoming === undefined || this.#written !== this.#totalChunks) return;
     this.#phase = "staged";
     this.send({ type: "staged", id: this.id });
   }

@@ -1,14 +1,14 @@
 import {
   assert,
+  coverageProbe,
   type Index,
-  mark,
   type ReplicaId,
   SNAPSHOT_WINDOW_CHUNKS,
   index as toIndex,
 } from "../../base/index.ts";
-import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
-import type { SnapshotPins } from "./snapshot-pins.ts";
+import type { WalPins } from "./snapshot-pins.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -31,7 +31,7 @@ export class SnapshotSender {
   readonly #id: number;
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
-  readonly #pins: SnapshotPins;
+  readonly #pins: WalPins;
   /** Returns the position of the flush that had this applied index. */
   readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
   #phase: Phase = "asking";
@@ -39,17 +39,17 @@ export class SnapshotSender {
   snapshot: OpenSnapshot | undefined;
   #sent = 0;
   #acknowledged = 0;
-  #busy = false;
+  #isReading = false;
   #idleTicks = 0;
-  #workTicks = 0;
+  #storeWaitTicks = 0;
 
   constructor(
     node: NodeServices,
     replica: ReplicaView,
     peer: ReplicaId,
-    pins: SnapshotPins,
+    pins: WalPins,
     positionAt: (applied: Index) => SnapshotPosition | undefined,
-    left: OpenSnapshot | undefined,
+    interrupted: OpenSnapshot | undefined,
   ) {
     this.#node = node;
     this.#replica = replica;
@@ -57,8 +57,8 @@ export class SnapshotSender {
     this.#pins = pins;
     this.#positionAt = positionAt;
     this.#id = node.nextNumber();
-    this.snapshot = left;
-    this.#send({ type: "ask", id: this.#id, snapshot: left?.name ?? this.#id });
+    this.snapshot = interrupted;
+    this.#send({ type: "ask", id: this.#id, snapshot: interrupted?.name ?? this.#id });
   }
 
   get installed(): boolean {
@@ -108,27 +108,27 @@ export class SnapshotSender {
    * keepalives.
    */
   tick(): void {
-    if (this.#worksHere) {
-      this.#workTicks += 1;
-      if (this.#workTicks >= SNAPSHOT_WORK_TICKS_MAX || this.snapshot?.isLost === true) {
+    if (this.#waitsForStore) {
+      this.#storeWaitTicks += 1;
+      if (this.#storeWaitTicks >= SNAPSHOT_STORE_WAIT_TICKS_MAX || this.snapshot?.isLost === true) {
         this.#closeSnapshot();
         this.giveUp();
-      } else if (this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
+      } else if (this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
       return;
     }
     this.#idleTicks += 1;
     if (this.#idleTicks < (this.#phase === "asking" ? SNAPSHOT_ASK_TICKS : SNAPSHOT_STALL_TICKS)) return;
-    mark("snapshot: peer is silent");
+    coverageProbe("snapshot: peer is silent");
     this.giveUp();
   }
 
   /** The sender waits for its own store: for the flush, or for rows. */
-  get #worksHere(): boolean {
-    return this.#phase === "opening" || (this.#phase === "reading" && this.#busy);
+  get #waitsForStore(): boolean {
+    return this.#phase === "opening" || (this.#phase === "reading" && this.#isReading);
   }
 
-  #workDone(): void {
-    this.#workTicks = 0;
+  #resetTimeouts(): void {
+    this.#storeWaitTicks = 0;
     this.#idleTicks = 0;
   }
 
@@ -145,18 +145,18 @@ export class SnapshotSender {
     if (this.snapshot === undefined) return this.#open();
     const { position } = this.snapshot;
     const { group } = this.#replica;
-    const chunk = this.snapshot.goOn(chunks);
+    const chunk = this.snapshot.resumeAfter(chunks);
     this.#node.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
-    mark("snapshot: transfer resumed");
+    coverageProbe("snapshot: transfer resumed");
     this.#pins.hold(this.peer, toIndex(position.index + 1));
     this.#sent = chunk;
     this.#acknowledged = chunk;
     this.#phase = "reading";
-    this.#busy = true;
+    this.#isReading = true;
     this.snapshot.whenIdle(() => {
       if (this.closed) return;
-      this.#busy = false;
-      this.#workDone();
+      this.#isReading = false;
+      this.#resetTimeouts();
       this.#pump();
     });
   }
@@ -167,7 +167,7 @@ export class SnapshotSender {
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
     this.#node.store.openSnapshot(this.#replica.keyspace, (reader) => {
       if (this.closed) return reader.close();
-      this.#workDone();
+      this.#resetTimeouts();
       const position = this.#positionAt(reader.applied);
       if (position === undefined) {
         reader.close();
@@ -205,13 +205,13 @@ export class SnapshotSender {
   }
 
   #pump(): void {
-    if (this.#phase !== "reading" || this.#busy) return;
+    if (this.#phase !== "reading" || this.#isReading) return;
     if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
-    this.#busy = true;
+    this.#isReading = true;
     (this.snapshot as OpenSnapshot).next((chunk) => {
       if (this.closed) return;
-      this.#busy = false;
-      this.#workDone();
+      this.#isReading = false;
+      this.#resetTimeouts();
       if (chunk === undefined) {
         this.#phase = "ended";
         this.#send({ type: "end", id: this.#id, chunks: this.#sent });

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import {
   type Index,
   index,
-  observeMarks,
+  observeCoverage,
   type ReplicaId,
   replicaId,
   SNAPSHOT_KEPT_MS,
@@ -10,8 +10,8 @@ import {
   term,
 } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
-import type { SnapshotReader, Stage } from "../../storage/store/index.ts";
-import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import type { IncomingSnapshot, SnapshotReader } from "../../storage/store/index.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import type { Replica } from "./replica.ts";
 import { SNAPSHOT_BACK_OFF_TICKS_MAX, SNAPSHOT_BACK_OFF_TICKS_MIN } from "./snapshot-back-off.ts";
 import { SNAPSHOT_ASK_TICKS } from "./snapshot-sender.ts";
@@ -91,7 +91,7 @@ class World {
           this.opening.push(done);
         },
         keptChunks: (_: unknown, snapshot: string) => this.kept.get(snapshot),
-        stage: (_: unknown, snapshot: string, done: (stage: Stage) => void) => {
+        receiveSnapshot: (_: unknown, snapshot: string, done: (stage: IncomingSnapshot) => void) => {
           const stage = { dropped: false, kept: false };
           this.stages.push(stage);
           done({
@@ -101,7 +101,7 @@ class World {
             add: (_: unknown, sound: (is: boolean) => void) => this.adding.push(sound),
             commit: (ready: () => void) => (this.committed = ready),
             drop: () => (stage.dropped = true),
-          } as unknown as Stage);
+          } as unknown as IncomingSnapshot);
         },
       },
       sendTransfer: (_: unknown, __: ReplicaId, bytes: Uint8Array) => this.sent.push(decodeTransfer(bytes)),
@@ -234,7 +234,7 @@ describe("sending", () => {
   test("a flush that never completes times out, which unpins its entries", () => {
     world.transfers.send(PEER);
     world.answer("granted");
-    world.tick(SNAPSHOT_WORK_TICKS_MAX - 1);
+    world.tick(SNAPSHOT_STORE_WAIT_TICKS_MAX - 1);
     expect(world.count("cancelled")).toBe(0);
     world.tick();
     expect(world.count("cancelled")).toBe(1);
@@ -243,7 +243,7 @@ describe("sending", () => {
 
   test("a MsgSnapshot that arrives after its transfer was abandoned is reported as failed", () => {
     const seen: string[] = [];
-    observeMarks((name) => seen.push(name));
+    observeCoverage((name) => seen.push(name));
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
@@ -252,7 +252,7 @@ describe("sending", () => {
     expect(world.reports).toEqual([false]);
     // The core was waiting for a sign of the peer before it used what it was given.
     world.transfers.sendInstall(PEER, new Uint8Array(1));
-    observeMarks(undefined);
+    observeCoverage(undefined);
     expect(world.reports).toEqual([false, false]);
     expect(world.count("install")).toBe(0);
     expect(seen).toContain("snapshot: install without its transfer");
@@ -443,7 +443,7 @@ describe("receiving", () => {
   test("an engine that never writes does not hold the node's transfer slot for ever", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) });
-    world.tick(SNAPSHOT_WORK_TICKS_MAX);
+    world.tick(SNAPSHOT_STORE_WAIT_TICKS_MAX);
     expect(world.stages).toEqual([{ dropped: false, kept: true }]);
   });
 

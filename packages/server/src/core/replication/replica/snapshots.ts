@@ -1,9 +1,9 @@
-import { type Index, mark, type ReplicaId, ShortInput } from "../../base/index.ts";
+import { coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
-import { SnapshotPins } from "./snapshot-pins.ts";
+import { WalPins } from "./snapshot-pins.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
@@ -25,18 +25,18 @@ export class SnapshotTransfers {
   readonly counts: { sent: number; failed: number; installed: number } = { sent: 0, failed: 0, installed: 0 };
   readonly #node: NodeServices;
   readonly #replica: InstallingReplica;
-  readonly #pins: SnapshotPins;
+  readonly #pins: WalPins;
   readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
   #sender: SnapshotSender | undefined;
   /** The snapshot of an interrupted transfer, kept open for another attempt. */
-  #held: OpenSnapshot | undefined;
+  #keptSnapshot: OpenSnapshot | undefined;
   #receiver: SnapshotReceiver | undefined;
   #freezes: SnapshotPosition[] = [];
 
   constructor(node: NodeServices, replica: InstallingReplica) {
     this.#node = node;
     this.#replica = replica;
-    this.#pins = new SnapshotPins(node, replica);
+    this.#pins = new WalPins(node, replica);
   }
 
   /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
@@ -56,51 +56,58 @@ export class SnapshotTransfers {
     if (!this.#node.transferLocks.claim("send", this)) return;
     const positionAt = (applied: Index): SnapshotPosition | undefined =>
       this.#freezes.findLast((freeze) => freeze.index === applied);
-    this.#sender = new SnapshotSender(this.#node, this.#replica, peer, this.#pins, positionAt, this.#takeHeld(peer));
+    this.#sender = new SnapshotSender(
+      this.#node,
+      this.#replica,
+      peer,
+      this.#pins,
+      positionAt,
+      this.#takeKeptSnapshot(peer),
+    );
   }
 
   /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
-  #takeHeld(peer: ReplicaId): OpenSnapshot | undefined {
-    const held = this.#held;
+  #takeKeptSnapshot(peer: ReplicaId): OpenSnapshot | undefined {
+    const held = this.#keptSnapshot;
     if (held?.peer !== peer) return undefined;
     if (this.#node.log.first(this.#replica.group) > held.position.index + 1) {
       this.closeKeptSnapshot();
       return undefined;
     }
-    this.#held = undefined;
+    this.#keptSnapshot = undefined;
     return held;
   }
 
   /** Closes the snapshot that is kept open for another attempt. */
   closeKeptSnapshot(): void {
-    this.#held?.close();
-    this.#held = undefined;
+    this.#keptSnapshot?.close();
+    this.#keptSnapshot = undefined;
   }
 
   /** Sends the Raft core's MsgSnapshot. If it belongs to no transfer, the core is told that it has failed. */
   sendInstall(peer: ReplicaId, message: Uint8Array): void {
     if (this.#sender?.peer === peer) return this.#sender.install(message);
-    mark("snapshot: install without its transfer");
+    coverageProbe("snapshot: install without its transfer");
     this.#node.raft.reportSnapshot(this.#replica.group, peer, false);
   }
 
   /** The messages in flight to the peer are lost. The transfer resumes when the peer is reachable again. */
   unreachable(peer: ReplicaId): void {
     if (this.#sender?.peer === peer) this.#sender.giveUp();
-    this.#endSendingMaybe();
+    this.#removeClosedSender();
   }
 
   /** The replica no longer leads, so the next leader takes care of the peers. */
   stopSending(): void {
     this.#sender?.giveUp();
-    this.#endSendingMaybe();
+    this.#removeClosedSender();
     // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
     if (!this.#replica.serves) this.closeKeptSnapshot();
     this.#pins.clear();
     this.#backOff.clear();
   }
 
-  #endSendingMaybe(): void {
+  #removeClosedSender(): void {
     const sender = this.#sender;
     if (sender?.closed !== true) return;
     this.#sender = undefined;
@@ -111,14 +118,14 @@ export class SnapshotTransfers {
     } else {
       this.counts.failed += 1;
       this.#backOff.failed(sender.peer);
-      this.#hold(sender);
+      this.#keepSnapshot(sender);
     }
   }
 
-  #hold({ snapshot }: SnapshotSender): void {
+  #keepSnapshot({ snapshot }: SnapshotSender): void {
     if (snapshot === undefined) return;
     this.closeKeptSnapshot();
-    this.#held = snapshot;
+    this.#keptSnapshot = snapshot;
     this.#node.transferLocks.holdsSnapshot(this);
   }
 
@@ -127,10 +134,10 @@ export class SnapshotTransfers {
   receive(from: ReplicaId, bytes: Uint8Array): void {
     const message = this.#decode(bytes);
     if (message === undefined) return;
-    if (message.type === "ask") return this.#ask(from, message.id, message.snapshot ?? message.id);
+    if (message.type === "ask") return this.#onAsk(from, message.id, message.snapshot ?? message.id);
     if (this.#sender?.peer === from) {
       this.#sender.receive(message);
-      this.#endSendingMaybe();
+      this.#removeClosedSender();
     }
     const receiver = this.#receiver;
     if (receiver !== undefined && receiver.from === from && receiver.id === message.id && !receiver.receive(message)) {
@@ -138,14 +145,14 @@ export class SnapshotTransfers {
     }
   }
 
-  #ask(from: ReplicaId, id: number, snapshot: number): void {
+  #onAsk(from: ReplicaId, id: number, snapshot: number): void {
     const node = this.#node;
     if (this.#receiver?.from === from && this.#receiver.id === id) return;
     // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
     if (this.#receiver?.decided === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
     if (refuses || !node.transferLocks.claim("receive", this)) {
-      mark("snapshot: requested while busy");
+      coverageProbe("snapshot: requested while busy");
       node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
       return;
     }
@@ -189,8 +196,9 @@ export class SnapshotTransfers {
 
   tick(): void {
     this.#sender?.tick();
-    this.#endSendingMaybe();
-    if (this.#held !== undefined && this.#node.env.monotonicMs() >= this.#held.untilMs) this.closeKeptSnapshot();
+    this.#removeClosedSender();
+    if (this.#keptSnapshot !== undefined && this.#node.env.monotonicMs() >= this.#keptSnapshot.untilMs)
+      this.closeKeptSnapshot();
     this.#pins.tick();
     this.#backOff.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();

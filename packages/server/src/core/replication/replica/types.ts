@@ -11,12 +11,12 @@ import {
 import type { Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
-import type { CommandOrigin, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
+import type { SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { MoveLimits } from "./move-limits.ts";
-import type { PinnedSnapshots } from "./pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
 /** The statement that a replica was in this term at some moment after a read had arrived. */
@@ -42,7 +42,7 @@ export interface Request {
   /** Identifies the client, whose requests must keep their order. It is undefined for a request that has no order. */
   readonly client?: number | string | undefined;
   /** The session that deduplicates retries of a forwarded write, or of a write that its client has numbered. */
-  readonly origin?: CommandOrigin | undefined;
+  readonly sessionHeader?: SessionHeader | undefined;
   /**
    * Links the writes of one connection: after a shard has refused one of them, it refuses the later ones too (see
    * `PipelineOrderFeature`). It is undefined or NO_PIPELINE for a request without an order.
@@ -78,7 +78,7 @@ export interface Request {
 }
 
 /** A request that has certainly had no effect yet. */
-export interface Rerouted {
+export interface PendingRequest {
   readonly request: Request;
   readonly args: readonly Uint8Array[];
   /** The monotonic time of its arrival. A request that finds no leader for too long fails. */
@@ -109,7 +109,7 @@ export interface NodeServices {
    */
   nextNumber(): number;
   /** Routes requests again that had no effect here. They keep their order and go before any later request. */
-  reroute(group: GroupId, items: readonly Rerouted[]): void;
+  reroute(group: GroupId, items: readonly PendingRequest[]): void;
   createStateMachine(keyspace: Keyspace): StateMachine;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
   /** Sends one message of a snapshot transfer to another replica of the group. */
@@ -148,7 +148,7 @@ export interface ReplicaView {
   readonly keyspace: Keyspace;
   readonly stateMachine: StateMachine;
   readonly durable: Index;
-  readonly pinnedSnapshots: PinnedSnapshots;
+  readonly pinnedSnapshots: ClusterSnapshotPins;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
   wake(): void;
 }

@@ -1,20 +1,20 @@
 import { expect, test } from "vitest";
 import {
   groupId,
-  inAnySlots,
   KEY_BYTES_MAX,
   META_GROUP,
   nodeId,
   REQUEST_LIMITS,
   slot,
   utf8Bytes,
+  withMultiSlotFlag,
 } from "../../base/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode } from "../../execution/commands/index.ts";
 import {
   ANNOUNCE,
-  encodeKeyPageRequest,
-  FLUSH,
-  KEY_PAGE,
+  CLEAR_KEYS,
+  encodeKeyScanRequest,
+  KEY_SCAN,
   Opcode,
   REFUSE,
   SESSION_OPEN,
@@ -32,7 +32,7 @@ const forward = (given: Partial<Forward>): Forward => ({
   group: groupId(1),
   opcode: SET.opcode,
   slot: SLOT_OF_FOO,
-  origin: undefined,
+  sessionHeader: undefined,
   args: [utf8Bytes("foo"), utf8Bytes("v")],
   ...given,
 });
@@ -45,17 +45,17 @@ const admitted = (given: Partial<Forward>): ReturnType<typeof validateForward> =
   validateForward(forward(given), commandByOpcode, () => SHARD);
 
 const SHARD = groupId(1);
-const PAGE = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
+const PAGE = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
 
 test("what any replica can apply is admitted", () => {
   expect(admitted({})).toBe(SET);
   // An EXEC names the slot of its first command, and has the keys that it watches before that.
-  expect(admitted({ slot: inAnySlots(slot(1)) })).toBe(SET);
+  expect(admitted({ slot: withMultiSlotFlag(slot(1)) })).toBe(SET);
   expect(admitted({ opcode: Opcode.sessionOpen, args: [] })).toBe(SESSION_OPEN);
   expect(admitted({ group: META_GROUP, opcode: Opcode.announce, args: [announcement({})] })).toBe(ANNOUNCE);
-  expect(admitted({ opcode: Opcode.flush, args: [] })).toBe(FLUSH);
+  expect(admitted({ opcode: Opcode.flush, args: [] })).toBe(CLEAR_KEYS);
   expect(admitted({ opcode: Opcode.shardKeys, args: [] })).toBe(SHARD_KEYS);
-  expect(admitted({ opcode: Opcode.keyPage, args: PAGE })).toBe(KEY_PAGE);
+  expect(admitted({ opcode: Opcode.keyScan, args: PAGE })).toBe(KEY_SCAN);
 });
 
 test.each<[string, Partial<Forward>, RegExp]>([
@@ -65,11 +65,11 @@ test.each<[string, Partial<Forward>, RegExp]>([
   ["a session opened with arguments", { opcode: Opcode.sessionOpen }, /does not know command/],
   ["a flush with arguments", { opcode: Opcode.flush }, /does not know command/],
   ["a count of keys with arguments", { opcode: Opcode.slotKeys }, /does not know command/],
-  ["a page of keys that is not asked for in its form", { opcode: Opcode.keyPage }, /does not know command/],
-  ["a page of no keys", { opcode: Opcode.keyPage, args: [new Uint8Array(12)] }, /does not know command/],
+  ["a page of keys that is not asked for in its form", { opcode: Opcode.keyScan }, /does not know command/],
+  ["a page of no keys", { opcode: Opcode.keyScan, args: [new Uint8Array(12)] }, /does not know command/],
   [
     "a page of keys with more than it takes",
-    { opcode: Opcode.keyPage, args: [...PAGE, ...PAGE] },
+    { opcode: Opcode.keyScan, args: [...PAGE, ...PAGE] },
     /does not know command/,
   ],
   ["an announcement for a shard", { opcode: Opcode.announce }, /does not know command/],
@@ -101,7 +101,7 @@ test.each<[string, readonly Uint8Array[]]>([
 
 test("a refused request can neither run nor create a session in the meta group", () => {
   const answers: [unknown, ForwardReply][] = [];
-  const given = forward({ group: META_GROUP, origin: { session: 1, sequence: 1, ackedBelow: 1 } });
+  const given = forward({ group: META_GROUP, sessionHeader: { session: 1, sequence: 1, ackedBelow: 1 } });
   const request = new ForwardedRequest(
     validateForward(given, commandByOpcode, () => SHARD),
     given,
@@ -109,7 +109,7 @@ test("a refused request can neither run nor create a session in the meta group",
     (to, answer) => answers.push([to, answer]),
   );
   expect(request.spec).toBe(REFUSE);
-  expect(request.origin).toBeUndefined();
+  expect(request.sessionHeader).toBeUndefined();
   request.returnToSender();
   request.retried();
   request.complete({ type: "nil" });

@@ -1,7 +1,7 @@
 import {
   type GroupId,
   hashSlotOf,
-  isInAnySlots,
+  hasMultiSlotFlag,
   META_GROUP,
   type NodeId,
   type RateLimitedLog,
@@ -23,15 +23,15 @@ import {
 } from "../../execution/commands/index.ts";
 import {
   ANNOUNCE,
-  type CommandOrigin,
   FETCH,
-  keyReadFits,
+  isValidKeyRead,
   keyReadOf,
   MAP_VERSION,
   MEMBERS,
   Opcode,
   operationTraits,
   REFUSE,
+  type SessionHeader,
   USERS,
   type WriterId,
 } from "../../execution/state-machine/index.ts";
@@ -82,7 +82,7 @@ export function validateForward(
   const operation = operationTraits(opcode);
   if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
   const keyRead = keyReadOf(opcode);
-  if (keyRead !== undefined) return keyReadFits(keyRead, args) ? keyRead : unknown(opcode);
+  if (keyRead !== undefined) return isValidKeyRead(keyRead, args) ? keyRead : unknown(opcode);
   const spec = commandOf(opcode);
   if (spec?.run === undefined) return unknown(opcode);
   let bytes = 0;
@@ -93,7 +93,7 @@ export function validateForward(
   const slot = validateCommand(spec, args, shardOf);
   // A command without keys may run in any slot of the shard.
   if (typeof slot === "number") {
-    return covers(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
+    return slotsAgree(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
   }
   return slot.type === "error" ? slot : WRONG_SLOT;
 }
@@ -103,8 +103,8 @@ export function validateForward(
  * any slots of the shard, only the shards must be equal: an EXEC with watched keys may name another slot than that of
  * its first key.
  */
-const covers = (named: Slot, found: Slot, shardOf: ShardOf): boolean =>
-  isInAnySlots(named) ? shardOf(hashSlotOf(named)) === shardOf(hashSlotOf(found)) : hashSlotOf(named) === found;
+const slotsAgree = (named: Slot, found: Slot, shardOf: ShardOf): boolean =>
+  hasMultiSlotFlag(named) ? shardOf(hashSlotOf(named)) === shardOf(hashSlotOf(found)) : hashSlotOf(named) === found;
 
 const unknown = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
@@ -122,7 +122,7 @@ export class ForwardedRequest implements Request {
   readonly slot: Forward["slot"];
   readonly redirect = false;
   readonly stale = false;
-  readonly origin?: CommandOrigin;
+  readonly sessionHeader?: SessionHeader;
   readonly pipelineId: number | undefined;
   readonly writer: WriterId | undefined;
   readonly confirmation: TermConfirmation | undefined;
@@ -146,7 +146,7 @@ export class ForwardedRequest implements Request {
     this.args = forward.args;
     this.slot = forward.slot;
     // The meta group has no sessions.
-    if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
+    if (forward.sessionHeader !== undefined && forward.group !== META_GROUP) this.sessionHeader = forward.sessionHeader;
     this.pipelineId = forward.pipelineId;
     this.writer = forward.writer;
     this.confirmation = forward.confirmation;
@@ -166,7 +166,7 @@ export class ForwardedRequest implements Request {
     this.#respond(
       this.#from,
       scriptCalls === undefined ? response : { ...response, scriptCalls },
-      this.origin === undefined,
+      this.sessionHeader === undefined,
       this.group,
     );
   }
@@ -204,13 +204,13 @@ export class Refusal implements Request {
   readonly slot: Request["slot"];
   readonly redirect = false;
   readonly stale = false;
-  readonly origin: CommandOrigin;
+  readonly sessionHeader: SessionHeader;
   readonly #request: Request;
 
-  constructor(request: Request, origin: CommandOrigin, error: ErrorReply) {
+  constructor(request: Request, sessionHeader: SessionHeader, error: ErrorReply) {
     this.args = [utf8Bytes(error.kind), utf8Bytes(error.text)];
     this.slot = request.slot;
-    this.origin = origin;
+    this.sessionHeader = sessionHeader;
     this.#request = request;
   }
 
@@ -224,7 +224,7 @@ export class Refusal implements Request {
 }
 
 /** Receives the commands that other nodes, or this node itself, have forwarded. */
-export class ForwardIn {
+export class ForwardReceiver {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
   readonly #warnings: Pick<RateLimitedLog, "log">;

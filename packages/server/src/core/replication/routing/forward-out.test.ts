@@ -16,13 +16,13 @@ import {
 } from "../../base/index.ts";
 import { ReplyMemory } from "../../execution/admission/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
-import { Opcode, RELEASE_REPLY, Sessions } from "../../execution/state-machine/index.ts";
+import { NodeSessions, Opcode, RELEASE_REPLY } from "../../execution/state-machine/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
 import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
 import type { Forward } from "../messages/index.ts";
-import type { Request, Rerouted } from "../replica/index.ts";
-import { ForwardOut } from "./forward-out.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
+import { Forwarder } from "./forward-out.ts";
 import type { ForwardDependencies } from "./forward-reads.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
@@ -44,7 +44,7 @@ const SPEC: CommandSpec = defineInternalCommand({
 /** A shard whose state survives its leaders: a list of what was applied, and the sessions. */
 class Shard {
   readonly applied: string[] = [];
-  readonly #sessions = new Sessions();
+  readonly #sessions = new NodeSessions();
   #nextSession = 100;
 
   expireSessions(): void {
@@ -57,12 +57,12 @@ class Shard {
       this.#sessions.open(this.#nextSession, 0);
       return { type: "integer", value: this.#nextSession };
     }
-    const { session, sequence, ackedBelow } = forward.origin!;
-    const known = this.#sessions.admit(session, sequence, ackedBelow, 0);
+    const { session, sequence, ackedBelow } = forward.sessionHeader!;
+    const known = this.#sessions.check(session, sequence, ackedBelow, 0);
     if (known !== undefined) return known;
     this.applied.push(utf8(forward.args[0]!));
     const reply: Reply = { type: "integer", value: this.applied.length };
-    this.#sessions.store(session, sequence, forward.slot, reply);
+    this.#sessions.storeReply(session, sequence, forward.slot, reply);
     return reply;
   }
 }
@@ -71,9 +71,9 @@ let now: number;
 let leader: NodeId | undefined;
 let sent: { to: NodeId; forward: Forward }[];
 let replies: Map<string, Reply>;
-let requeued: Rerouted[];
+let requeued: PendingRequest[];
 let shard: Shard;
-let out: ForwardOut;
+let out: Forwarder;
 let map: { coordinator?: GroupId };
 
 beforeEach(() => {
@@ -98,7 +98,7 @@ beforeEach(() => {
   };
   // No reply in these tests is large, so the receiver never uses the links.
   const receiver = new ReplyReceiver({ env: dependencies.env, links: undefined as never }, new ReplyMemory(), () => {});
-  out = new ForwardOut(
+  out = new Forwarder(
     dependencies,
     (to, forward) => void sent.push({ to, forward }),
     (_group, items) => void requeued.push(...items),
@@ -300,7 +300,7 @@ function read(name: string, to: NodeId = A, retried: () => void = () => {}): voi
 }
 
 const sentNames = (): string[] => sent.map(({ forward }) => utf8(forward.args[0]!));
-const namesOf = (items: readonly Rerouted[]): string[] => items.map(({ args }) => utf8(args[0]!));
+const namesOf = (items: readonly PendingRequest[]): string[] => items.map(({ args }) => utf8(args[0]!));
 
 test("reads whose leader is lost are rerouted in order", () => {
   read("r1");
@@ -316,12 +316,20 @@ test("reads whose leader is lost are rerouted in order", () => {
 
 test("the node does not resend a write with a client's sequence number, because its outcome is unknown", () => {
   const replies: Reply[] = [];
-  const origin = { session: 8192, sequence: 2, ackedBelow: 2 };
+  const sessionHeader = { session: 8192, sequence: 2, ackedBelow: 2 };
   const complete = (reply: Reply): void => void replies.push(reply);
-  const request: Request = { spec: SPEC, args: [], slot: slot(1), redirect: false, stale: false, origin, complete };
+  const request: Request = {
+    spec: SPEC,
+    args: [],
+    slot: slot(1),
+    redirect: false,
+    stale: false,
+    sessionHeader,
+    complete,
+  };
   leader = A;
   out.read(GROUP, A, request, [], 0);
-  expect(sent.map(({ forward }) => forward.origin)).toEqual([origin]);
+  expect(sent.map(({ forward }) => forward.sessionHeader)).toEqual([sessionHeader]);
   leader = B;
   out.retarget(GROUP);
   expect(replies).toMatchObject([{ type: "error", kind: "INDETERMINATE" }]);
@@ -566,7 +574,7 @@ test("requests to a coordinator that has a leader wait longer, and the repetitio
   read("r");
   for (; now < COORDINATED_MS_MAX; now += FORWARD_RETRY_MS) out.tick();
   expect(replies.size).toBe(0);
-  expect(new Set(sent.flatMap(({ forward }) => (forward.origin ? [] : [forward.id]))).size).toBe(2);
+  expect(new Set(sent.flatMap(({ forward }) => (forward.sessionHeader ? [] : [forward.id]))).size).toBe(2);
   out.tick();
   expect(kinds()).toEqual(["INDETERMINATE", "CLUSTERDOWN"]);
 });

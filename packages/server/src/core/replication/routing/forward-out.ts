@@ -1,4 +1,5 @@
 import {
+  coverageProbe,
   encodedBytesOf,
   FORWARDS_INFLIGHT_MAX,
   type GroupId,
@@ -6,7 +7,6 @@ import {
   isLargeRequest,
   LEADER_CHANGE_MS,
   LEADERLESS_HOLD_MS,
-  mark,
   type NodeId,
   PEER_QUEUE_BYTES_MAX,
   REQUEST_MS_MAX,
@@ -14,14 +14,14 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import { INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
-import { type CommandOrigin, isClientCommand, Opcode, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import { isClientCommand, Opcode, SESSION_ERROR, type SessionHeader } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
-import type { Request, Rerouted } from "../replica/index.ts";
-import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
+import { type Deliver, type ForwardDependencies, IdempotentForwarder, type Requeue } from "./forward-reads.ts";
 import { COORDINATOR_QUEUE_MS, countedBytesOf, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
-import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
+import type { ReplyOffer, ReplyReceiver } from "./reply-receiver.ts";
 import type { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 const NOT_TAKEN: Reply = {
@@ -41,7 +41,7 @@ const UNDECIDED: ReadonlySet<string | undefined> = new Set([
   INDETERMINATE.kind,
 ]);
 
-interface Write extends Rerouted {
+interface Write extends PendingRequest {
   /** The sequence number in the session, or 0 until the write is first sent. */
   sequence: number;
   /**
@@ -62,7 +62,7 @@ const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attemp
  * The writes to one shard that have no reply yet, in order, and the session in which they are sent. This is unrelated
  * to Redis streams.
  */
-interface Stream {
+interface ForwardSession {
   readonly group: GroupId;
   /** How many writes may be in flight. */
   readonly window: number;
@@ -87,8 +87,8 @@ interface Stream {
 }
 
 type Waiting =
-  | { readonly kind: "write"; readonly stream: Stream; readonly write: Write }
-  | { readonly kind: "open"; readonly stream: Stream };
+  | { readonly kind: "write"; readonly stream: ForwardSession; readonly write: Write }
+  | { readonly kind: "open"; readonly stream: ForwardSession };
 
 /**
  * The limit for the arguments of all commands in flight. A link (the connection to another node) drops messages when
@@ -104,20 +104,20 @@ const NO_SLOT = 0 as Slot;
  * once and in order, however often it is sent. So when the leader is lost, all writes without a reply are simply sent
  * again to the next leader. For a write that has already run, the state machine returns the stored reply. It rejects a
  * write whose predecessor is missing (`SESSION_ERROR.gap`). If this node becomes the leader, it forwards the writes to
- * itself. Reads need no session: see `ForwardReads`.
+ * itself. Reads need no session: see `IdempotentForwarder`.
  *
  * Large writes have a second session, in which they are sent one at a time, so that smaller writes need not wait behind
  * them. Log operations for the coordinator's group have a third. They go straight to its log, so in a shared session
  * they would overtake the requests that wait for a batch, and each would make the session report a gap.
  */
-export class ForwardOut {
+export class Forwarder {
   readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
-  readonly #streams: Map<GroupId, Stream> = new Map();
-  readonly #largeStreams: Map<GroupId, Stream> = new Map();
-  readonly #operationStreams: Map<GroupId, Stream> = new Map();
+  readonly #sessions: Map<GroupId, ForwardSession> = new Map();
+  readonly #largeWriteSessions: Map<GroupId, ForwardSession> = new Map();
+  readonly #operationSessions: Map<GroupId, ForwardSession> = new Map();
   #waiting: Map<number, Waiting> = new Map();
-  readonly #reads: ForwardReads;
+  readonly #idempotent: IdempotentForwarder;
   readonly #largeReplies: WriteReplyFetcher;
   #inFlight = 0;
   #inFlightBytes = 0;
@@ -135,7 +135,7 @@ export class ForwardOut {
     this.#largeReplies = largeReplies;
     this.#dependencies = dependencies;
     this.#deliver = deliver;
-    this.#reads = new ForwardReads(
+    this.#idempotent = new IdempotentForwarder(
       dependencies,
       deliver,
       requeue,
@@ -159,12 +159,12 @@ export class ForwardOut {
    * because it could overtake them.
    */
   busy(group: GroupId): boolean {
-    return (this.#streams.get(group)?.writes.length ?? 0) > 0;
+    return (this.#sessions.get(group)?.writes.length ?? 0) > 0;
   }
 
   write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.forwardedTotal += 1;
-    const stream = this.#stream(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
+    const stream = this.#sessionFor(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
     const write: Write = {
       request,
       args,
@@ -182,14 +182,14 @@ export class ForwardOut {
 
   read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.forwardedTotal += 1;
-    this.#reads.send(group, target, request, args, arrivedMs);
+    this.#idempotent.send(group, target, request, args, arrivedMs);
   }
 
   /**
    * Handles a leader's response. A large reply is not sent with the response, and `offer` then says how to fetch it.
    */
-  onReply(response: ForwardReply, offer?: Offer): void {
-    if (this.#reads.onReply(response, offer)) return;
+  onReply(response: ForwardReply, offer?: ReplyOffer): void {
+    if (this.#idempotent.onReply(response, offer)) return;
     const waiting = this.#waiting.get(response.id);
     if (waiting?.kind === "open") return this.#onOpened(waiting.stream, response);
     if (waiting === undefined) return;
@@ -202,18 +202,18 @@ export class ForwardOut {
    * Reroutes the reads that other nodes have handed back unserved. The node calls this once per event-loop iteration.
    */
   rerouteReturned(): void {
-    this.#reads.rerouteReturned();
+    this.#idempotent.rerouteReturned();
   }
 
   /** The group's leader has changed, or a link has gone up or down. */
   retarget(group: GroupId): void {
-    this.#reads.retarget(group);
-    this.#retarget(this.#streams.get(group));
-    this.#retarget(this.#largeStreams.get(group));
-    this.#retarget(this.#operationStreams.get(group));
+    this.#idempotent.retarget(group);
+    this.#retarget(this.#sessions.get(group));
+    this.#retarget(this.#largeWriteSessions.get(group));
+    this.#retarget(this.#operationSessions.get(group));
   }
 
-  #retarget(stream: Stream | undefined): void {
+  #retarget(stream: ForwardSession | undefined): void {
     if (stream === undefined) return;
     if (stream.target !== this.#dependencies.hints.reachableLeader(stream.group)) this.#rewind(stream);
     this.#pump(stream);
@@ -221,13 +221,13 @@ export class ForwardOut {
 
   /** The link to a node is down, so its replies may never arrive. */
   onLinkDown(node: NodeId): void {
-    for (const stream of this.#allStreams()) if (stream.target === node) this.#rewind(stream);
-    this.#reads.onLinkDown(node);
+    for (const stream of this.#allSessions()) if (stream.target === node) this.#rewind(stream);
+    this.#idempotent.onLinkDown(node);
   }
 
   tick(graceMs = 0): void {
     const now = this.#dependencies.env.monotonicMs() - graceMs;
-    for (const stream of this.#allStreams()) {
+    for (const stream of this.#allSessions()) {
       this.#expire(stream, now);
       // A write that is sent twice in an expired session has an unknown outcome, so the session is given up long before.
       if (stream.writes.length === 0 && now - stream.activeMs > this.#dependencies.sessionIdleMs / 2)
@@ -236,26 +236,26 @@ export class ForwardOut {
       if (isLost(stream, now)) this.#rewind(stream);
       this.retarget(stream.group);
     }
-    this.#reads.tick(graceMs);
+    this.#idempotent.tick(graceMs);
     // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     this.#waiting = new Map(this.#waiting);
   }
 
-  #countInFlight(item: Rerouted, sign: 1 | -1): void {
+  #countInFlight(item: PendingRequest, sign: 1 | -1): void {
     this.#inFlight += sign;
     this.#inFlightBytes += sign * countedBytesOf(item.args, this.#dependencies.largeRequests);
   }
 
   // --- Streams of writes
 
-  #allStreams(): Stream[] {
-    return [...this.#streams.values(), ...this.#largeStreams.values(), ...this.#operationStreams.values()];
+  #allSessions(): ForwardSession[] {
+    return [...this.#sessions.values(), ...this.#largeWriteSessions.values(), ...this.#operationSessions.values()];
   }
 
-  #stream(group: GroupId, { spec }: Request, isLarge: boolean): Stream {
-    let streams = isLarge ? this.#largeStreams : this.#streams;
+  #sessionFor(group: GroupId, { spec }: Request, isLarge: boolean): ForwardSession {
+    let streams = isLarge ? this.#largeWriteSessions : this.#sessions;
     if (!isClientCommand(spec.opcode) && group === coordinatorOf(this.#dependencies.map.current))
-      streams = this.#operationStreams;
+      streams = this.#operationSessions;
     let stream = streams.get(group);
     if (stream === undefined) {
       stream = {
@@ -279,7 +279,7 @@ export class ForwardOut {
   }
 
   /** Opens the session if necessary, and sends the writes in order as far as the session's window allows. */
-  #pump(stream: Stream): void {
+  #pump(stream: ForwardSession): void {
     if (stream.sent >= stream.writes.length || stream.opening) return;
     if (stream.target === undefined) stream.target = this.#dependencies.hints.reachableLeader(stream.group);
     const target = stream.target;
@@ -294,7 +294,7 @@ export class ForwardOut {
     }
   }
 
-  #send(stream: Stream, write: Write, target: NodeId, ackedBelow: number): void {
+  #send(stream: ForwardSession, write: Write, target: NodeId, ackedBelow: number): void {
     if (write.sequence === 0) {
       write.sequence = stream.nextSequence;
       stream.nextSequence += 1;
@@ -304,7 +304,7 @@ export class ForwardOut {
     this.#waiting.set(id, { kind: "write", stream, write });
     write.sentMs = this.#dependencies.env.monotonicMs();
     stream.activeMs = write.sentMs;
-    const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
+    const sessionHeader: SessionHeader = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
     const { slot, traced, pipelineId, writer } = write.request;
     this.#deliver(target, {
@@ -312,7 +312,7 @@ export class ForwardOut {
       group: stream.group,
       opcode,
       slot,
-      origin,
+      sessionHeader,
       args: write.args,
       traced,
       pipelineId,
@@ -320,22 +320,22 @@ export class ForwardOut {
     });
   }
 
-  #ackedBelow(stream: Stream): number {
+  #ackedBelow(stream: ForwardSession): number {
     const first = stream.writes.find((write) => !write.completed && write.sequence !== 0);
     return first === undefined ? stream.nextSequence : first.sequence;
   }
 
-  #open(stream: Stream, target: NodeId): void {
+  #open(stream: ForwardSession, target: NodeId): void {
     if (stream.openingId === 0) stream.openingId = this.#dependencies.numbers.next();
     const id = stream.openingId;
     stream.opening = true;
     this.#waiting.set(id, { kind: "open", stream });
     stream.activeMs = this.#dependencies.env.monotonicMs();
     const opcode = Opcode.sessionOpen;
-    this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, origin: undefined, args: [] });
+    this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, sessionHeader: undefined, args: [] });
   }
 
-  #onOpened(stream: Stream, response: ForwardReply): void {
+  #onOpened(stream: ForwardSession, response: ForwardReply): void {
     stream.opening = false;
     if (response.reply?.type === "integer") {
       this.#waiting.delete(response.id);
@@ -350,7 +350,7 @@ export class ForwardOut {
     }
   }
 
-  #onWritten(stream: Stream, write: Write, response: ForwardReply): void {
+  #onWritten(stream: ForwardSession, write: Write, response: ForwardReply): void {
     stream.activeMs = this.#dependencies.env.monotonicMs();
     const { reply } = response;
     const error = reply?.type === "error" ? reply.kind : undefined;
@@ -362,7 +362,7 @@ export class ForwardOut {
     const isLatestAttempt = write.attempts.at(-1) === response.id;
     write.attempts = write.attempts.filter((id) => id !== response.id);
     if (error === INDETERMINATE.kind) {
-      mark("forward: outcome asked for again");
+      coverageProbe("forward: outcome asked for again");
       write.uncertain = true;
     }
     // The failure of an earlier attempt decides nothing while a later one is in flight.
@@ -376,7 +376,7 @@ export class ForwardOut {
    * Handles a write whose reply is large. If `offer` is undefined, this node is itself the leader, and `response`
    * already contains the reply. Otherwise the reply is fetched from the leader.
    */
-  #onLargeReply(stream: Stream, write: Write, response: ForwardReply, offer: Offer | undefined): void {
+  #onLargeReply(stream: ForwardSession, write: Write, response: ForwardReply, offer: ReplyOffer | undefined): void {
     const kept = { group: stream.group, session: stream.session, sequence: write.sequence, request: write.request };
     if (offer === undefined) {
       this.#largeReplies.release(kept);
@@ -388,13 +388,13 @@ export class ForwardOut {
     this.#pump(stream);
   }
 
-  #complete(stream: Stream, write: Write, reply: Reply): void {
+  #complete(stream: ForwardSession, write: Write, reply: Reply): void {
     this.#remove(stream, write);
     if (stream.extraMs > 0) this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
     write.request.complete(reply);
   }
 
-  #remove(stream: Stream, write: Write): void {
+  #remove(stream: ForwardSession, write: Write): void {
     write.completed = true;
     this.#countInFlight(write, -1);
     for (const id of write.attempts) this.#waiting.delete(id);
@@ -405,8 +405,8 @@ export class ForwardOut {
   }
 
   /** Marks all writes without a reply to be sent again, in order, to whichever node is the leader by then. */
-  #rewind(stream: Stream): void {
-    if (stream.sent > 0) mark("forward: unanswered writes sent again");
+  #rewind(stream: ForwardSession): void {
+    if (stream.sent > 0) coverageProbe("forward: unanswered writes sent again");
     stream.opening = false;
     stream.sent = 0;
     stream.target = undefined;
@@ -416,7 +416,7 @@ export class ForwardOut {
    * The session has ended without running `first`. A session runs writes in order, so the later ones have not run
    * either. Marks them all as having had no effect.
    */
-  #markNotRunFrom(stream: Stream, first: Write): void {
+  #markNotRunFrom(stream: ForwardSession, first: Write): void {
     for (const write of stream.writes.slice(stream.writes.indexOf(first))) {
       for (const id of write.attempts) this.#waiting.delete(id);
       write.attempts = [];
@@ -428,8 +428,8 @@ export class ForwardOut {
    * The session is lost. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
    * session.
    */
-  #abandon(stream: Stream): void {
-    mark("forward: session abandoned");
+  #abandon(stream: ForwardSession): void {
+    coverageProbe("forward: session abandoned");
     const uncertain = stream.writes.filter((write) => !write.completed && mayTakeEffect(write));
     stream.writes = stream.writes.filter((write) => !write.completed && !mayTakeEffect(write));
     for (const write of stream.writes) write.sequence = 0;
@@ -443,7 +443,7 @@ export class ForwardOut {
    * Fails writes that have waited too long. Only the oldest write's timeout is checked, because later ones cannot be
    * answered before it.
    */
-  #expire(stream: Stream, now: number): void {
+  #expire(stream: ForwardSession, now: number): void {
     const first = stream.writes.find((write) => !write.completed);
     if (first === undefined) return;
     const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
@@ -461,7 +461,7 @@ export class ForwardOut {
     if (leaderless && now - stream.ledMs < LEADER_CHANGE_MS) return;
     const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
-    mark("forward: write expired unsent");
+    coverageProbe("forward: write expired unsent");
     const expired = stream.writes.filter(
       (write) => !write.completed && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
     );
@@ -477,7 +477,7 @@ export class ForwardOut {
 }
 
 /** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
-function isLost({ sent, opening, writes, activeMs, completedSentMs, extraMs }: Stream, nowMs: number): boolean {
+function isLost({ sent, opening, writes, activeMs, completedSentMs, extraMs }: ForwardSession, nowMs: number): boolean {
   const oldest = sent > 0 ? writes[0] : undefined;
   if (oldest === undefined && !opening) return false;
   if (nowMs - activeMs >= FORWARD_RETRY_MS + (opening ? 0 : extraMs)) return true;

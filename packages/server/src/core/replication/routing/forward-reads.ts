@@ -1,12 +1,12 @@
 import { type GroupId, isLargeRequest, LEVEL_1, LEVEL_3, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
-import { isClientCommand, originAt } from "../../execution/state-machine/index.ts";
+import { isClientCommand, sessionHeaderAt } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
-import type { Request, Rerouted, TermConfirmation } from "../replica/index.ts";
+import type { PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
-import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
+import type { ReplyOffer, ReplyReceiver } from "./reply-receiver.ts";
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
@@ -15,11 +15,11 @@ export type ForwardDependencies = Pick<
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Returns requests that certainly had no effect to the router. */
-export type Requeue = (group: GroupId, items: readonly Rerouted[]) => void;
+export type Requeue = (group: GroupId, items: readonly PendingRequest[]) => void;
 
 const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confirmed in time");
 
-interface Read extends Rerouted {
+interface InFlight extends PendingRequest {
   readonly group: GroupId;
   readonly target: NodeId;
   /** The ids of the read's attempts, in order. */
@@ -31,9 +31,9 @@ interface Read extends Rerouted {
 }
 
 /** The reads of one group that are in flight. */
-interface GroupReads {
+interface GroupInFlight {
   /** The reads in the order of their arrival. */
-  open: Set<Read>;
+  open: Set<InFlight>;
   /** When the last reply arrived. */
   heardMs: number;
   /** When the latest read that has been answered was sent. */
@@ -48,52 +48,52 @@ interface GroupReads {
  * Writes that their clients have numbered take the same path, because sending them twice does no harm. But they may
  * have had an effect, so they never go back to the router: the client is told that the outcome is unknown, and retries.
  */
-export class ForwardReads {
+export class IdempotentForwarder {
   readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
-  readonly #returned: Requeue;
-  readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
+  readonly #requeueInRouter: Requeue;
+  readonly #countInFlight: (item: PendingRequest, sign: 1 | -1) => void;
   readonly #receiver: ReplyReceiver;
-  #byId: Map<number, Read> = new Map();
+  #byId: Map<number, InFlight> = new Map();
   /** The reads by group, so that a change of one leader does not have to visit all reads. */
-  #groups: Map<GroupId, GroupReads> = new Map();
+  #groups: Map<GroupId, GroupInFlight> = new Map();
   /** The reads that other nodes have returned, in that order. */
-  #givenBack: Map<GroupId, Read[]> = new Map();
+  #returnedByPeers: Map<GroupId, InFlight[]> = new Map();
 
   /** `hold` counts the requests in flight. */
   constructor(
     dependencies: ForwardDependencies,
     deliver: Deliver,
     requeue: Requeue,
-    hold: (item: Rerouted, sign: 1 | -1) => void,
+    countInFlight: (item: PendingRequest, sign: 1 | -1) => void,
     receiver: ReplyReceiver,
   ) {
     this.#receiver = receiver;
     this.#dependencies = dependencies;
     this.#deliver = deliver;
-    this.#returned = requeue;
-    this.#hold = hold;
+    this.#requeueInRouter = requeue;
+    this.#countInFlight = countInFlight;
   }
 
   send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     const { largeRequests } = this.#dependencies;
     const extraMs = isLargeRequest(args, largeRequests) ? largeRequests.extraMs : 0;
-    const read: Read = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
-    this.#hold(read, 1);
+    const read: InFlight = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
+    this.#countInFlight(read, 1);
     let reads = this.#groups.get(group);
     if (reads === undefined) {
       reads = { open: new Set(), heardMs: Number.NEGATIVE_INFINITY, completedSentMs: Number.NEGATIVE_INFINITY };
       this.#groups.set(group, reads);
     }
     reads.open.add(read);
-    this.#attempt(read);
+    this.#sendAttempt(read);
   }
 
   #isCoordinator(group: GroupId): boolean {
     return group === coordinatorOf(this.#dependencies.map.current);
   }
 
-  #attempt(read: Read): void {
+  #sendAttempt(read: InFlight): void {
     // All repetitions have one id, by which the coordinator recognizes a request that is still in its queue.
     const repeatedId = read.attempts.length > 1 && this.#isCoordinator(read.group) ? read.attempts[1] : undefined;
     const id = repeatedId ?? this.#dependencies.numbers.next();
@@ -102,15 +102,16 @@ export class ForwardReads {
     this.#byId.set(id, read);
     const { group, target, args } = read;
     const { client, slot, spec, traced } = read.request;
-    const origin =
-      read.request.origin && originAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.origin);
+    const sessionHeader =
+      read.request.sessionHeader &&
+      sessionHeaderAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.sessionHeader);
     const of = typeof client === "number" ? client : undefined;
     this.#deliver(target, {
       id,
       group,
       opcode: spec.opcode,
       slot,
-      origin,
+      sessionHeader,
       client: of,
       args,
       traced,
@@ -121,7 +122,7 @@ export class ForwardReads {
   }
 
   /** States the local replica's present term. A read that is sent in parts would gain nothing from that. */
-  #confirmationOf({ group, request, extraMs }: Read): TermConfirmation | undefined {
+  #confirmationOf({ group, request, extraMs }: InFlight): TermConfirmation | undefined {
     const replica = this.#dependencies.replicas.get(group);
     if (replica?.serves !== true || replica.stateMachine.level < LEVEL_3) return undefined;
     if (extraMs > 0 || request.spec.flags.includes("write")) return undefined;
@@ -129,10 +130,10 @@ export class ForwardReads {
   }
 
   /** Returns false if the reply is not for a read in flight. */
-  onReply(answer: ForwardReply, offer: Offer | undefined): boolean {
+  onReply(answer: ForwardReply, offer: ReplyOffer | undefined): boolean {
     const read = this.#byId.get(answer.id);
     if (read === undefined) return false;
-    this.#take(read);
+    this.#remove(read);
     const reads = this.#groups.get(read.group);
     if (reads !== undefined) {
       reads.heardMs = this.#dependencies.env.monotonicMs();
@@ -157,14 +158,14 @@ export class ForwardReads {
    * hold thousands.
    */
   rerouteReturned(): void {
-    if (this.#givenBack.size === 0) return;
-    const givenBack = this.#givenBack;
-    this.#givenBack = new Map();
-    for (const [group, reads] of givenBack) this.#returned(group, reads);
+    if (this.#returnedByPeers.size === 0) return;
+    const givenBack = this.#returnedByPeers;
+    this.#returnedByPeers = new Map();
+    for (const [group, reads] of givenBack) this.#requeueInRouter(group, reads);
   }
 
   /** Fetches a large reply. If it is lost, a read is routed again, and a write is left to its client to retry. */
-  #fetch(read: Read, offer: Offer): void {
+  #fetch(read: InFlight, offer: ReplyOffer): void {
     const { request } = read;
     const isWrite = request.spec.flags.includes("write");
     const owner = isClientCommand(request.spec.opcode) ? (isWrite ? "write" : "read") : "internal";
@@ -175,11 +176,12 @@ export class ForwardReads {
     });
   }
 
-  #markReturned(read: Read): void {
+  #markReturned(read: InFlight): void {
     // An earlier attempt of this write may have taken effect.
-    if (read.request.origin !== undefined && read.attempts.length > 1) return read.request.complete(INDETERMINATE);
-    const reads = this.#givenBack.get(read.group);
-    if (reads === undefined) this.#givenBack.set(read.group, [read]);
+    if (read.request.sessionHeader !== undefined && read.attempts.length > 1)
+      return read.request.complete(INDETERMINATE);
+    const reads = this.#returnedByPeers.get(read.group);
+    if (reads === undefined) this.#returnedByPeers.set(read.group, [read]);
     else reads.push(read);
   }
 
@@ -191,11 +193,11 @@ export class ForwardReads {
     const reads = this.#groups.get(group);
     if (reads === undefined) return;
     const leader = this.#dependencies.hints.reachableLeader(group);
-    this.#requeue(group, reads, (read) => read.target !== leader);
+    this.#takeBack(group, reads, (read) => read.target !== leader);
   }
 
   onLinkDown(node: NodeId): void {
-    for (const [group, reads] of this.#groups) this.#requeue(group, reads, (read) => read.target === node);
+    for (const [group, reads] of this.#groups) this.#takeBack(group, reads, (read) => read.target === node);
   }
 
   tick(graceMs = 0): void {
@@ -209,38 +211,38 @@ export class ForwardReads {
       this.retarget(group);
       for (const read of reads.open) {
         if (!isLost(read, reads, now)) continue;
-        this.#attempt(read);
+        this.#sendAttempt(read);
       }
     }
   }
 
-  #expire({ open }: GroupReads, arrivedBeforeMs: number): void {
+  #expire({ open }: GroupInFlight, arrivedBeforeMs: number): void {
     for (const read of open) {
       if (read.arrivedMs + read.extraMs > arrivedBeforeMs) continue;
-      this.#take(read);
-      read.request.complete(read.request.origin === undefined ? TIMED_OUT : INDETERMINATE);
+      this.#remove(read);
+      read.request.complete(read.request.sessionHeader === undefined ? TIMED_OUT : INDETERMINATE);
     }
   }
 
-  #requeue(group: GroupId, { open }: GroupReads, which: (read: Read) => boolean): void {
-    const taken: Read[] = [];
+  #takeBack(group: GroupId, { open }: GroupInFlight, which: (read: InFlight) => boolean): void {
+    const taken: InFlight[] = [];
     for (const read of open) {
       if (!which(read)) continue;
-      this.#take(read);
+      this.#remove(read);
       // A write may have taken effect, so only its client may retry it. The router might reject it with an error that
       // says it had none.
-      if (read.request.origin === undefined) taken.push(read);
+      if (read.request.sessionHeader === undefined) taken.push(read);
       else read.request.complete(INDETERMINATE);
     }
-    if (taken.length > 0) this.#returned(group, taken);
+    if (taken.length > 0) this.#requeueInRouter(group, taken);
   }
 
-  #take(read: Read): void {
+  #remove(read: InFlight): void {
     for (const id of read.attempts) this.#byId.delete(id);
-    const { open } = this.#groups.get(read.group) as GroupReads;
+    const { open } = this.#groups.get(read.group) as GroupInFlight;
     open.delete(read);
     if (open.size === 0) this.#groups.delete(read.group);
-    this.#hold(read, -1);
+    this.#countInFlight(read, -1);
   }
 }
 
@@ -248,7 +250,7 @@ export class ForwardReads {
  * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
  * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
  */
-function isLost(read: Read, { heardMs, completedSentMs }: GroupReads, nowMs: number): boolean {
+function isLost(read: InFlight, { heardMs, completedSentMs }: GroupInFlight, nowMs: number): boolean {
   const sentMs = read.sentMs + read.extraMs;
   const silentMs = nowMs - Math.max(sentMs, heardMs);
   return silentMs >= FORWARD_RETRY_MS || completedSentMs - sentMs >= FORWARD_OVERTAKEN_MS;

@@ -9,4 +9,4 @@
  *
  * This folder does not track leaders (`leadership/` does) or run commands (`replica/` does).
  */
-export { type RequestCounts, Requests } from "./requests.ts";
+export { Routing, type RoutingCounts } from "./requests.ts";

@@ -14,7 +14,7 @@ function connect() {
   const links = {
     send: (_: unknown, bytes: Uint8Array) => void link.queue.push(bytes),
     queuedBytes: () => link.queue.reduce((sum, { length }) => sum + length, 0),
-    flush: () => {},
+    writeQueued: () => {},
     isUp: () => true,
   } as unknown as PeerLinks;
   const env = { monotonicMs: () => link.nowMs, requestIteration: () => {} };
@@ -74,7 +74,7 @@ test("the bytes of a part are fixed, and its bounds are checked", () => {
 test.each([65_534, 65_535, 65_536])("a forwarded command may have %i arguments", (count) => {
   const args = Array.from({ length: count }, () => Uint8Array.of(1));
   const message = decodeMessage(
-    encodeForward({ id: 1, group: groupId(1), opcode: 1, slot: slot(1), origin: undefined, args }),
+    encodeForward({ id: 1, group: groupId(1), opcode: 1, slot: slot(1), sessionHeader: undefined, args }),
   );
   expect(message.tag === MessageTag.forward && message.forward.args.length).toBe(count);
 });

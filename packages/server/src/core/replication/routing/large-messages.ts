@@ -1,4 +1,4 @@
-import { handlingWorkOf, mark, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { coverageProbe, handlingWorkOf, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { encodeMessagePart, type MessagePart } from "../messages/index.ts";
 
@@ -66,7 +66,7 @@ export class LargeMessages {
       transfer.offset += part.length;
       if (transfer.offset === bytes.length) queue.shift();
       links.send(to, encodeMessagePart({ id, totalBytes: bytes.length, offset, bytes: part }), undefined, true);
-      links.flush();
+      links.writeQueued();
     }
     env.requestIteration();
   }
@@ -76,7 +76,7 @@ export class LargeMessages {
     if (offset === 0) this.#incoming.set(from, { id, bytes: new Uint8Array(totalBytes), offset, heardMs: 0 });
     const transfer = this.#incoming.get(from);
     if (transfer?.id !== id || transfer.offset !== offset || transfer.bytes.length !== totalBytes) {
-      mark("messages: part lost");
+      coverageProbe("messages: part lost");
       this.#incoming.delete(from);
       return undefined;
     }

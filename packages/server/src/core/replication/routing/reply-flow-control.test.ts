@@ -30,7 +30,7 @@ class Links implements PeerLinks {
     return (this.queues.get(to) ?? []).reduce((sum, message) => sum + message.length, 0);
   }
 
-  flush(): void {
+  writeQueued(): void {
     this.flushes += 1;
   }
 

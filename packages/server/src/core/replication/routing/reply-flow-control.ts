@@ -83,7 +83,7 @@ export class ReplyFlowControl {
       this.#pump(to, waiting);
       if (waiting.small.length + waiting.large.length === 0) this.#waiting.delete(to);
     }
-    this.#links.flush();
+    this.#links.writeQueued();
   }
 
   /** Drops the waiting replies. The other node sends its requests again. */

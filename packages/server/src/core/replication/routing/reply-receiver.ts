@@ -1,4 +1,4 @@
-import { mark, type NodeId, ShortInput } from "../../base/index.ts";
+import { coverageProbe, type NodeId, ShortInput } from "../../base/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { REPLY_MEMORY_FULL, type Reply, replyTooLarge, withScriptCalls } from "../../execution/commands/index.ts";
 import { ReplyAssembler } from "../../execution/state-machine/index.ts";
@@ -7,7 +7,7 @@ import type { RoutingDependencies } from "./dependencies.ts";
 import { REPLY_PULL_AGAIN_MS, REPLY_TRANSFER_SILENCE_MS } from "./limits.ts";
 
 /** A large reply that another node holds for this one. */
-export interface Offer extends Pick<ForwardReply, "id" | "scriptCalls"> {
+export interface ReplyOffer extends Pick<ForwardReply, "id" | "scriptCalls"> {
   readonly from: NodeId;
   readonly bytes: number;
 }
@@ -22,7 +22,7 @@ export type ReplyOwner = "read" | "write" | "internal";
 /** Called once, with the reply, or with undefined if the reply is lost. */
 type Done = (reply: Reply | undefined) => void;
 
-interface Transfer extends Offer {
+interface Transfer extends ReplyOffer {
   readonly owner: ReplyOwner;
   readonly done: Done;
   /** Undefined while the transfer waits for memory. */
@@ -54,7 +54,7 @@ export class ReplyReceiver {
     this.#onMalformed = onMalformed;
   }
 
-  fetch(offer: Offer, owner: ReplyOwner, done: Done): void {
+  fetch(offer: ReplyOffer, owner: ReplyOwner, done: Done): void {
     const { readBytesMax } = this.#memory.limits;
     if (owner === "read" && offer.bytes > readBytesMax) return done(replyTooLarge(readBytesMax));
     const nowMs = this.#dependencies.env.monotonicMs();
@@ -66,7 +66,7 @@ export class ReplyReceiver {
   }
 
   /** Tells the sender to drop an offered reply, unless it is being fetched. */
-  declineUnlessFetched({ from, id }: Offer): void {
+  declineUnlessFetched({ from, id }: ReplyOffer): void {
     if (this.#transfers.has(id)) return;
     this.#dependencies.links.send(from, encodeReplyPull({ id, kind: PullKind.end, next: 0 }));
   }
@@ -94,7 +94,7 @@ export class ReplyReceiver {
       return this.#end(transfer, undefined);
     }
     if (assembler.reply !== undefined) {
-      mark("forward: large reply received");
+      coverageProbe("forward: large reply received");
       return this.#end(transfer, withScriptCalls(assembler.reply, transfer.scriptCalls));
     }
     transfer.next += 1;
@@ -132,7 +132,7 @@ export class ReplyReceiver {
 
   /** The memory is released after `done`, by which time a connection has taken it over. */
   #end(transfer: Transfer, reply: Reply | undefined): void {
-    if (reply === undefined) mark("forward: large reply lost");
+    if (reply === undefined) coverageProbe("forward: large reply lost");
     this.#transfers.delete(transfer.id);
     this.#pull(transfer, PullKind.end);
     transfer.done(reply);

@@ -76,7 +76,7 @@ export class ReplySender {
       if (links.queuedBytes(to) < this.#memory.limits.pieceBytes && this.#sendPiece(to, offered))
         env.requestIteration();
     }
-    links.flush();
+    links.writeQueued();
   }
 
   onLinkDown(node: NodeId): void {

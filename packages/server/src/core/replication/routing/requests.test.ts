@@ -5,7 +5,7 @@ import { array, commandByName, commandByOpcode, type Reply, slotOfKey } from "..
 import { decodeMessage } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
-import { Requests } from "./requests.ts";
+import { Routing } from "./requests.ts";
 
 test("below level 3, a reply whose statuses exceed a frame is replaced by an error", () => {
   const [group, key] = [groupId(1), latin1Bytes("k")];
@@ -27,8 +27,8 @@ test("below level 3, a reply whose statuses exceed a frame is replaced by an err
     coordinator: { handles: () => false },
   } as unknown as RoutingDependencies;
   const { opcode } = commandByName(latin1Bytes("get"))!;
-  const forward = { id: 1, group, opcode, slot: slotOfKey(key), origin: undefined, args: [key] };
-  new Requests(dependencies, commandByOpcode, { log: () => {} }).onForward(nodeId("b".repeat(40)), forward);
+  const forward = { id: 1, group, opcode, slot: slotOfKey(key), sessionHeader: undefined, args: [key] };
+  new Routing(dependencies, commandByOpcode, { log: () => {} }).onForward(nodeId("b".repeat(40)), forward);
   expect(sent.map(({ length }) => length < 1_000)).toEqual([true]);
   expect(JSON.stringify(decodeMessage(sent[0]!))).toContain("the command has run, but its reply exceeds");
 });

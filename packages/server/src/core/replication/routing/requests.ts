@@ -13,11 +13,11 @@ import {
 import { type CommandSpec, err, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
 import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
-import type { Request, Rerouted } from "../replica/index.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
-import { ForwardIn } from "./forward-in.ts";
-import { ForwardOut } from "./forward-out.ts";
+import { ForwardReceiver } from "./forward-in.ts";
+import { Forwarder } from "./forward-out.ts";
 import { LargeMessages } from "./large-messages.ts";
 import { ReplyFlowControl } from "./reply-flow-control.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
@@ -34,7 +34,7 @@ const NOT_FORWARDED = err(
   `the command has run, but its reply exceeds the ${WHOLE_REPLY_BYTES_MAX} bytes that nodes can forward below format level 3`,
 );
 
-export interface RequestCounts {
+export interface RoutingCounts {
   /** Requests that are waiting for a reachable leader. */
   readonly waiting: number;
   /** Requests that were forwarded to another node and have no reply yet. */
@@ -51,7 +51,7 @@ export interface RequestCounts {
  * The entry point of routing. It connects the router, the commands that this node forwards, and the commands that are
  * forwarded to it. A node may also forward to itself.
  */
-export class Requests {
+export class Routing {
   /** The node sends every message through this that may be too large for one frame. */
   readonly largeMessages: LargeMessages;
   readonly replySender: ReplySender;
@@ -60,8 +60,8 @@ export class Requests {
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: ArrivalClock;
   readonly #router: Router;
-  readonly #out: ForwardOut;
-  readonly #in: ForwardIn;
+  readonly #forwarder: Forwarder;
+  readonly #forwardReceiver: ForwardReceiver;
   readonly #replyFlow: ReplyFlowControl;
   /**
    * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
@@ -89,15 +89,15 @@ export class Requests {
       this.route(group, request, request.args),
     );
     this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
-    this.#out = new ForwardOut(
+    this.#forwarder = new Forwarder(
       dependencies,
       (to, forward) => this.#deliver(to, forward),
       (group, items) => this.#router.requeue(group, items),
       this.replyReceiver,
       this.#writeReplies,
     );
-    this.#router = new Router(dependencies, this.#arrivals, this.#out);
-    this.#in = new ForwardIn(dependencies, commandOf, warnings, (to, reply, repeatable, group) =>
+    this.#router = new Router(dependencies, this.#arrivals, this.#forwarder);
+    this.#forwardReceiver = new ForwardReceiver(dependencies, commandOf, warnings, (to, reply, repeatable, group) =>
       this.#sendReply(to, reply, repeatable, group),
     );
   }
@@ -109,14 +109,14 @@ export class Requests {
 
   /** The requests that have been forwarded and have no reply yet. */
   get forwarded(): number {
-    return this.#out.inFlight;
+    return this.#forwarder.inFlight;
   }
 
-  get counts(): RequestCounts {
+  get counts(): RoutingCounts {
     return {
       waiting: this.waiting,
       forwardsInFlight: this.forwarded,
-      forwardsTotal: this.#out.forwardedTotal,
+      forwardsTotal: this.#forwarder.forwardedTotal,
       repliesHeldBytes: this.#replyFlow.heldBytes,
       repliesPostponed: this.#replyFlow.postponed,
       repliesDropped: this.#replyFlow.dropped,
@@ -143,33 +143,33 @@ export class Requests {
   }
 
   /** See `HostingNode.reroute`. */
-  reroute(group: GroupId, items: readonly Rerouted[]): void {
+  reroute(group: GroupId, items: readonly PendingRequest[]): void {
     if (items.length > 0) this.#router.requeue(group, items);
   }
 
   /** Routes the group's waiting requests again, because its leader has changed or a link has gone up or down. */
   retry(group: GroupId): void {
-    this.#out.retarget(group);
+    this.#forwarder.retarget(group);
     this.#router.drain(group);
   }
 
   /** The group's writes that were in doubt have been resolved, so later ones may proceed. */
-  settled(group: GroupId): void {
+  onWritesResolved(group: GroupId): void {
     this.#router.drain(group);
   }
 
   onForward(from: NodeId, forward: Forward): void {
     if (forward.traced === true) this.#trace();
-    const request = this.#in.receive(from, forward);
-    if (from === this.#dependencies.self) return this.#router.routeOwn(forward.group, request, forward.args);
+    const request = this.#forwardReceiver.receive(from, forward);
+    if (from === this.#dependencies.self) return this.#router.routeSelfForwarded(forward.group, request, forward.args);
     if (isClientCommand(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
     this.#router.route(forward.group, request, forward.args);
   }
 
   onReply(from: NodeId, reply: ForwardReply): void {
-    if (reply.largeBytes === undefined) return this.#out.onReply(reply);
+    if (reply.largeBytes === undefined) return this.#forwarder.onReply(reply);
     const offer = { ...reply, from, bytes: reply.largeBytes };
-    this.#out.onReply(reply, offer);
+    this.#forwarder.onReply(reply, offer);
     this.replyReceiver.declineUnlessFetched(offer);
   }
 
@@ -178,7 +178,7 @@ export class Requests {
     this.largeMessages.onLinkDown(node);
     this.replySender.onLinkDown(node);
     this.replyReceiver.onLinkDown(node);
-    this.#out.onLinkDown(node);
+    this.#forwarder.onLinkDown(node);
   }
 
   /**
@@ -189,8 +189,8 @@ export class Requests {
     this.#arrivals.invalidate();
     const replies = this.#selfReplies;
     this.#selfReplies = [];
-    for (const reply of replies) this.#out.onReply(reply);
-    this.#out.rerouteReturned();
+    for (const reply of replies) this.#forwarder.onReply(reply);
+    this.#forwarder.rerouteReturned();
     this.#writeReplies.routeOperations();
     this.replyReceiver.startWaiting();
   }
@@ -208,7 +208,7 @@ export class Requests {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
     this.#router.tick(graceMs);
-    this.#out.tick(graceMs);
+    this.#forwarder.tick(graceMs);
     const nowMs = this.#dependencies.env.monotonicMs();
     this.replySender.tick(nowMs);
     this.replyReceiver.tick(nowMs);

@@ -155,13 +155,13 @@ function client(name: string, spec: CommandSpec = SET): Request {
 }
 
 /** As this node forwards to itself. */
-function own(name: string, origin = { session: 1, sequence: 1, ackedBelow: 1 }): Request {
+function own(name: string, sessionHeader = { session: 1, sequence: 1, ackedBelow: 1 }): Request {
   const returnToSender = (): void => void done.push(`${name} given back`);
-  return { ...client(name), origin, returnToSender };
+  return { ...client(name), sessionHeader, returnToSender };
 }
 
 const route = (request: Request): void => router.route(GROUP, request, request.args);
-const routeOwn = (request: Request): void => router.routeOwn(GROUP, request, request.args);
+const routeOwn = (request: Request): void => router.routeSelfForwarded(GROUP, request, request.args);
 
 test("what this node forwarded to itself does not queue behind requests that wait for its answer", () => {
   replica!.leads = false;
@@ -192,10 +192,10 @@ test("a leader refuses a client's command at once, and a session's command by pr
   route(client("direct"));
   expect(done).toEqual(["direct MISCONF"]);
   expect(replica!.given).toEqual([]);
-  const origin = { session: 9, sequence: 4, ackedBelow: 3 };
-  routeOwn(own("forwarded", origin));
+  const sessionHeader = { session: 9, sequence: 4, ackedBelow: 3 };
+  routeOwn(own("forwarded", sessionHeader));
   expect(replica!.given).toEqual(["MISCONF"]);
-  expect(proposed[0]).toMatchObject({ origin, spec: { opcode: Opcode.refuse }, slot: slot(1) });
+  expect(proposed[0]).toMatchObject({ sessionHeader, spec: { opcode: Opcode.refuse }, slot: slot(1) });
   proposed[0]!.complete(REFUSAL);
   proposed[0]!.returnToSender!();
   expect(done.slice(1)).toEqual(["forwarded MISCONF", "forwarded given back"]);

@@ -1,12 +1,12 @@
 import {
   COORDINATED_MS_MAX,
+  coverageProbe,
   type GroupId,
   LEADER_CHANGE_MS,
   LEADERLESS_HOLD_MS,
   LEVEL_3,
   LEVEL_NEWEST,
   META_GROUP,
-  mark,
   SherdError,
   WAITING_BYTES_MAX,
   WAITING_REQUESTS_MAX,
@@ -14,11 +14,11 @@ import {
 import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../../execution/commands/index.ts";
 import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, membersOf } from "../cluster/index.ts";
-import type { Replica, Request, Rerouted } from "../replica/index.ts";
+import type { PendingRequest, Replica, Request } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardedRequest, Refusal } from "./forward-in.ts";
-import type { ForwardOut } from "./forward-out.ts";
+import type { Forwarder } from "./forward-out.ts";
 import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 
@@ -49,7 +49,7 @@ type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
  * - `nextWrite`: a `write` that arrives while earlier writes are still in flight in this node's session with the shard.
  * - `unordered`: a request whose order this node does not have to keep.
  */
-type Kind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
+type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
 
 /**
  * Where a request goes:
@@ -63,7 +63,7 @@ type Kind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
  */
 type Route = "local" | "localStale" | "remote" | "session" | "return" | "fail" | "wait";
 
-const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
+const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>> = {
   forwarded: { leader: "local", inDoubt: "return", follower: "return", unavailable: "return", absent: "return" },
   staleRead: { leader: "local", inDoubt: "localStale", follower: "localStale", unavailable: "fail", absent: "remote" },
   // Writes whose outcome is unknown may have to be sent again, and a new write must not overtake them.
@@ -82,19 +82,19 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 export class Router {
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: Pick<ArrivalClock, "nowMs">;
-  readonly #out: Pick<ForwardOut, "busy" | "full" | "write" | "read">;
-  readonly #queues: Map<GroupId, Rerouted[]> = new Map();
+  readonly #forwarder: Pick<Forwarder, "busy" | "full" | "write" | "read">;
+  readonly #queues: Map<GroupId, PendingRequest[]> = new Map();
   #waiting = 0;
   #waitingBytes = 0;
 
   constructor(
     dependencies: RoutingDependencies,
     arrivals: Pick<ArrivalClock, "nowMs">,
-    out: Pick<ForwardOut, "busy" | "full" | "write" | "read">,
+    forwarder: Pick<Forwarder, "busy" | "full" | "write" | "read">,
   ) {
     this.#dependencies = dependencies;
     this.#arrivals = arrivals;
-    this.#out = out;
+    this.#forwarder = forwarder;
   }
 
   get waiting(): number {
@@ -118,13 +118,13 @@ export class Router {
    * the queue, because the queued requests may be waiting for this write to complete. The session's sequence numbers
    * keep the write in order.
    */
-  routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+  routeSelfForwarded(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
   }
 
   /** Puts requests back at the front of the queue. They must have had no effect so far. */
-  requeue(group: GroupId, items: readonly Rerouted[]): void {
-    const again: Rerouted[] = [];
+  requeue(group: GroupId, items: readonly PendingRequest[]): void {
+    const again: PendingRequest[] = [];
     for (const item of items) {
       if (item.request.returnToSender !== undefined) item.request.returnToSender();
       else {
@@ -135,7 +135,7 @@ export class Router {
     if (again.length === 0) return;
     const queue = this.#queues.get(group) ?? [];
     this.#queues.delete(group);
-    for (const item of queue) this.#count(item, -1);
+    for (const item of queue) this.#countWaiting(item, -1);
     this.#push(group, again.concat(queue));
   }
 
@@ -149,7 +149,7 @@ export class Router {
     let done = 0;
     for (const item of queue) {
       if (!this.#dispatch(group, item.request, item.args, item.arrivedMs)) break;
-      this.#count(item, -1);
+      this.#countWaiting(item, -1);
       done += 1;
     }
     if (done === queue.length) this.#queues.delete(group);
@@ -173,28 +173,28 @@ export class Router {
       const kept = queue.filter((item) => item.arrivedMs > limit);
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
-      mark("router: no leader for too long");
+      coverageProbe("router: no leader for too long");
       const error = hasLeader ? NO_ROOM : noLeaderError(map.current, group);
       for (const item of expired) {
-        this.#count(item, -1);
+        this.#countWaiting(item, -1);
         refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : error);
       }
     }
   }
 
-  #isTooNew(group: GroupId, { request, args }: Rerouted): boolean {
+  #isTooNew(group: GroupId, { request, args }: PendingRequest): boolean {
     const replica = this.#dependencies.replicas.get(group);
     return replica?.leads === true && replica.requests.accepts && isTooNew(replica, request, args);
   }
 
-  #push(group: GroupId, items: readonly Rerouted[]): void {
+  #push(group: GroupId, items: readonly PendingRequest[]): void {
     const queue = this.#queues.get(group);
     if (queue === undefined) this.#queues.set(group, [...items]);
     else queue.push(...items);
-    for (const item of items) this.#count(item, 1);
+    for (const item of items) this.#countWaiting(item, 1);
   }
 
-  #count(item: Rerouted, sign: 1 | -1): void {
+  #countWaiting(item: PendingRequest, sign: 1 | -1): void {
     this.#waiting += sign;
     this.#waitingBytes += sign * countedBytesOf(item.args, this.#dependencies.largeRequests);
   }
@@ -214,8 +214,8 @@ export class Router {
       case "remote":
         return this.#sendToLeader(group, request, args, arrivedMs);
       case "session":
-        if (this.#out.full) return false;
-        this.#out.write(group, request, args, arrivedMs);
+        if (this.#forwarder.full) return false;
+        this.#forwarder.write(group, request, args, arrivedMs);
         return true;
       case "return":
         request.returnToSender?.();
@@ -224,7 +224,7 @@ export class Router {
         refuse(request, unavailableReply(replica as Replica));
         return true;
       case "wait":
-        if (role === "inDoubt") mark("router: waits for writes in doubt");
+        if (role === "inDoubt") coverageProbe("router: waits for writes in doubt");
         return false;
     }
   }
@@ -237,15 +237,16 @@ export class Router {
     return replica.serves ? "follower" : "absent";
   }
 
-  #kindOf(group: GroupId, request: Request): Kind {
+  #kindOf(group: GroupId, request: Request): RequestKind {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
       return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
     // A client that follows redirections, or has its own session, is responsible for the order of its writes.
     const isRedirected = request.redirect && this.#ownsKeys(group);
-    if (isRedirected || request.origin !== undefined || isFromCoordinator(request.spec.opcode)) return "unordered";
-    if (!this.#out.busy(group)) return "write";
-    mark("router: write stays in the session");
+    if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
+      return "unordered";
+    if (!this.#forwarder.busy(group)) return "write";
+    coverageProbe("router: write stays in the session");
     return "nextWrite";
   }
 
@@ -283,9 +284,9 @@ export class Router {
    * because the session's sequence numbers must not have gaps (see `Refusal`). Otherwise the error is sent at once.
    */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
-    if (request.origin === undefined) return request.complete(error);
+    if (request.sessionHeader === undefined) return request.complete(error);
     const { coordinator } = this.#dependencies;
-    const refusal = new Refusal(request, request.origin, error);
+    const refusal = new Refusal(request, request.sessionHeader, error);
     if (coordinator.handles(replica.group, refusal)) coordinator.submit(refusal, refusal.args, arrivedMs);
     else replica.requests.submitWrite(refusal, refusal.args);
   }
@@ -300,14 +301,14 @@ export class Router {
       return true;
     }
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
-    if (this.#out.full && !isCoordinatorMessage) return false;
+    if (this.#forwarder.full && !isCoordinatorMessage) return false;
     // How a client's session is encoded depends on the leader's version.
-    if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
+    if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // Some writes need no session of this node, because repeating them is harmless. These are writes to the meta group
     // (which replicates the cluster map), messages from the coordinator, and writes in a client's own session.
-    const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.origin !== undefined;
-    if (!isIdempotent && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
-    else this.#out.read(group, node, request, args, arrivedMs);
+    const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.sessionHeader !== undefined;
+    if (!isIdempotent && request.spec.flags.includes("write")) this.#forwarder.write(group, request, args, arrivedMs);
+    else this.#forwarder.read(group, node, request, args, arrivedMs);
     return true;
   }
 }
@@ -326,8 +327,8 @@ const isTooNew = ({ stateMachine }: Replica, { spec, slot }: Request, args: read
  * Whether a write in a client's session must wait because the leader's format level may be outdated. The encoding of
  * such a write depends on the level, and a new leader may not have applied the entry that raised the level.
  */
-const mayNotKnowLevel = ({ stateMachine, term }: Replica, { origin }: Request): boolean =>
-  stateMachine.level < LEVEL_3 && origin?.isFromClient === true && stateMachine.applied.term !== term;
+const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Request): boolean =>
+  stateMachine.level < LEVEL_3 && sessionHeader?.isFromClient === true && stateMachine.applied.term !== term;
 
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 

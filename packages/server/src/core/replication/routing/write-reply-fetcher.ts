@@ -1,8 +1,8 @@
-import { type GroupId, mark, slot } from "../../base/index.ts";
+import { coverageProbe, type GroupId, slot } from "../../base/index.ts";
 import { type CommandSpec, errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { encodeSessionNumber, RELEASE_REPLY, TAKE_REPLY } from "../../execution/state-machine/index.ts";
 import type { Request } from "../replica/index.ts";
-import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
+import type { ReplyOffer, ReplyReceiver } from "./reply-receiver.ts";
 
 /** How often a reply is requested from the shard again after its transfer has failed. */
 const ATTEMPTS_MAX = 3;
@@ -56,7 +56,7 @@ export class WriteReplyFetcher {
   }
 
   /** Completes the write's request with the offered reply. */
-  fetch(write: KeptWrite, offer: Offer): void {
+  fetch(write: KeptWrite, offer: ReplyOffer): void {
     this.#receiver.fetch(offer, "write", (reply) => {
       if (reply === undefined) return this.#takeAgain(write);
       this.release(write);
@@ -84,7 +84,7 @@ export class WriteReplyFetcher {
       this.release(write);
       return request.complete(REPLY_LOST);
     }
-    mark("forward: large reply taken again");
+    coverageProbe("forward: large reply taken again");
     // An error must not tell the client that its write had no effect.
     const complete = (reply: Reply): void => request.complete(reply.type === "error" ? REPLY_LOST : reply);
     this.#operations.push([group, new ReplyOperation(TAKE_REPLY, write, failures, complete)]);

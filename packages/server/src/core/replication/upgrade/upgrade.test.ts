@@ -76,7 +76,7 @@ function talk(...sides: Side[]): void {
     for (const to of sides) {
       if (from === to) continue;
       to.up.add(idOf(from.name));
-      to.upgrade.heard(idOf(from.name), from.upgrade.levels);
+      to.upgrade.onReport(idOf(from.name), from.upgrade.levels);
     }
   }
   for (const side of sides) side.upgrade.tick();
@@ -128,7 +128,7 @@ test("the upgrade cannot be finished while a node is old or down, or a shard has
   expect(a.finish()).toBe("b cannot be reached: start it, or, if it will never come back, add --without b");
   a.up.add(idOf("b"));
   expect(a.finish()).toBe("b has only just connected: try again");
-  a.upgrade.heard(idOf("b"), undefined);
+  a.upgrade.onReport(idOf("b"), undefined);
   expect(a.finish("c")).toBe("b runs an older version of sherd: restart it with this version");
   talk(a, b);
   expect(a.finish("d")).toBe("no node of the cluster is called d");
@@ -145,7 +145,7 @@ test("the upgrade waits neither for a node declared dead nor for the node that r
   expect(b.finish("c")).toBeUndefined();
   talk(a, b);
   const later = new Side("a", a.marks.at(-1) as LevelMarks);
-  later.upgrade.heard(idOf("b"), b.upgrade.levels);
+  later.upgrade.onReport(idOf("b"), b.upgrade.levels);
   later.upgrade.tick();
   expect(later.raised).toHaveLength(GROUPS.length);
   // Finishing is idempotent, even if the node that was declared dead has returned.
@@ -189,7 +189,7 @@ test("during an upgrade, each obstacle is reported in order", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
   talk(a, b);
   a.up.add(idOf("c"));
-  a.upgrade.heard(idOf("c"), undefined);
+  a.upgrade.onReport(idOf("c"), undefined);
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^c runs an older version/);
   a.up.delete(idOf("c"));
   a.upgrade.linkDown(idOf("c"));

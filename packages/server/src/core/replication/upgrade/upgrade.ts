@@ -1,11 +1,11 @@
 import {
   ByteWriter,
+  coverageProbe,
   type GroupId,
   LEVEL_1,
   LEVEL_3,
   type Level,
   META_GROUP,
-  mark,
   type NodeId,
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
@@ -23,7 +23,7 @@ export interface UpgradeDependencies {
 }
 
 /** A node that has been unreachable for this long counts as down. Before that, it may only be starting. */
-const AWAY_MS = 3_000;
+const MISSING_AFTER_MS = 3_000;
 
 /**
  * Raises the format levels of the groups once every node in the cluster supports the new level.
@@ -40,21 +40,21 @@ const AWAY_MS = 3_000;
  * it (`transport/levels.ts`). If it returns with this version, it marks its directory before it receives any message.
  */
 export class Upgrade {
-  readonly #at: UpgradeDependencies;
+  readonly #deps: UpgradeDependencies;
   readonly #directory: DirectoryLevels;
   /** The levels that each node last reported. The value is undefined for a running node that predates format levels. */
-  readonly #said: Map<NodeId, NodeLevels | undefined> = new Map();
+  readonly #reported: Map<NodeId, NodeLevels | undefined> = new Map();
   /** Replicas that have proposed a higher level and do not know the outcome yet. */
   readonly #proposed: Set<Replica> = new Set();
   readonly #startedMs: number;
   #hashSeeds: readonly [number, number];
   /** When the link to each previously connected node last went down. */
-  readonly #missedMs: Map<NodeId, number> = new Map();
+  readonly #linkDownAtMs: Map<NodeId, number> = new Map();
 
-  constructor(at: UpgradeDependencies, directory: DirectoryLevels) {
-    this.#at = at;
+  constructor(deps: UpgradeDependencies, directory: DirectoryLevels) {
+    this.#deps = deps;
     this.#directory = directory;
-    this.#startedMs = at.env.monotonicMs();
+    this.#startedMs = deps.env.monotonicMs();
     this.#hashSeeds = this.#drawSeeds();
   }
 
@@ -75,13 +75,13 @@ export class Upgrade {
 
   #inForce(): Level {
     let level = LEVEL_1;
-    for (const { stateMachine } of this.#at.replicas.values()) level = Math.max(level, stateMachine.level);
+    for (const { stateMachine } of this.#deps.replicas.values()) level = Math.max(level, stateMachine.level);
     return level;
   }
 
   /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
   levelOf(node: NodeId): Level | undefined {
-    if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_1;
+    if (this.#reported.has(node)) return this.#reported.get(node)?.newest ?? LEVEL_1;
     const { newest, marks } = this.#directory;
     // Nodes below `least` are refused when they connect.
     return marks.least >= newest ? newest : undefined;
@@ -89,12 +89,12 @@ export class Upgrade {
 
   /** True if this node's directory and those of all nodes that have reported were created at this level or later. */
   areAllCreatedAt(level: Level): boolean {
-    return [this.#directory.marks, ...this.#said.values()].every((marks) => (marks?.created ?? LEVEL_1) >= level);
+    return [this.#directory.marks, ...this.#reported.values()].every((marks) => (marks?.created ?? LEVEL_1) >= level);
   }
 
-  heard(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
+  onReport(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
     if (hashSeeds !== undefined && hashSeeds[0] < this.#hashSeeds[0]) this.#hashSeeds = hashSeeds;
-    this.#said.set(from, levels);
+    this.#reported.set(from, levels);
     if (levels !== undefined) this.#directory.raise(levels.least, levels.without);
   }
 
@@ -103,9 +103,9 @@ export class Upgrade {
    * newest level.
    */
   linkDown(node: NodeId): void {
-    this.#missedMs.set(node, this.#at.env.monotonicMs());
-    const said = this.#said.get(node);
-    if (said === undefined || said.marked < this.#directory.newest) this.#said.delete(node);
+    this.#linkDownAtMs.set(node, this.#deps.env.monotonicMs());
+    const reported = this.#reported.get(node);
+    if (reported === undefined || reported.marked < this.#directory.newest) this.#reported.delete(node);
   }
 
   /**
@@ -113,14 +113,14 @@ export class Upgrade {
    * the reason if the upgrade cannot be finished, or undefined if it now completes on its own.
    */
   finish(without: readonly string[], leaders: { leaderOf(group: GroupId): unknown }): string | undefined {
-    const { self } = this.#at;
-    const { nodes, shards } = this.#at.map.current;
+    const { self } = this.#deps;
+    const { nodes, shards } = this.#deps.map.current;
     const dead = [...nodes.values()].filter(({ name }) => without.includes(name));
     const stranger = without.find((name) => !dead.some((node) => node.name === name));
     if (stranger !== undefined) return `no node of the cluster is called ${stranger}`;
     // Once the level is in effect in one group, the upgrade completes on its own, even if nodes are down.
     if (this.#inForce() >= this.#directory.newest) return undefined;
-    const alive = dead.find(({ id }) => id === self || this.#at.links.isUp(id));
+    const alive = dead.find(({ id }) => id === self || this.#deps.links.isUp(id));
     if (alive !== undefined) return `${alive.name} runs, so it is not dead: leave out --without ${alive.name}`;
     for (const node of nodes.values()) {
       const problem = node.id === self || dead.includes(node) ? undefined : this.#problemOf(node);
@@ -138,12 +138,12 @@ export class Upgrade {
 
   /** Returns the reason why the given node prevents finishing the upgrade, if it does. */
   #problemOf({ id, name }: NodeInfo): string | undefined {
-    if (!this.#at.links.isUp(id)) {
+    if (!this.#deps.links.isUp(id)) {
       if (this.#isDeclaredDead(id, this.#directory.newest)) return undefined;
       return `${name} cannot be reached: start it, or, if it will never come back, add --without ${name}`;
     }
-    if (!this.#said.has(id)) return `${name} has only just connected: try again`;
-    const newest = this.#said.get(id)?.newest ?? LEVEL_1;
+    if (!this.#reported.has(id)) return `${name} has only just connected: try again`;
+    const newest = this.#reported.get(id)?.newest ?? LEVEL_1;
     if (newest >= this.#directory.newest) return undefined;
     return `${name} runs an older version of sherd: restart it with this version`;
   }
@@ -153,36 +153,37 @@ export class Upgrade {
    * the level is about to be raised, as in a new cluster.
    */
   obstacleTo(level: Level): string | undefined {
-    const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
-    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_1) < level);
+    const others = [...this.#deps.map.current.nodes.values()].filter(({ id }) => id !== this.#deps.self);
+    const old = others.find(({ id }) => this.#reported.has(id) && (this.#reported.get(id)?.newest ?? LEVEL_1) < level);
     if (old !== undefined) {
       return `${old.name} runs an older version of sherd: restart it with this version, then run \`sherd cluster upgrade --finish\``;
     }
-    const away = others.find(({ id }) => this.#isAway(id) && !this.#isDeclaredDead(id, level));
-    if (away !== undefined) {
-      const { name } = away;
+    const missing = others.find(({ id }) => this.#isMissing(id) && !this.#isDeclaredDead(id, level));
+    if (missing !== undefined) {
+      const { name } = missing;
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
-    const isMarked = (id: NodeId): boolean => !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_1) >= level;
+    const isMarked = (id: NodeId): boolean =>
+      !this.#reported.has(id) || (this.#reported.get(id)?.marked ?? LEVEL_1) >= level;
     if (this.#directory.marks.marked >= level && others.every(({ id }) => isMarked(id))) return undefined;
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }
 
   /** True if the node is down and the version that it will return with is unknown. */
-  #isAway(node: NodeId): boolean {
-    if (this.#at.links.isUp(node) || this.#said.has(node)) return false;
-    return this.#at.env.monotonicMs() - (this.#missedMs.get(node) ?? this.#startedMs) >= AWAY_MS;
+  #isMissing(node: NodeId): boolean {
+    if (this.#deps.links.isUp(node) || this.#reported.has(node)) return false;
+    return this.#deps.env.monotonicMs() - (this.#linkDownAtMs.get(node) ?? this.#startedMs) >= MISSING_AFTER_MS;
   }
 
   #isDeclaredDead(node: NodeId, level: Level): boolean {
-    return this.#leftOutUpTo() >= level && this.#directory.marks.without.includes(node);
+    return this.#highestLevelIgnoringDead() >= level && this.#directory.marks.without.includes(node);
   }
 
   /**
    * The highest level that does not wait for the nodes in `without`. `--without` holds for one upgrade only, because
    * the node may have come back since. Before the first upgrade, they are the nodes that missed the bootstrap.
    */
-  #leftOutUpTo(): Level {
+  #highestLevelIgnoringDead(): Level {
     const { least, marked } = this.#directory.marks;
     return least === LEVEL_1 ? marked : least;
   }
@@ -194,30 +195,33 @@ export class Upgrade {
     // A directory that was created at this level learns from its groups that the level is in effect.
     if (inForce > directory.marks.least) directory.raise(inForce, []);
     let agreed: Level | undefined;
-    for (const replica of this.#at.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
-      agreed ??= Math.max(this.#agreed(), inForce);
+      agreed ??= Math.max(this.#agreedLevel(), inForce);
       if (replica.stateMachine.level < agreed) this.#raise(replica, agreed);
     }
   }
 
   /** Returns the highest level that all directories are marked with, or that has taken effect in some group. */
-  #agreed(): Level {
-    const { self } = this.#at;
+  #agreedLevel(): Level {
+    const { self } = this.#deps;
     const { newest, marks } = this.#directory;
     let marked = newest;
     let inForce = LEVEL_1;
-    for (const node of this.#at.map.current.nodes.keys()) {
-      const said = node === self ? { ...marks, inForce: LEVEL_1 } : this.#said.get(node);
-      inForce = Math.max(inForce, said?.inForce ?? LEVEL_1);
-      const isLeftOut = marks.without.includes(node) && !this.#at.links.isUp(node);
-      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_1, isLeftOut ? this.#leftOutUpTo() : LEVEL_1));
+    for (const node of this.#deps.map.current.nodes.keys()) {
+      const reported = node === self ? { ...marks, inForce: LEVEL_1 } : this.#reported.get(node);
+      inForce = Math.max(inForce, reported?.inForce ?? LEVEL_1);
+      const isLeftOut = marks.without.includes(node) && !this.#deps.links.isUp(node);
+      marked = Math.min(
+        marked,
+        Math.max(reported?.marked ?? LEVEL_1, isLeftOut ? this.#highestLevelIgnoringDead() : LEVEL_1),
+      );
     }
     return Math.min(newest, Math.max(marked, inForce));
   }
 
   #drawSeeds(): readonly [number, number] {
-    return [this.#at.env.random32() >>> 0, this.#at.env.random32() >>> 0];
+    return [this.#deps.env.random32() >>> 0, this.#deps.env.random32() >>> 0];
   }
 
   /** At level 2 each shard has seeds of its own, as in release 0.2.0. */
@@ -229,7 +233,7 @@ export class Upgrade {
 
   #raise(replica: Replica, level: Level): void {
     if (this.#proposed.has(replica) || !replica.requests.accepts) return;
-    mark("upgrade: a level is raised");
+    coverageProbe("upgrade: a level is raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
     const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () =>

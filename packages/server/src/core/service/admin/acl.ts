@@ -61,9 +61,9 @@ const BITS_PER_HEX_DIGIT = 4;
 const LOG_COUNT_DEFAULT = 10;
 
 function change(node: NodeApi, make: ChangeUsers, done: () => Reply): AsyncReply {
-  const later = new AsyncReply();
-  node.changeUsers(make, (reply) => later.complete(reply === OK ? done() : reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  node.changeUsers(make, (reply) => asyncReply.complete(reply === OK ? done() : reply));
+  return asyncReply;
 }
 
 const TOO_MANY_RULES = err(`the rules in ACL SETUSER exceed the limit of ${USER_RULES_BYTES_MAX} bytes per user`);

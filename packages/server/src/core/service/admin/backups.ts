@@ -13,7 +13,7 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../execution/commands/index.ts";
-import { snapshotHandlers } from "../keyspace/index.ts";
+import { clusterSnapshotHandlers } from "../keyspace/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 /** The time of a backup may be this far ahead of the node's clock. A later one would hide missing backups. */
@@ -30,9 +30,9 @@ function lastBackup({ node, serverInfo }: AdminSources, [time, ...rest]: readonl
   const atMs = word(time) === "now" ? nowMs : parseInt64(time);
   if (atMs === undefined || atMs < 0) return NOT_AN_INTEGER;
   if (atMs > nowMs + CLOCK_AHEAD_MS_MAX) return IN_FUTURE;
-  const later = new AsyncReply();
-  node.recordBackup(Number(atMs), (reply) => later.complete(reply === OK ? recorded() : reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  node.recordBackup(Number(atMs), (reply) => asyncReply.complete(reply === OK ? recorded() : reply));
+  return asyncReply;
 }
 
 /** The command names no keys, so the ACL's key patterns would not restrict it. */
@@ -45,7 +45,7 @@ const forAllKeys =
 
 /** The commands with which `sherd export` and `sherd backup` read a cluster snapshot, and report a finished backup. */
 export function backupHandlers(sources: AdminSources): NodeHandlers<Caller> {
-  const snapshots = snapshotHandlers(sources.node, (count) => sources.serverInfo.secrets.randomBytes(count));
+  const snapshots = clusterSnapshotHandlers(sources.node, (count) => sources.serverInfo.secrets.randomBytes(count));
   return {
     ...Object.fromEntries(Object.entries(snapshots).map(([name, handler]) => [name, forAllKeys(handler)])),
     "sherd.lastbackup": (args) => lastBackup(sources, args),

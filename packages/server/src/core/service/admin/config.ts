@@ -52,9 +52,9 @@ function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources
     return OK;
   };
   if (change.cluster === undefined) return applyLocally();
-  const later = new AsyncReply();
-  node.changeSettings(change.cluster, (reply) => later.complete(reply === OK ? applyLocally() : reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  node.changeSettings(change.cluster, (reply) => asyncReply.complete(reply === OK ? applyLocally() : reply));
+  return asyncReply;
 }
 
 export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({

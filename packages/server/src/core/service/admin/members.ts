@@ -14,9 +14,9 @@ const textOf = (name: Uint8Array | undefined): string =>
   utf8((name ?? new Uint8Array(0)).subarray(0, NODE_NAME_BYTES_MAX));
 
 function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): AsyncReply {
-  const later = new AsyncReply();
-  node.changeMembers(make, (reply) => later.complete(reply === OK ? done : reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  node.changeMembers(make, (reply) => asyncReply.complete(reply === OK ? done : reply));
+  return asyncReply;
 }
 
 function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {

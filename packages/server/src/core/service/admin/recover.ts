@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type ClusterMap, decodeMap } from "../../replication/cluster/index.ts";
-import { decodeFreeze, encodeSurvey } from "../../replication/recovery/index.ts";
+import { decodeFreezeOrder, encodeSurvey } from "../../replication/recovery/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 const USAGE = err("expected SURVEY, FREEZE order, APPLY map or CANCEL; use `sherd cluster recover`");
@@ -45,7 +45,7 @@ function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]
     return step === "cancel" ? replyOf(recovery.cancel()) : USAGE;
   }
   if (rest.length > 0) return USAGE;
-  const freeze = step === "freeze" ? decodeFreeze(argument) : undefined;
+  const freeze = step === "freeze" ? decodeFreezeOrder(argument) : undefined;
   if (freeze !== undefined) return replyOf(recovery.freeze(freeze));
   return step === "apply" ? apply(node, argument) : USAGE;
 }
@@ -59,5 +59,5 @@ function mayChangeUsers(user: User | undefined): boolean {
 /** The steps of `sherd cluster recover`. Each concerns only this node, so none needs a quorum. */
 export const recoverHandlers = ({ node, access }: AdminSources): NodeHandlers<Caller> => ({
   "cluster|recover": (args, { user }) =>
-    mayChangeUsers(user ?? access.lastInitial) ? recover(node, args) : NEEDS_SETUSER,
+    mayChangeUsers(user ?? access.lastKnownAnonymousUser) ? recover(node, args) : NEEDS_SETUSER,
 });

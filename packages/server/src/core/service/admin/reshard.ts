@@ -52,13 +52,13 @@ const movesReply = (moves: readonly SlotMove[]): Reply =>
 function start(node: NodeApi, order: ReshardOrder, rest: readonly Uint8Array[]): Reply | AsyncReply {
   const options = parseOptions(rest);
   if ("type" in options) return options;
-  const later = new AsyncReply();
-  submit(node, order, options, later);
-  return later;
+  const asyncReply = new AsyncReply();
+  submit(node, order, options, asyncReply);
+  return asyncReply;
 }
 
-function submit(node: NodeApi, order: ReshardOrder, options: Options, later: AsyncReply): void {
-  node.reshard({ order, ...options }, (reply, moves) => later.complete(reply === OK ? movesReply(moves) : reply));
+function submit(node: NodeApi, order: ReshardOrder, options: Options, asyncReply: AsyncReply): void {
+  node.reshard({ order, ...options }, (reply, moves) => asyncReply.complete(reply === OK ? movesReply(moves) : reply));
 }
 
 /** What a rebalance can even out. Below `totalMin` for the whole cluster, the differences between slots are mostly noise. */
@@ -86,20 +86,20 @@ function rebalance(node: NodeApi, args: readonly Uint8Array[]): Reply | AsyncRep
   const options = parseOptions(args.slice(hasMeasure ? 2 : 0));
   if ("type" in options) return options;
   const measures = hasMeasure ? [MEASURES[by]] : Object.values(MEASURES);
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   collectSlotStats(node, false, ALL_SLOTS, (slots) => {
-    if ("type" in slots) later.complete(slots);
-    else submit(node, { kind: "rebalance", weights: weightsOf(slots, measures) }, options, later);
+    if ("type" in slots) asyncReply.complete(slots);
+    else submit(node, { kind: "rebalance", weights: weightsOf(slots, measures) }, options, asyncReply);
   });
-  return later;
+  return asyncReply;
 }
 
 /** The commands that move slots between shards, which `sherd cluster` sends. The slots then move in the background. */
 export const reshardHandlers = (node: NodeApi): NodeHandlers<unknown> => ({
   "cluster|cancel-reshard": () => {
-    const later = new AsyncReply();
-    node.cancelReshard((reply) => later.complete(reply));
-    return later;
+    const asyncReply = new AsyncReply();
+    node.cancelReshard((reply) => asyncReply.complete(reply));
+    return asyncReply;
   },
   "cluster|move-slots": (args) => {
     const [from, to, group] = args.slice(0, 3).map(numberOf);

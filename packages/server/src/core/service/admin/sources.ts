@@ -28,7 +28,7 @@ export interface ServerInfo {
   memory(): { readonly residentBytes: number; readonly heapBytes: number };
   /** The total memory of the host. */
   readonly memoryBytes: number;
-  /** The node's memory budget. Defaults to ROOMY_MEMORY_BUDGET. */
+  /** The node's memory budget. Defaults to LARGE_MEMORY_BUDGET. */
   readonly budget?: MemoryBudget;
   /** Its fields change while the node runs. It is undefined where nothing enforces the budget, as in the simulator. */
   readonly budgetUse?: BudgetUse;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isInAnySlots } from "../../base/index.ts";
+import { hasMultiSlotFlag } from "../../base/index.ts";
 import { errorReply, type Reply } from "../../execution/commands/index.ts";
 import type { FakeClient, Shown } from "./testing/fake-client.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
@@ -42,7 +42,7 @@ test("the keys of several WATCHes are each looked up in their own slot", () => {
   const { client, node } = world();
   const said: boolean[] = [];
   node.reply = ({ spec, slot }) => {
-    if (spec.name === "exec") said.push(isInAnySlots(slot));
+    if (spec.name === "exec") said.push(hasMultiSlotFlag(slot));
     return undefined;
   };
   for (const keys of [["foo"], ["foo", "bar"]]) {
@@ -69,7 +69,7 @@ test("each shard is told when its part of a command has keys in several slots", 
   const { client, node } = two();
   const said: boolean[] = [];
   node.reply = ({ slot }) => {
-    said.push(isInAnySlots(slot));
+    said.push(hasMultiSlotFlag(slot));
     return undefined;
   };
   client.ask("MSET", "foo", "1", "bar", "2", "a", "3");

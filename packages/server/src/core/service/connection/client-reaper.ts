@@ -1,4 +1,4 @@
-import { UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../../base/index.ts";
+import { PARTIAL_COMMAND_CHECK_MS, PARTIAL_COMMAND_GROWTH_BYTES_MIN } from "../../base/index.ts";
 import { Rates } from "./rates.ts";
 import { StalledClients } from "./stalled-clients.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -92,7 +92,7 @@ export class ClientReaper {
     if (this.#shared.settings.timeoutSeconds > 0) this.#closeIdle(nowMs);
     if (this.isUnderPressure) this.#closeUnauthenticated();
     if (this.#isInputScarce) this.#evictTransactions();
-    if (nowMs - this.#slowCheckedMs < UNFINISHED_CHECK_MS) return;
+    if (nowMs - this.#slowCheckedMs < PARTIAL_COMMAND_CHECK_MS) return;
     this.#slowCheckedMs = nowMs;
     this.#closeSlow();
   }
@@ -135,7 +135,7 @@ export class ClientReaper {
   #closeIdle(nowMs: number): void {
     const oldestMs = nowMs - this.#shared.settings.timeoutSeconds * 1000;
     for (const client of this.#shared.all) {
-      if (client.activeMs > oldestMs || client.busy || client.isListening) continue;
+      if (client.activeMs > oldestMs || client.hasPendingCommands || client.isListening) continue;
       this.closedIdle += 1;
       client.kill();
     }
@@ -157,7 +157,7 @@ export class ClientReaper {
   #evictTransactions(): void {
     const all = Array.from(this.#shared.all, (client) => ({
       client,
-      bytes: client.load.transactionBytes,
+      bytes: client.usage.transactionBytes,
     }));
     all.sort((left, right) => right.bytes - left.bytes);
     for (const { client, bytes } of all) {
@@ -172,10 +172,10 @@ export class ClientReaper {
     this.#unfinished.clear();
     if (!this.isUnderPressure) return;
     for (const client of this.#shared.all) {
-      if (client.busy || !client.hasPartialInput) continue;
+      if (client.hasPendingCommands || !client.hasPartialInput) continue;
       const { commands, inputBytes } = client;
       const then = before.get(client);
-      if (then?.commands === commands && inputBytes - then.inputBytes < UNFINISHED_BYTES_MIN) {
+      if (then?.commands === commands && inputBytes - then.inputBytes < PARTIAL_COMMAND_GROWTH_BYTES_MIN) {
         this.closedSlow += 1;
         client.kill();
       } else {
@@ -191,6 +191,6 @@ export class ClientReaper {
   }
 
   get #isInputScarce(): boolean {
-    return this.#shared.input.takenBytes >= this.#shared.input.bytesMax * SCARCITY_THRESHOLD;
+    return this.#shared.input.reservedBytes >= this.#shared.input.bytesMax * SCARCITY_THRESHOLD;
   }
 }

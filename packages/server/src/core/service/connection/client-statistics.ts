@@ -41,7 +41,7 @@ export class ClientStatisticsView implements ClientStatisticsSource {
   }
 
   get unfinishedInputBytes(): number {
-    return this.#shared.input.takenBytes;
+    return this.#shared.input.reservedBytes;
   }
 
   get backlogBytes(): number {
@@ -90,12 +90,12 @@ export class ClientStatisticsView implements ClientStatisticsSource {
 
   buffers(): ClientBuffers {
     let [largestInputBytes, largestOutputBytes, totalBytes] = [0, 0, 0];
-    for (const { load, socket } of this.#shared.all) {
-      const outputBytes = load.outputBytes + load.waitingBytes + socket.pendingBytes;
-      largestInputBytes = Math.max(largestInputBytes, load.bufferedBytes);
+    for (const { usage, socket } of this.#shared.all) {
+      const outputBytes = usage.outputBytes + usage.waitingBytes + socket.pendingBytes;
+      largestInputBytes = Math.max(largestInputBytes, usage.bufferedBytes);
       largestOutputBytes = Math.max(largestOutputBytes, outputBytes);
-      totalBytes += load.bufferedBytes + load.spareBytes + load.transactionBytes;
-      totalBytes += load.outputCapacityBytes + load.waitingBytes + socket.pendingBytes;
+      totalBytes += usage.bufferedBytes + usage.spareBytes + usage.transactionBytes;
+      totalBytes += usage.outputCapacityBytes + usage.waitingBytes + socket.pendingBytes;
     }
     return { largestInputBytes, largestOutputBytes, totalBytes };
   }

@@ -19,24 +19,30 @@ import {
   wrongArity,
 } from "../../execution/commands/index.ts";
 import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
-import type { CommandOrigin } from "../../execution/state-machine/index.ts";
+import type { SessionHeader } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { Coordinated, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import { CoordinatorRoute, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { LargeCommands } from "./large-commands.ts";
 import {
+  checkPermission,
   concernsKeys,
   discardedBecauseOf,
   LOADING,
   NO_DATABASE_SELECTED,
   parseDatabase,
-  refusalOf,
-  requestRefusalOf,
+  recheckPermission,
   unknownCommandError,
 } from "./refusals/index.ts";
 import type { RequestSender } from "./request-sender.ts";
-import { COORDINATOR, DeferredReply, InFlightRequest, type ReplyQueue, RewrittenRequest } from "./requests/index.ts";
-import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
+import {
+  COORDINATOR,
+  InFlightRequest,
+  PendingLocalCommand,
+  type ReplyQueue,
+  RewrittenRequest,
+} from "./requests/index.ts";
+import { NOT_ALLOWED_IN_ONCE, parseOnceArguments, shardSessionCommand } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
 
@@ -56,7 +62,7 @@ export const CONNECTIONS_INFLIGHT_MAX = 8_192;
  */
 const ONCE_ARGS = 4;
 
-const isCaching = ([subcommand]: readonly Uint8Array[]): boolean =>
+const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
   subcommand !== undefined && word(subcommand) === "caching";
 
 /** A local command, which this node answers without a shard. It waits until all earlier commands have their replies. */
@@ -64,7 +70,7 @@ interface HeldLocal {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   /** The session and sequence number of an EXEC that is wrapped in SHERD.ONCE. */
-  readonly origin: CommandOrigin | undefined;
+  readonly sessionHeader: SessionHeader | undefined;
 }
 
 /**
@@ -91,17 +97,17 @@ export class CommandIntake {
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
   readonly #sender: RequestSender;
-  readonly #large: LargeCommands;
+  readonly #largeCommands: LargeCommands;
   /** The oldest command that has not started. */
   #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
-  #heldFor: User | undefined;
+  #userOfHeld: User | undefined;
   /** The version of the cluster map (the list of nodes and shards) that the client is assumed to know. */
-  #mapVersion: number;
+  #clientMapVersion: number;
   /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
-  #deferred: DeferredReply | undefined;
+  #pendingLocal: PendingLocalCommand | undefined;
   /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
-  #selecting: ExecRequest | undefined;
+  #execWithSelect: ExecRequest | undefined;
   /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
@@ -115,12 +121,12 @@ export class CommandIntake {
     this.#shared = shared;
     this.#localCommands = localCommands;
     this.#node = shared.node;
-    this.#mapVersion = shared.node.map.version;
+    this.#clientMapVersion = shared.node.map.version;
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
     this.#replies = client.replies;
     this.#sender = sender;
-    this.#large = new LargeCommands(client, shared);
+    this.#largeCommands = new LargeCommands(client, shared);
   }
 
   /** True if a command was parsed and has not started. */
@@ -134,22 +140,22 @@ export class CommandIntake {
    * cross-shard coordinator (see `RequestSender`).
    */
   get mayStart(): boolean {
-    if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasEscalated) return false;
-    if (this.#large.isRunning) return false;
+    if (this.#pendingLocal !== undefined || this.#isSelectInFlight() || this.#sender.hasEscalated) return false;
+    if (this.#largeCommands.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
     const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
     return length === 0 || length < left;
   }
 
-  #isSelecting(): boolean {
-    if (this.#selecting?.reply !== undefined) this.#selecting = undefined;
-    return this.#selecting !== undefined;
+  #isSelectInFlight(): boolean {
+    if (this.#execWithSelect?.reply !== undefined) this.#execWithSelect = undefined;
+    return this.#execWithSelect !== undefined;
   }
 
   /** Starts the next command. Returns false if no command can start. */
-  next(): boolean {
-    return this.#held === undefined ? this.#parseNext() : this.#retry();
+  startNext(): boolean {
+    return this.#held === undefined ? this.#parseNext() : this.#retryHeld();
   }
 
   /** Discards the held command. */
@@ -160,12 +166,12 @@ export class CommandIntake {
   /** The client has disconnected. Commands in flight still execute, and their replies are discarded. */
   close(): void {
     this.#parser.close();
-    this.#large.close();
+    this.#largeCommands.close();
     this.#client.backlog.clear();
     this.#transactions?.end();
-    this.#deferred?.later.abandon();
-    this.#deferred = undefined;
-    this.#client.deferredReply = undefined;
+    this.#pendingLocal?.asyncReply.abandon();
+    this.#pendingLocal = undefined;
+    this.#client.asyncReply = undefined;
     this.#replies.clear();
     this.dropHeld();
   }
@@ -173,23 +179,23 @@ export class CommandIntake {
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #parseNext(): boolean {
     const parser = this.#parser;
-    this.#large.end();
+    this.#largeCommands.release();
     switch (parser.next()) {
       case Parsed.command:
         return this.#startParsed();
       case Parsed.overLimit:
         // The rejected command may have been part of a transaction, which must not run without it.
         this.#transactions?.abort();
-        return this.#reply(err(parser.problem));
+        return this.#reply(err(parser.errorText));
       case Parsed.tooLargeWhileLoading:
         this.#transactions?.abort();
         return this.#reply(LOADING);
       case Parsed.protocolError:
-        this.#reply(err(parser.problem));
-        this.#client.finish();
+        this.#reply(err(parser.errorText));
+        this.#client.closeAfterReplies();
         return false;
       default:
-        return this.#refill();
+        return this.#refillParser();
     }
   }
 
@@ -197,7 +203,7 @@ export class CommandIntake {
    * Moves the next block of the backlog (input that is not parsed yet) into the parser. Returns false if the backlog is
    * empty.
    */
-  #refill(): boolean {
+  #refillParser(): boolean {
     const chunk = this.#client.backlog.shift();
     if (chunk === undefined) return false;
     // A client that waits for a long pipeline sends nothing meanwhile, but it is not idle.
@@ -208,8 +214,8 @@ export class CommandIntake {
 
   #startParsed(): boolean {
     const parser = this.#parser;
-    if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.to(parser.argCount - 1) - parser.from(0)));
-    const spec = findCommand(parser.source, parser.from(0), parser.to(0));
+    if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
+    const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }
 
@@ -222,16 +228,18 @@ export class CommandIntake {
     const given = Array.from({ length: Math.min(parser.argCount - 1, ONCE_ARGS) }, (_, at) => parser.arg(at + 1));
     if (!arityFits(spec, given.length)) return this.#reject(spec, given, wrongArity(spec.name));
     const [session, sequence, ackedBelow] = given as [Uint8Array, Uint8Array, Uint8Array];
-    const origin = originOf(session, sequence, ackedBelow);
-    if ("kind" in origin) return this.#reject(spec, given, origin);
-    const inner = findCommand(parser.source, parser.from(ONCE_ARGS), parser.to(ONCE_ARGS));
+    const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
+    if ("kind" in sessionHeader) return this.#reject(spec, given, sessionHeader);
+    const inner = findCommand(parser.source, parser.argStart(ONCE_ARGS), parser.argEnd(ONCE_ARGS));
     const isAllowed =
       inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
-    return isAllowed ? this.#checkAndStart(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
+    return isAllowed
+      ? this.#checkAndStart(inner, ONCE_ARGS, sessionHeader)
+      : this.#reject(spec, given, NOT_ALLOWED_IN_ONCE);
   }
 
   /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
-  #checkAndStart(named: CommandSpec | undefined, at: number, origin: CommandOrigin | undefined): boolean {
+  #checkAndStart(named: CommandSpec | undefined, at: number, sessionHeader: SessionHeader | undefined): boolean {
     const parser = this.#parser;
     const count = parser.argCount - at;
     let spec = named;
@@ -240,7 +248,7 @@ export class CommandIntake {
     if (spec?.opcode === 0) spec = shardCommandOf(spec, args);
     if ((this.#transactions?.queued ?? -1) < 0) this.#client.tracker?.beginCommand(spec);
     const tooLarge = parser.isLarge
-      ? this.#large.admit(spec, args, (this.#transactions?.queued ?? -1) >= 0)
+      ? this.#largeCommands.checkAndReserve(spec, args, (this.#transactions?.queued ?? -1) >= 0)
       : undefined;
     if (tooLarge !== undefined) {
       this.#transactions?.abort();
@@ -248,14 +256,14 @@ export class CommandIntake {
     }
     const client = this.#client;
     if (client.user?.unrestricted !== true) {
-      const refusal = refusalOf(client, this.#shared, spec, args);
+      const refusal = checkPermission(client, this.#shared, spec, args);
       if (refusal !== undefined) return this.#reject(spec, args, refusal);
     }
     this.#shared.commands += 1;
     client.commands += 1;
     if (spec !== undefined) client.lastCommand = spec;
     if (this.#shared.monitors.size > 0 && spec !== undefined) this.#feedMonitors(spec, args);
-    const refusal = client.subscriber?.refusalOf(spec, args);
+    const refusal = client.subscriber?.checkCommand(spec, args);
     if (refusal !== undefined) return this.#reject(spec, args, refusal);
     if (client.selectFailed && spec !== undefined && concernsKeys(spec, args)) {
       this.#transactions?.abort();
@@ -266,18 +274,20 @@ export class CommandIntake {
       if (queued !== undefined) return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
     }
     if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(at), args));
-    return spec.opcode === 0 ? this.#startLocal(spec, args, origin) : this.#route(spec, args, origin);
+    return spec.opcode === 0
+      ? this.#startLocal(spec, args, sessionHeader)
+      : this.#routeAndSend(spec, args, sessionHeader);
   }
 
   /** Starts a command on keys. Returns false if the command must wait. */
-  #route(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+  #routeAndSend(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     const client = this.#client;
     // A session stores one reply per command to answer retries, so a command in a session is never split by shard.
     const route =
-      origin === undefined
+      sessionHeader === undefined
         ? this.#dispatcher.route(spec, args, client, true)
         : this.#dispatcher.routeUnsplit(spec, args, client.database, client);
-    if (typeof route !== "number" && !(route instanceof Coordinated)) {
+    if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) {
       return route === USE_HANDLER ? this.#startLocal(spec, args, undefined) : this.#reject(spec, args, route);
     }
     const slot = typeof route === "number" ? route : route.slot;
@@ -291,16 +301,16 @@ export class CommandIntake {
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
         : new RewrittenRequest(client, spec, script, slot, group, arrivedUs, client.user);
     if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
-    if (request.write) request.origin = origin;
-    request.script = scriptIdOf(spec, args);
-    if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.script)) request.group = COORDINATOR;
-    return this.#start(request);
+    if (request.isWrite) request.sessionHeader = sessionHeader;
+    request.scriptId = scriptIdOf(spec, args);
+    if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.scriptId)) request.group = COORDINATOR;
+    return this.#sendOrHold(request);
   }
 
-  #retry(): boolean {
+  #retryHeld(): boolean {
     const held = this.#held as InFlightRequest | HeldLocal;
     this.#held = undefined;
-    const refusal = this.#refusalSince(held);
+    const refusal = this.#recheckHeld(held);
     if (refusal !== undefined) {
       // A rejected WATCH must be cancelled. The WATCH will never read its keys' versions, and a later EXEC would wait
       // for those versions forever.
@@ -308,28 +318,28 @@ export class CommandIntake {
       return this.#reject(held.spec, held.args, refusal);
     }
     return held instanceof InFlightRequest
-      ? this.#startHeld(held)
-      : this.#startLocal(held.spec, held.args, held.origin);
+      ? this.#sendOrHoldExec(held)
+      : this.#startLocal(held.spec, held.args, held.sessionHeader);
   }
 
   /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
-  #refusalSince(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
+  #recheckHeld(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
     const client = this.#client;
-    if (client.user !== this.#heldFor) {
+    if (client.user !== this.#userOfHeld) {
       const refusal =
         held instanceof InFlightRequest
-          ? requestRefusalOf(held, client, this.#shared)
-          : refusalOf(client, this.#shared, held.spec, held.args);
+          ? recheckPermission(held, client, this.#shared)
+          : checkPermission(client, this.#shared, held.spec, held.args);
       if (refusal !== undefined) return refusal;
     }
     // The command may have waited for an EXEC that contained SUBSCRIBE.
-    return client.subscriber?.refusalOf(held.spec, held.args);
+    return client.subscriber?.checkCommand(held.spec, held.args);
   }
 
   /** Holds a command that must wait. Always returns false, which callers return in turn. */
   #hold(held: InFlightRequest | HeldLocal): boolean {
     this.#held = held;
-    this.#heldFor = this.#client.user;
+    this.#userOfHeld = this.#client.user;
     return false;
   }
 
@@ -338,35 +348,36 @@ export class CommandIntake {
   }
 
   /** Starts a request that may be an EXEC. */
-  #startHeld(request: InFlightRequest): boolean {
-    const isStarted = this.#start(request);
-    if (isStarted && request instanceof ExecRequest && request.selects) this.#selecting = request;
+  #sendOrHoldExec(request: InFlightRequest): boolean {
+    const isStarted = this.#sendOrHold(request);
+    if (isStarted && request instanceof ExecRequest && request.selects) this.#execWithSelect = request;
     return isStarted;
   }
 
-  #start(request: InFlightRequest): boolean {
-    return this.#large.start(request, this.#sender) || this.#hold(request);
+  #sendOrHold(request: InFlightRequest): boolean {
+    return this.#largeCommands.start(request, this.#sender) || this.#hold(request);
   }
 
   /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
-  #startLocal(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
-    if (spec.family === "transactions") return this.#transact(spec, args, origin);
-    if (spec.family === "sessions") return this.#changeSession(spec, args);
+  #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
+    if (spec.family === "transactions") return this.#startTransactionCommand(spec, args, sessionHeader);
+    if (spec.family === "sessions") return this.#startSessionCommand(spec, args);
     // Clients send CLIENT CACHING before each read of a pipeline, and it concerns only the next command.
-    if (spec.name === "client" && isCaching(args)) return this.#runLocal(spec, args);
-    if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec, args)) return this.#hold({ spec, args, origin });
+    if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
+    if (!this.#replies.isEmpty || this.#shared.pause.holdsCommand(spec, args))
+      return this.#hold({ spec, args, sessionHeader });
     // Only expensive local work needs admission control here. A command with an opcode does its work on shards, which
     // apply admission control themselves.
     if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
-    return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
+    return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
   }
 
   #runWhenAdmitted(held: HeldLocal, run: () => boolean): boolean {
-    return this.#node.admission.run(this.#client, run) ?? this.#hold(held);
+    return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(held);
   }
 
   /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
-  #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  #startSessionCommand(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, this.#node.requestLimits);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
     const group = this.#node.shardOf(slot);
@@ -378,39 +389,44 @@ export class CommandIntake {
     // is split between two shards, and this node leads both. No write would get MOVED, so the client would not learn of
     // the split, and would reopen its session whenever its writes alternate between the two shards. After a change of
     // the map, SHERD.OPEN therefore gets one MOVED that points to this same node.
-    if (spec === openSession && this.#client.redirect && map.layout !== undefined && map.version !== this.#mapVersion) {
-      this.#mapVersion = map.version;
+    if (
+      spec === openSession &&
+      this.#client.redirect &&
+      map.layout !== undefined &&
+      map.version !== this.#clientMapVersion
+    ) {
+      this.#clientMapVersion = map.version;
       return this.#reject(spec, args, movedReply(slot, map.nodes.get(id)?.addresses));
     }
     const arrivedUs = this.#shared.timer.arrivalUs();
-    return this.#start(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
+    return this.#sendOrHold(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
   }
 
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const { tracker } = this.#client;
     const tracked = tracker && this.#shared.tracking.beginRead(tracker, { spec, args }, false);
     const result = this.#localCommands.execute(spec, args, this.#client);
-    if (result instanceof DeferredReply) {
+    if (result instanceof PendingLocalCommand) {
       result.tracked = tracked;
-      return this.#await(result);
+      return this.#awaitLocalReply(result);
     }
     this.#reply(result);
     tracked?.replied(result);
     return true;
   }
 
-  #await(deferred: DeferredReply): boolean {
-    this.#deferred = deferred;
-    this.#client.deferredReply = deferred.later;
-    this.#large.deferred(deferred.later);
+  #awaitLocalReply(deferred: PendingLocalCommand): boolean {
+    this.#pendingLocal = deferred;
+    this.#client.asyncReply = deferred.asyncReply;
+    this.#largeCommands.onHandlerStarted(deferred.asyncReply);
     this.#replies.enqueue(deferred);
-    deferred.later.await((reply) => this.#onDeferredReply(deferred, reply));
+    deferred.asyncReply.await((reply) => this.#onLocalReply(deferred, reply));
     return true;
   }
 
-  #onDeferredReply(deferred: DeferredReply, reply: Reply): void {
-    this.#deferred = undefined;
-    this.#client.deferredReply = undefined;
+  #onLocalReply(deferred: PendingLocalCommand, reply: Reply): void {
+    this.#pendingLocal = undefined;
+    this.#client.asyncReply = undefined;
     this.#replies.removeOnly(deferred);
     const { timer } = this.#shared;
     timer.completedLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
@@ -420,7 +436,11 @@ export class CommandIntake {
     this.#node.requestIteration();
   }
 
-  #transact(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+  #startTransactionCommand(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    sessionHeader: SessionHeader | undefined,
+  ): boolean {
     if (this.#transactions === undefined) {
       this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
       this.#client.transaction = this.#transactions;
@@ -428,20 +448,22 @@ export class CommandIntake {
     // An EXEC that involves a shard asks admission control later, when the shard has replied.
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
-    const held = { spec, args, origin };
-    return needsAdmission ? this.#runWhenAdmitted(held, () => this.#step(held)) : this.#step(held);
+    const held = { spec, args, sessionHeader };
+    return needsAdmission
+      ? this.#runWhenAdmitted(held, () => this.#runTransactionCommand(held))
+      : this.#runTransactionCommand(held);
   }
 
-  #step(held: HeldLocal): boolean {
-    const { spec, args, origin } = held;
+  #runTransactionCommand(held: HeldLocal): boolean {
+    const { spec, args, sessionHeader } = held;
     const transactions = this.#transactions as Transactions;
     const step = transactions.handle(spec, args);
     if (step instanceof InFlightRequest) {
       this.#shared.timer.checkRequest(step);
-      if (step.write) step.origin = origin;
-      return this.#startHeld(step);
+      if (step.isWrite) step.sessionHeader = sessionHeader;
+      return this.#sendOrHoldExec(step);
     }
-    if (step instanceof DeferredReply) return this.#await(step);
+    if (step instanceof PendingLocalCommand) return this.#awaitLocalReply(step);
     if (step !== undefined) {
       this.#shared.timer.countLocal(spec, step);
       return this.#reply(step);
@@ -456,11 +478,13 @@ export class CommandIntake {
     const isFailedSelect =
       spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
     if (isFailedSelect) this.#client.selectFailed = true;
-    return this.#reply(this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
+    return this.#reply(
+      this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discardTransaction(reply) : reply),
+    );
   }
 
   /** A rejected EXEC ends the transaction, as a successful one does. Later commands must not be queued. */
-  #discard(reply: Reply): Reply {
+  #discardTransaction(reply: Reply): Reply {
     this.#transactions?.end();
     return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
   }

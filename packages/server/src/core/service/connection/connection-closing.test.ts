@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { decodeKeyWait, encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
-import { DRAIN_IDLE_MS } from "./connection.ts";
-import { BACKLOG_BYTES_FREE } from "./state/index.ts";
+import { SHUTDOWN_IDLE_MS } from "./connection.ts";
+import { BACKLOG_BYTES_EXEMPT } from "./state/index.ts";
 import { world } from "./testing/world.ts";
 
 const manual = { manual: true } as const;
@@ -76,7 +76,7 @@ test("a blocked client is read, within a limit, so that its disconnect is notice
   client.send("PING");
   client.send("PING");
   expect(client.paused).toBe(false);
-  client.send("ECHO", "x".repeat(BACKLOG_BYTES_FREE));
+  client.send("ECHO", "x".repeat(BACKLOG_BYTES_EXEMPT));
   expect(client.paused).toBe(true);
 });
 
@@ -94,11 +94,11 @@ test("a disconnected client's commands still execute, and its state is freed", (
 test("at shutdown a connection keeps serving until it is idle, and then closes", () => {
   const { node, client, after } = world(manual);
   const other = world();
-  other.after(DRAIN_IDLE_MS);
-  other.client.connection.beginDrain();
+  other.after(SHUTDOWN_IDLE_MS);
+  other.client.connection.beginShutdown();
   expect(other.client.closed).toBe(true);
   client.pipeline(["SET", "k", "1"], ["GET", "k"]);
-  client.connection.beginDrain();
+  client.connection.beginShutdown();
   client.send("GET", "k");
   client.sendRaw("*1\r\n$4\r\nPI");
   for (let turn = 0; turn < 3; turn += 1) {
@@ -110,9 +110,9 @@ test("at shutdown a connection keeps serving until it is idle, and then closes",
   client.sendRaw("NG\r\n");
   expect(client.take()).toEqual(["PONG"]);
   // A command sent right after the reply would be lost.
-  after(DRAIN_IDLE_MS - 1);
+  after(SHUTDOWN_IDLE_MS - 1);
   expect(client.ask("PING")).toBe("PONG");
-  after(DRAIN_IDLE_MS - 1);
+  after(SHUTDOWN_IDLE_MS - 1);
   expect(client.closed).toBe(false);
   after(1);
   expect(client.closed).toBe(true);
@@ -124,8 +124,8 @@ test("after the shutdown deadline a connection replies to what has arrived, and 
   // Input that cannot be processed yet stays in the kernel's buffers.
   client.send("GET", "k");
   expect(client.paused).toBe(true);
-  client.connection.beginDrain();
-  client.connection.shutDown();
+  client.connection.beginShutdown();
+  client.connection.onShutdownDeadline();
   client.send("SET", "k", "2");
   for (let turn = 0; turn < 3; turn += 1) {
     node.answerAll();

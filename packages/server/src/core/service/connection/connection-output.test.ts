@@ -108,11 +108,11 @@ test("replies that wait for an older one count as well", () => {
 test("replies of local commands are counted only while they wait for an earlier reply", () => {
   const { node, client } = world(manual);
   client.pipeline(["GET", "k"], ["NO-SUCH-COMMAND"], ["MULTI"], ["GET", "k"]);
-  expect(client.connection.load.waitingBytes).toBeGreaterThan(0);
+  expect(client.connection.usage.waitingBytes).toBeGreaterThan(0);
   node.answerAll();
   node.pass();
   expect(client.take()).toHaveLength(4);
-  expect(client.connection.load.waitingBytes).toBe(0);
+  expect(client.connection.usage.waitingBytes).toBe(0);
 });
 
 test("the oldest reply is never dropped because of the replies that wait for it", () => {

@@ -9,7 +9,7 @@ import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
 
 /** During shutdown, a connection closes after it has been idle this long. Its client has been redirected by then. */
-export const DRAIN_IDLE_MS = 200;
+export const SHUTDOWN_IDLE_MS = 200;
 
 /**
  * One client's connection. It decides when commands are read, when replies are flushed, and when the socket closes. The
@@ -20,20 +20,20 @@ export class Connection extends Client implements ScheduledWork {
   readonly #shared: SharedState;
   readonly #intake: CommandIntake;
   readonly #sender: RequestSender;
-  #running = false;
+  #isProcessingInput = false;
   /** The connection is scheduled to run at the end of this event-loop iteration. */
-  #scheduled = false;
-  #paused = false;
+  #isScheduled = false;
+  #isSocketPaused = false;
   /** There is input that could not be processed yet. */
-  #waiting = false;
+  #hasWaitingInput = false;
   /** No further commands are accepted. The socket closes when the commands in flight have their replies. */
-  #finishing = false;
+  #isClosing = false;
   /** New input is ignored, because the client has closed its side or the shutdown deadline has passed. */
-  #ended = false;
+  #isInputEnded = false;
   /** The client has closed its side, so it may no longer read the reply to a blocking command. */
-  #halfClosed = false;
+  #isHalfClosed = false;
   /** The node is shutting down. The socket closes as soon as the client is idle. */
-  #draining = false;
+  #isShuttingDown = false;
 
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
     super(id, socket, redirect, shared, shared.access, shared.serverInfo.wallMs(), shared.nowMs);
@@ -44,27 +44,27 @@ export class Connection extends Client implements ScheduledWork {
 
   /** Sends a pub/sub message, but never before the reply to the command that published it. */
   override push(message: PushedMessage): void {
-    if (this.closed || this.#finishing) return;
-    if (this.#running) return this.replies.pushOwn(message);
+    if (this.closed || this.#isClosing) return;
+    if (this.#isProcessingInput) return this.replies.pushAfterReply(message);
     if (!this.replies.push(message)) return;
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
     this.#scheduleIteration();
   }
 
   override pushAhead(message: PushedMessage): void {
     for (const bytes of message.bytes(3)) this.replies.out.encoded(bytes);
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
     this.#scheduleIteration();
   }
 
   override revokeAccess(): void {
     this.user = undefined;
     this.#intake.dropHeld();
-    this.finish();
+    this.closeAfterReplies();
     this.#scheduleIteration();
   }
 
-  override get busy(): boolean {
+  override get hasPendingCommands(): boolean {
     return this.replies.length > 0 || !this.replies.streamed.isEmpty || this.#intake.hasHeldCommand;
   }
 
@@ -74,7 +74,7 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override kill(): void {
-    this.#finishing = true;
+    this.#isClosing = true;
     this.socket.destroy();
     this.onClose();
   }
@@ -93,37 +93,37 @@ export class Connection extends Client implements ScheduledWork {
    * it is retried the next time the connection runs.
    */
   runTimeSlice(): boolean {
-    this.#run();
+    this.#processInput();
     return true;
   }
 
   /** Takes ownership of the chunk. The caller must not modify it afterwards. */
   onData(chunk: Uint8Array): void {
-    if (this.closed || this.#finishing || this.#ended) return;
+    if (this.closed || this.#isClosing || this.#isInputEnded) return;
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
     // Input that cannot be processed yet goes into the backlog, a buffer of unparsed bytes. The socket is paused when
     // the backlog is full. A command rarely waits beyond the current event-loop iteration, so only a client that keeps
     // sending fills the backlog.
-    if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
+    if (this.#hasWaitingInput || this.backlog.bytes > 0) this.backlog.push(chunk);
     else this.parser.push(chunk);
-    this.#run();
+    this.#processInput();
   }
 
   /** The socket's output buffer has drained. */
   onDrain(): void {
-    this.replies.drained();
-    this.#run();
+    this.replies.onSocketDrained();
+    this.#processInput();
   }
 
   /**
    * The client closed its side. Commands that it already sent still get replies, but blocking commands stop blocking.
    */
   onEnd(): void {
-    this.#ended = true;
-    this.#halfClosed = true;
-    this.#run();
+    this.#isInputEnded = true;
+    this.#isHalfClosed = true;
+    this.#processInput();
   }
 
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
@@ -133,46 +133,46 @@ export class Connection extends Client implements ScheduledWork {
     this.#sender.close();
     this.#intake.close();
     this.replies.streamed.clear();
-    if (this.subscriber !== undefined) this.#shared.pubsub.end(this.subscriber);
+    if (this.subscriber !== undefined) this.#shared.pubsub.unsubscribeAll(this.subscriber);
     this.#shared.tracking.disable(this);
-    if (this.monitors) this.#shared.monitors.remove(this);
+    if (this.isMonitor) this.#shared.monitors.remove(this);
     this.#shared.remove(this);
   }
 
-  override finish(): void {
-    this.#finishing = true;
+  override closeAfterReplies(): void {
+    this.#isClosing = true;
   }
 
   /**
    * Starts a graceful shutdown. The connection keeps serving until it has nothing in flight and has been idle for a
    * moment, so that a client that is being redirected or is waiting for replies loses nothing.
    */
-  beginDrain(): void {
-    this.#draining = true;
-    this.#shared.draining = true;
+  beginShutdown(): void {
+    this.#isShuttingDown = true;
+    this.#shared.isShuttingDown = true;
     this.#shared.unpause();
     this.#shared.stopAwaitingUsers();
-    this.#run();
+    this.#processInput();
   }
 
   /**
    * The shutdown deadline has passed. Commands that have already arrived get replies, and then the connection closes.
    */
-  shutDown(): void {
-    this.#ended = true;
-    this.#run();
+  onShutdownDeadline(): void {
+    this.#isInputEnded = true;
+    this.#processInput();
   }
 
   override onIterationEnd(): void {
-    this.#scheduled = false;
+    this.#isScheduled = false;
     this.#sender.resendEscalated();
-    this.#run();
+    this.#processInput();
   }
 
   /** A request has completed. Writes its reply, and the later replies that were waiting for it. */
   override onCompleted(request: InFlightRequest): void {
     this.#shared.requestsInFlight -= 1;
-    if (!this.closed && this.replies.dropIfNeeded(request)) return this.#schedule();
+    if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
@@ -185,10 +185,10 @@ export class Connection extends Client implements ScheduledWork {
       if (this.#intake.hasHeldCommand) this.#schedule();
       return;
     }
-    if (this.#running) return;
+    if (this.#isProcessingInput) return;
     // No new command may start while the node is completing requests. The connection continues at the end of the
     // iteration.
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
     this.#schedule();
   }
 
@@ -202,8 +202,8 @@ export class Connection extends Client implements ScheduledWork {
     // A retried read may see newer data than the reads of the same shard that were sent after it, so those later reads
     // must be repeated. If this read is itself marked for repetition (`mustRepeat`), there is nothing to do: the later
     // reads were marked together with it, and no command has started since.
-    if (this.closed || request.write || request.mustRepeat) return;
-    this.replies.overtake(request);
+    if (this.closed || request.isWrite || request.mustRepeat) return;
+    this.replies.repeatReadsAfter(request);
     this.#schedule();
   }
 
@@ -217,51 +217,51 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /** Starts commands until the input is used up or a command must wait, and then flushes the replies. */
-  #run(): void {
-    if (this.#running || this.closed) return;
-    if (this.user === undefined && this.#shared.access.undecided) {
-      this.#waiting = this.hasPartialInput;
-      this.#regulateInput();
+  #processInput(): void {
+    if (this.#isProcessingInput || this.closed) return;
+    if (this.user === undefined && this.#shared.access.isAwaitingUsers) {
+      this.#hasWaitingInput = this.hasPartialInput;
+      this.#applyBackpressure();
       return;
     }
     // If the client is no longer stalled (see `#isStalled`), record that now. The commands below may stall the client
     // again, and the two stalls must not be timed as one.
     if (!this.#isStalled()) this.backlog.setStalled(false);
-    this.#running = true;
+    this.#isProcessingInput = true;
     let more = true;
-    for (let taken = 1; more && !this.#finishing && this.#intake.mayStart; taken += 1) {
-      more = this.#intake.next();
+    for (let taken = 1; more && !this.#isClosing && this.#intake.mayStart; taken += 1) {
+      more = this.#intake.startNext();
       this.replies.endCommand();
-      if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+      if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
       if (taken % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
         this.#scheduleIteration();
         break;
       }
     }
-    this.#running = false;
-    this.#waiting = more || this.#intake.hasHeldCommand;
-    this.#flush();
+    this.#isProcessingInput = false;
+    this.#hasWaitingInput = more || this.#intake.hasHeldCommand;
+    this.#writeOutput();
     if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
       this.#sender.repeatReads();
       // Reads that the user's ACL rules no longer allow have just been rejected.
-      this.#flush();
+      this.#writeOutput();
     }
-    const isDone = !this.busy && this.#shouldClose(more);
-    if (isDone) this.#finishing = true;
-    this.#regulateInput();
+    const isDone = !this.hasPendingCommands && this.#shouldClose(more);
+    if (isDone) this.#isClosing = true;
+    this.#applyBackpressure();
     if (isDone) this.socket.close();
-    else if (this.#halfClosed) this.blockedBy?.unblock?.();
+    else if (this.#isHalfClosed) this.blockedBy?.unblock?.();
   }
 
   /** Pauses or resumes the socket. */
-  #regulateInput(): void {
-    if (this.#finishing) this.backlog.clear();
+  #applyBackpressure(): void {
+    if (this.#isClosing) this.backlog.clear();
     this.backlog.setStalled(this.#isStalled());
     // Input that will not be executed is read and discarded. Otherwise a client that is still writing would never get
     // to read its last replies, and closing a socket with unread input resets the connection.
-    const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#mustStayPaused());
-    if (reads !== this.#paused) return;
-    this.#paused = !reads;
+    const reads = this.#isClosing || this.#isInputEnded || (this.backlog.acceptsMore && !this.#mustStayPaused());
+    if (reads !== this.#isSocketPaused) return;
+    this.#isSocketPaused = !reads;
     if (reads) this.socket.resume();
     else this.socket.pause();
   }
@@ -271,7 +271,7 @@ export class Connection extends Client implements ScheduledWork {
    * have moved from the backlog into the parser still wait to start.
    */
   #mustStayPaused(): boolean {
-    return this.#paused && this.#waiting && !this.#isStalled();
+    return this.#isSocketPaused && this.#hasWaitingInput && !this.#isStalled();
   }
 
   /**
@@ -285,18 +285,18 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   #shouldClose(more: boolean): boolean {
-    if (this.#finishing) return true;
-    return !more && (this.#ended || (this.#draining && !this.hasPartialInput && this.#isIdle()));
+    if (this.#isClosing) return true;
+    return !more && (this.#isInputEnded || (this.#isShuttingDown && !this.hasPartialInput && this.#isIdle()));
   }
 
   /** Closing right after a reply could lose the next command, which the client sends as soon as it sees that reply. */
   #isIdle(): boolean {
-    return this.#shared.nowMs - this.activeMs >= DRAIN_IDLE_MS;
+    return this.#shared.nowMs - this.activeMs >= SHUTDOWN_IDLE_MS;
   }
 
   #schedule(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#shared.schedule(this);
   }
 
@@ -313,10 +313,10 @@ export class Connection extends Client implements ScheduledWork {
    * Writes the encoded replies to the socket. A large reply is sent in pieces, and continues in the next event-loop
    * iteration, or when the socket has drained.
    */
-  #flush(): void {
+  #writeOutput(): void {
     const { replies } = this;
     const wasStreaming = !replies.streamed.isEmpty;
-    this.#shared.outputBytes += replies.flush();
+    this.#shared.outputBytes += replies.writeToSocket();
     if (!wasStreaming) return;
     this.activeMs = this.#shared.nowMs;
     if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;

@@ -51,12 +51,12 @@ export class Connections extends SharedState {
     if (nowMs >= (this.pause.endsMs ?? Number.POSITIVE_INFINITY)) this.unpause();
     this.#usersDeadlineMs ??= nowMs + LEADERLESS_HOLD_MS;
     if (nowMs >= this.#usersDeadlineMs) this.stopAwaitingUsers();
-    if (this.draining) this.wakeAll();
+    if (this.isShuttingDown) this.wakeAll();
     this.waits.tick(nowMs);
     this.reaper.tick(nowMs);
     this.slow.watch(this.node.latencySources);
     const hasStalled = this.reaper.stalled.tick(nowMs);
-    return this.draining || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
+    return this.isShuttingDown || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
   }
 
   /**
@@ -64,12 +64,12 @@ export class Connections extends SharedState {
    * disconnected. A client that connected before the users were loaded is treated as if it had connected now.
    */
   #onMap(): void {
-    const { undecided } = this.access;
+    const { isAwaitingUsers } = this.access;
     if (!this.access.update(this.node.map.users?.list, this.node.mapIsCurrent)) return;
-    if (undecided) this.wakeAll();
+    if (isAwaitingUsers) this.wakeAll();
     for (const client of this.clients.values()) {
       const { user, subscriber } = client;
-      const now = user === undefined ? this.access.initial : this.access.renewed(user);
+      const now = user === undefined ? this.access.anonymousUser : this.access.latestVersionOf(user);
       // A client that is merely signed out would keep its subscriptions and its MONITOR.
       const isLockedOut = now === undefined || (client.needsPassword && now.nopass);
       if (isLockedOut && user !== undefined) client.revokeAccess();

@@ -108,7 +108,7 @@ describe("transactions", () => {
     node.answerAll();
     node.pass();
     expect(client.take()).toEqual(["OK", "-CLUSTERDOWN down"]);
-    expect([client.connection.load.watched, connections.input.takenBytes]).toEqual([0, 0]);
+    expect([client.connection.usage.watched, connections.input.reservedBytes]).toEqual([0, 0]);
   });
 
   test("EXEC has the slot of the first key even if that key's command is invalid, because the session is there", () => {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import type { Request } from "../../node/index.ts";
-import { DIRECT_RUNS_MAX, LOCAL_RUNS_MIN } from "../dispatch/script-routes.ts";
+import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/script-routes.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
@@ -90,9 +90,9 @@ test("a script that has long stayed in its shard holds back nothing, until it is
     expect(client.take().slice(-2)).toEqual([expect.any(Number), "OK"]);
     return started;
   };
-  runs(LOCAL_RUNS_MIN - 1);
+  runs(SHARD_RUNS_MIN - 1);
   expect([startedAtOnce(), startedAtOnce(), startedAtOnce(true), startedAtOnce()]).toEqual([1, 2, 2, 1]);
-  runs(LOCAL_RUNS_MIN);
+  runs(SHARD_RUNS_MIN);
   expect(startedAtOnce()).toBe(2);
   client.send("SHERD.OPTION", "ordered-pipelines", "yes");
   expect(startedAtOnce()).toBe(1);
@@ -134,7 +134,7 @@ test("a script that keeps being escalated skips its shard, and returns there whe
     Array.from({ length: runs }, () => triesShard(isRefused)).filter(Boolean).length;
   expect(tries(1, true) + tries(3, false)).toBe(4);
   expect(tries(400, true)).toBeLessThan(8);
-  tries(DIRECT_RUNS_MAX, false);
+  tries(COORDINATOR_RUNS_MAX, false);
   expect(tries(10, false)).toBe(10);
 });
 

@@ -11,7 +11,7 @@ test("a large command runs alone on its connection, and keeps its memory reserve
   client.pipeline(["SET", "a", "1"], ["SET", "b", VALUE], ["SET", "c", "1"], ["SET", "d", "1"]);
   const steps: (readonly [number, boolean])[] = [];
   while (node.waiting.length > 0) {
-    steps.push([node.waiting.length, connections.input.takenBytes > VALUE.length]);
+    steps.push([node.waiting.length, connections.input.reservedBytes > VALUE.length]);
     node.answerAll();
     node.pass();
   }
@@ -31,10 +31,10 @@ test.each([
   client.pipeline(...commands.map((command) => [...command]));
   client.connection.onClose();
   after(TICK_MS);
-  expect(connections.input.takenBytes).toBeGreaterThan(VALUE.length);
+  expect(connections.input.reservedBytes).toBeGreaterThan(VALUE.length);
   node.answerAll();
   after(TICK_MS);
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
 });
 
 test("commands that cannot be divided into parts keep the limits of level 2", () => {
@@ -47,7 +47,7 @@ test("commands that cannot be divided into parts keep the limits of level 2", ()
   expect(client.ask("COMMAND", "GETKEYS", "SET", "k", VALUE)).toEqual(["k"]);
   client.pipeline(["MULTI"], ["PUBLISH", "channel", VALUE], ["EXEC"]);
   expect(client.take()).toEqual(["OK", tooLong, expect.stringMatching(/^-EXECABORT/)]);
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
 });
 
 test("the limits of an open connection rise when the upgrade finishes", () => {

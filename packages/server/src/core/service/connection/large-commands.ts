@@ -35,14 +35,18 @@ export class LargeCommands {
 
   /** No further command may start. */
   get isRunning(): boolean {
-    return this.#running !== undefined && !this.#client.replies.empty;
+    return this.#running !== undefined && !this.#client.replies.isEmpty;
   }
 
   /**
    * Takes the memory of a command over from the parser, if the parser reports it as large. Returns an error if the
    * command may not be that large. A transaction reserves the memory of the commands that it queues itself.
    */
-  admit(spec: CommandSpec | undefined, args: readonly Uint8Array[], isQueued: boolean): ErrorReply | undefined {
+  checkAndReserve(
+    spec: CommandSpec | undefined,
+    args: readonly Uint8Array[],
+    isQueued: boolean,
+  ): ErrorReply | undefined {
     this.#client.parser.releaseCommand();
     const refusal = spec && largeCommandRefusalOf(spec, args);
     return refusal ?? (isQueued || this.#reserve(args) ? undefined : INPUT_MEMORY_FULL);
@@ -62,18 +66,18 @@ export class LargeCommands {
       // This is an EXEC, whose transaction has just released about as much. It is too late to refuse it.
       this.#reserve(request.args);
     }
-    if (!this.#client.replies.empty || !sender.start(request)) return false;
+    if (!this.#client.replies.isEmpty || !sender.start(request)) return false;
     this.#running = request;
     return true;
   }
 
   /** A handler has sent the parts of a command to several shards. */
-  deferred(later: { readonly reply: Reply | undefined }): void {
-    if (this.#reservedBytes > 0) this.#running = later;
+  onHandlerStarted(asyncReply: { readonly reply: Reply | undefined }): void {
+    if (this.#reservedBytes > 0) this.#running = asyncReply;
   }
 
   /** The connection goes on to its next command. */
-  end(): void {
+  release(): void {
     this.#running = undefined;
     if (this.#reservedBytes === 0) return;
     this.#shared.input.release(this.#reservedBytes);
@@ -89,6 +93,6 @@ export class LargeCommands {
       input.releaseWhen(this.#reservedBytes, () => running.reply !== undefined || node.nowMs >= untilMs);
       this.#reservedBytes = 0;
     }
-    this.end();
+    this.release();
   }
 }

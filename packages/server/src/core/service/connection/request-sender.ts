@@ -6,7 +6,7 @@ import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
-import { requestRefusalOf } from "./refusals/index.ts";
+import { recheckPermission } from "./refusals/index.ts";
 import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
@@ -56,24 +56,24 @@ export class RequestSender {
   start(request: InFlightRequest): boolean {
     const client = this.#client;
     const { ownerChanges } = this.#node;
-    if (ownerChanges !== this.#ownerChanges && !this.#followMove(request)) return false;
+    if (ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
-    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
-    if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
+    if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
+    if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
     // A script may use keys of other shards, and is then escalated and run later by the coordinator. To keep later
     // commands from overtaking it, such a script is exclusive: requests to other shards wait until it has completed.
     // The exception is a client that gives its writes sequence numbers in its own session (`origin`), because such a
     // client is responsible for the order of its writes.
-    if (request.script !== NO_SCRIPT && request.origin === undefined) {
-      request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
+    if (request.scriptId !== NO_SCRIPT && request.sessionHeader === undefined) {
+      request.isBarrier = this.#dispatcher.mayLeaveShard(request.scriptId);
     }
     // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
-    request.isExclusive ||= ownerChanges !== this.#ownerChanges;
+    request.isBarrier ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
     // Any write in a pipeline may be escalated and end up at the coordinator. The coordinator cannot run internal
     // commands, such as opening a session, so these commands get no pipeline id. They are recognized by having no
     // `spec.run`.
-    if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
+    if (request.isWrite && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
     }
@@ -93,7 +93,7 @@ export class RequestSender {
    * Looks up the request's shard again after slots have moved. Returns false while earlier requests are in flight. The
    * shard that used to own a slot may still escalate an earlier request, which this request must not overtake.
    */
-  #followMove(request: InFlightRequest): boolean {
+  #rerouteAfterMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
     if (request.group !== COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;
     return true;
@@ -106,12 +106,12 @@ export class RequestSender {
   #track(tracker: Tracker, request: InFlightRequest): void {
     request.tracked = this.#shared.tracking.beginRead(tracker, request, true);
     request.traced ||=
-      request.tracked !== undefined && (request.script !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
+      request.tracked !== undefined && (request.scriptId !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
   }
 
   #send(request: InFlightRequest): void {
     if (request.group !== COORDINATOR) return this.#node.execute(request);
-    if (request.write) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
+    if (request.isWrite) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
     this.#node.coordinate(request);
   }
 
@@ -136,7 +136,7 @@ export class RequestSender {
    * checked again against the current rules.
    */
   #sendAgain(request: InFlightRequest): void {
-    const error = request.write ? undefined : requestRefusalOf(request, this.#client, this.#shared);
+    const error = request.isWrite ? undefined : recheckPermission(request, this.#client, this.#shared);
     if (error === undefined) return this.#send(request);
     request.complete(error);
     this.#node.requestIteration();
@@ -144,14 +144,14 @@ export class RequestSender {
 
   /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
   onEscalated(request: InFlightRequest): void {
-    if (request.write) this.#pipelineId = NO_PIPELINE;
-    if (request.script !== NO_SCRIPT) this.#dispatcher.scripts.escalated(request.script);
+    if (request.isWrite) this.#pipelineId = NO_PIPELINE;
+    if (request.scriptId !== NO_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId);
     this.#escalated.add(request);
   }
 
   onCompleted(request: InFlightRequest): void {
-    if (request.script !== NO_SCRIPT && request.group !== COORDINATOR)
-      this.#dispatcher.scripts.ranOnShard(request.script, request.reply as Reply);
+    if (request.scriptId !== NO_SCRIPT && request.group !== COORDINATOR)
+      this.#dispatcher.scripts.ranOnShard(request.scriptId, request.reply as Reply);
     this.#order.completed(request);
     this.#dispatcher.release(request);
   }

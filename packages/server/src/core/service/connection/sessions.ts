@@ -9,22 +9,22 @@ import {
 import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
-  type CommandOrigin,
   encodeSessionNumber,
+  type SessionHeader,
 } from "../../execution/state-machine/index.ts";
 
-const NO_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
+const INVALID_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
 /** The error for SHERD.ONCE with a command that it cannot wrap. */
-export const NOT_ONCE: ErrorReply = err("SHERD.ONCE must be followed by a command on keys, or by EXEC");
+export const NOT_ALLOWED_IN_ONCE: ErrorReply = err("SHERD.ONCE must be followed by a command on keys, or by EXEC");
 
 /** Parses the first three arguments of SHERD.ONCE. */
-export function originOf(
+export function parseOnceArguments(
   session: Uint8Array,
   sequence: Uint8Array,
   ackedBelow: Uint8Array,
-): CommandOrigin | ErrorReply {
+): SessionHeader | ErrorReply {
   const [id, number, below] = [numberOf(session), numberOf(sequence), numberOf(ackedBelow)];
-  if (id === undefined || number === undefined || below === undefined) return NO_NUMBER;
+  if (id === undefined || number === undefined || below === undefined) return INVALID_NUMBER;
   return { session: id, sequence: number, ackedBelow: below, isFromClient: true };
 }
 
@@ -36,7 +36,7 @@ export function shardSessionCommand(
   const opens = spec === openSession;
   if (args.length !== (opens ? 2 : 3)) return wrongArity(spec.name);
   const numbers = args.slice(1).map(numberOf);
-  if (!numbers.every((number) => number !== undefined)) return NO_NUMBER;
+  if (!numbers.every((number) => number !== undefined)) return INVALID_NUMBER;
   return { spec: opens ? CLIENT_SESSION_OPEN : CLIENT_SESSION_CLOSE, args: numbers.map(encodeSessionNumber) };
 }
 

@@ -1,9 +1,9 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ROOMY_MEMORY_BUDGET, TICK_MS } from "../../base/index.ts";
+import { LARGE_MEMORY_BUDGET, TICK_MS } from "../../base/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
-import { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./state/index.ts";
+import { BACKLOG_BYTES_EXEMPT, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./state/index.ts";
 import { BACKLOG_BYTES_PER_SECOND } from "./state/input-backlog.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
 import { infoOf, type World, world } from "./testing/world.ts";
@@ -11,7 +11,7 @@ import { infoOf, type World, world } from "./testing/world.ts";
 const MIB = 1024 * 1024;
 /** One command of exactly 64 KiB. The backlog does not copy such chunks, so a gigabyte of them takes no memory. */
 const CHUNK = encodeCommand(["ECHO", new Uint8Array(64 * 1024 - 24)]);
-const withInputMib = (mib: number) => ({ budget: { ...ROOMY_MEMORY_BUDGET, inputBytes: mib * MIB } });
+const withInputMib = (mib: number) => ({ budget: { ...LARGE_MEMORY_BUDGET, inputBytes: mib * MIB } });
 const LARGE_MACHINE = withInputMib(2_048);
 
 /** Leaves more replies unread than the node tolerates. */
@@ -122,7 +122,7 @@ test("an unauthenticated client gets only a small backlog", () => {
   stall(it.client);
   it.client.connection.user = undefined;
   flood(it, [it.client], STALL_MS_MAX);
-  expect(buffered(it.client)).toBe(BACKLOG_BYTES_FREE + CHUNK.length);
+  expect(buffered(it.client)).toBe(BACKLOG_BYTES_EXEMPT + CHUNK.length);
   flood(it, [it.client], TICK_MS);
   expect(it.node.warnings).toMatchObject([{ message: expect.stringContaining("an unauthenticated client") }]);
   expect(it.client.destroyed).toBe(true);

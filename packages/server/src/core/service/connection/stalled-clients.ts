@@ -1,4 +1,4 @@
-import { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, type Client, type SharedState, STALL_MS_MAX } from "./state/index.ts";
+import { BACKLOG_BYTES_EXEMPT, BACKLOG_BYTES_MAX, type Client, type SharedState, STALL_MS_MAX } from "./state/index.ts";
 
 const CLOSED = "a client was closed because it kept sending commands that could not be run";
 const UNREAD = "it does not read its replies";
@@ -24,7 +24,7 @@ export class StalledClients {
     for (const client of backlogs.stalled) {
       const { backlog } = client;
       backlog.tick(nowMs);
-      if (backlog.bytes <= BACKLOG_BYTES_FREE) continue;
+      if (backlog.bytes <= BACKLOG_BYTES_EXEMPT) continue;
       isWaiting = true;
       if (backlog.stalledMs >= STALL_MS_MAX) overdue.push(client);
       // The client's allowance has grown with time, or other clients have released memory.
@@ -42,7 +42,7 @@ export class StalledClients {
       if (!client.backlog.isFull) {
         if (backlogs.isFull) this.#close(client, "all clients together", backlogs.bytesMax);
       } else if (client.isAuthenticated) this.#close(client, "one client", BACKLOG_BYTES_MAX);
-      else this.#close(client, "an unauthenticated client", BACKLOG_BYTES_FREE);
+      else this.#close(client, "an unauthenticated client", BACKLOG_BYTES_EXEMPT);
     }
   }
 

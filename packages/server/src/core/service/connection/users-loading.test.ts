@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS, utf8Bytes } from "../../base/index.ts";
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/request-parser.ts";
-import { DRAIN_IDLE_MS } from "./connection.ts";
+import { SHUTDOWN_IDLE_MS } from "./connection.ts";
 import { type World, world } from "./testing/world.ts";
 
 const NOT_IN = "-NOAUTH Authentication required.";
@@ -115,10 +115,10 @@ test("a transaction that began before the users were loaded runs neither as a wh
 test("a node that shuts down does not wait for the users to load", () => {
   const { node, client, after } = justStarted();
   client.send("GET", "a");
-  client.connection.beginDrain();
+  client.connection.beginShutdown();
   node.pass();
   expect(client.take()).toEqual([LOADING]);
-  after(DRAIN_IDLE_MS);
+  after(SHUTDOWN_IDLE_MS);
   expect(client.closed).toBe(true);
 });
 

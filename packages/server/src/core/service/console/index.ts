@@ -12,7 +12,7 @@
  * commands. The console sends those over an ordinary connection.
  */
 export { HISTORY_SAMPLE_MS, History, type LoadSample, type Sample } from "./history.ts";
-export { type MemberAction, memberActionOf, obstacleTo } from "./member-actions.ts";
+export { checkMemberAction, type MemberAction, memberActionOf } from "./member-actions.ts";
 export { type ConsoleMode, ConsolePolicy, type ConsoleSettings, isOnThisHost, type Visitor } from "./policy.ts";
 export {
   type ClientReport,

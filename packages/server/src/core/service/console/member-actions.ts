@@ -15,7 +15,7 @@ export function memberActionOf(
 }
 
 /** Tries the action on a copy of this node's map, and returns the reason why the cluster would refuse it. */
-export function obstacleTo(
+export function checkMemberAction(
   action: MemberAction,
   name: string,
   node: Pick<NodeApi, "id" | "map" | "isUp">,

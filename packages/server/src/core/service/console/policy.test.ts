@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DEFAULT_USER_RULES, readUser } from "../../execution/acl/index.ts";
+import { DEFAULT_USER_RULES, parseUser } from "../../execution/acl/index.ts";
 import { ConsolePolicy, type Visitor } from "./policy.ts";
 
 const policy = new ConsolePolicy({ mode: "protected", hosts: ["::", "DB.example"] });
@@ -37,6 +37,6 @@ test.each<[Partial<Visitor>, boolean]>([
   [{ isProxied: true }, false],
   [{ host: "db.example" }, false],
 ])("a user without a password gets data with %j: %s", (visitor, gets) => {
-  const user = readUser({ name: "default", rules: DEFAULT_USER_RULES });
+  const user = parseUser({ name: "default", rules: DEFAULT_USER_RULES });
   expect(policy.dataRefusalOf(user, { ...LOCAL, ...visitor }) === undefined).toBe(gets);
 });

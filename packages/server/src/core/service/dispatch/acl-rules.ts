@@ -1,4 +1,4 @@
-import { rightsOf, type User } from "../../execution/acl/index.ts";
+import { rulesWithoutPasswords, type User } from "../../execution/acl/index.ts";
 import { type CommandSpec, restrictedScript } from "../../execution/commands/index.ts";
 
 /** A command in the form in which a shard executes it. */
@@ -18,5 +18,5 @@ export function withAclRules(
   args: readonly Uint8Array[],
 ): ShardCommand | undefined {
   if (user?.unrestricted !== false || spec.hasUndeclaredKeys !== true) return undefined;
-  return restrictedScript(spec, args, rightsOf(user));
+  return restrictedScript(spec, args, rulesWithoutPasswords(user));
 }

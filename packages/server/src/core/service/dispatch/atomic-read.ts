@@ -1,4 +1,4 @@
-import { assert, type GroupId, inAnySlots, inDatabase, mark } from "../../base/index.ts";
+import { assert, coverageProbe, type GroupId, withDatabaseNumber, withMultiSlotFlag } from "../../base/index.ts";
 import {
   areUnchanged,
   type CommandSpec,
@@ -12,7 +12,7 @@ import {
   slotOfKey,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { CollectedReply, type KeyspaceClient } from "../keyspace/index.ts";
+import { type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
 import { inKeyOrder, type Parts, type Replies, sendParts } from "./parts.ts";
 
 /** Keys that change during this many attempts are hot, and the coordinator reads them under locks instead. */
@@ -41,25 +41,25 @@ export function readAtomically(
 ): void {
   const { parts } = read;
   const { ownerChanges } = node;
-  const memory = new CollectedReply(node.admission.replies);
+  const memory = new ReplyReservation(node.admission.replies);
   const hasValues = read.spec.name === "mget";
   const observe = (spec: CommandSpec, then: (observations: ReadonlyMap<GroupId, Observation>) => void): void =>
     sendParts(spec, parts, client, node, memory, (result) => {
       // Observations of two shards cannot be compared, so a read whose keys have moved goes to the coordinator.
       if (!("type" in result) && node.ownerChanges === ownerChanges) return then(decodeAll(result));
-      memory.end();
+      memory.release();
       if ("type" in result && !needsCoordinator(result)) complete(result);
       else coordinate(read, client, node, complete);
     });
   const attempt = (number: number): void =>
     observe(hasValues ? observing.values : observing.exists, (first) =>
       observe(observing.confirm, (later) => {
-        memory.end();
+        memory.release();
         if ([...first].every(([group, seen]) => areUnchanged(seen, later.get(group) as Observation))) {
           return complete(hasValues ? joinValues(parts, first) : joinCounts(first));
         }
         node.atomicReads.conflicts += 1;
-        mark("atomic read: a key has changed");
+        coverageProbe("atomic read: a key has changed");
         if (number < ATTEMPTS_MAX) attempt(number + 1);
         else coordinate(read, client, node, complete);
       }),
@@ -90,7 +90,7 @@ function coordinate(
   node: NodeApi,
   complete: (reply: Reply) => void,
 ): void {
-  mark("atomic read: goes to the coordinator");
-  const slot = inDatabase(database, inAnySlots(slotOfKey(args[0] as Uint8Array)));
+  coverageProbe("atomic read: goes to the coordinator");
+  const slot = withDatabaseNumber(database, withMultiSlotFlag(slotOfKey(args[0] as Uint8Array)));
   node.coordinate({ spec, args, slot, redirect: false, stale: false, complete });
 }

@@ -3,7 +3,7 @@ import { databaseOf, hashSlotOf, type Slot, utf8Bytes } from "../../base/index.t
 import { ADMISSION_LIMITS } from "../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
-import { Coordinated, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+import { CoordinatorRoute, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
 
 /** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
 function setUp(coordinator = false) {
@@ -23,8 +23,8 @@ function parse(line: string): [CommandSpec, Uint8Array[]] {
 
 const RESP_PORT = { redirect: false, stale: false } as const;
 
-const kindOf = (route: Slot | Coordinated | string | Reply): string => {
-  if (route instanceof Coordinated) return "coordinator";
+const kindOf = (route: Slot | CoordinatorRoute | string | Reply): string => {
+  if (route instanceof CoordinatorRoute) return "coordinator";
   if (typeof route === "number") return "shard";
   return typeof route === "object" && route.type === "error" ? route.kind : (route as string);
 };

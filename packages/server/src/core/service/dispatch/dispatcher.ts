@@ -1,4 +1,4 @@
-import { type GroupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
+import { type GroupId, LEVEL_NEWEST, type Slot, u32At, withDatabaseNumber } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
@@ -35,7 +35,7 @@ import { NO_SCRIPT, ScriptRoutes } from "./script-routes.ts";
 export const USE_HANDLER = "handler";
 
 /** The route of a command whose keys are in several shards. The caller must pass it to `NodeApi.coordinate`. */
-export class Coordinated {
+export class CoordinatorRoute {
   /** The slot of the first key. */
   readonly slot: Slot;
 
@@ -46,10 +46,10 @@ export class Coordinated {
 
 /** A request that need not be ordered with other requests, such as a gRPC call. */
 export interface RoutedRequest extends Request {
-  /** The route is `Coordinated`. */
+  /** The route is `CoordinatorRoute`. */
   readonly isCoordinated?: boolean;
   /** The result of `scriptIdOf`. */
-  readonly script?: number;
+  readonly scriptId?: number;
 }
 
 /** A request that remembers its estimated cost, so that a write that has to wait is estimated only once. */
@@ -98,7 +98,7 @@ export class Dispatcher {
 
   /**
    * Validates a command that runs on shards rather than on the receiving node, and returns the slot to send it to,
-   * `Coordinated`, `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and
+   * `CoordinatorRoute`, `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and
    * replies immediately.
    */
   route(
@@ -106,15 +106,15 @@ export class Dispatcher {
     args: readonly Uint8Array[],
     client: KeyspaceClient,
     mayBlock: boolean,
-  ): Slot | Coordinated | typeof USE_HANDLER | Reply {
+  ): Slot | CoordinatorRoute | typeof USE_HANDLER | Reply {
     const database = client.database ?? 0;
-    const slot = this.#slotOf(spec, args, database, this.shardLookupFor(client));
+    const slot = this.#validate(spec, args, database, this.shardLookupFor(client));
     if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
     if (client.redirect || !isCrossSlotError(slot)) return slot;
     // MGET and similar reads always go to their handler, which can be atomic and is faster than the coordinator.
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
-    const route = this.#coordinated(spec, args, database, client, slot);
-    return route instanceof Coordinated && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
+    const route = this.#routeToCoordinator(spec, args, database, client, slot);
+    return route instanceof CoordinatorRoute && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
   }
 
   /** Like `route`, for a command that must be a single request, because it is part of a transaction or a session. */
@@ -123,38 +123,38 @@ export class Dispatcher {
     args: readonly Uint8Array[],
     database: number,
     client: KeyScope,
-  ): Slot | Coordinated | Reply {
-    const slot = this.#slotOf(spec, args, database, this.shardLookupFor(client));
+  ): Slot | CoordinatorRoute | Reply {
+    const slot = this.#validate(spec, args, database, this.shardLookupFor(client));
     if (typeof slot === "number" || !isCrossSlotError(slot)) return slot;
-    return this.#coordinated(spec, args, database, client, slot);
+    return this.#routeToCoordinator(spec, args, database, client, slot);
   }
 
-  #coordinated(
+  #routeToCoordinator(
     spec: CommandSpec,
     args: readonly Uint8Array[],
     database: number,
     client: KeyScope,
     crossSlotError: Reply,
-  ): Coordinated | Reply {
+  ): CoordinatorRoute | Reply {
     if (!this.mayCoordinate(client)) return crossSlotError;
-    const slot = this.#slotOf(spec, args, database, ONE_SHARD);
-    return typeof slot === "number" ? new Coordinated(slot) : slot;
+    const slot = this.#validate(spec, args, database, ONE_SHARD);
+    return typeof slot === "number" ? new CoordinatorRoute(slot) : slot;
   }
 
-  #slotOf(
+  #validate(
     spec: CommandSpec,
     args: readonly Uint8Array[],
     database: number,
     shardOf: ShardOf | undefined,
   ): Slot | Reply {
     const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
-    return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
+    return typeof slot === "number" && database !== 0 ? withDatabaseNumber(database, slot) : slot;
   }
 
   /** Whether a script may use keys outside the shard that it is sent to, judging by its recent runs. */
-  mayLeaveShard(script: number): boolean {
+  mayLeaveShard(scriptId: number): boolean {
     const { map } = this.#node;
-    return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.isLocal(script);
+    return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.staysInShard(scriptId);
   }
 
   /** Returns the shards whose keys the coordinator may access for a request. */
@@ -181,25 +181,25 @@ export class Dispatcher {
    */
   admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
     if (request.cost === 0) request.cost = this.#node.costOf(request);
-    return request.cost === 0 || this.#node.admission.begin(waiter, request.cost);
+    return request.cost === 0 || this.#node.admission.beginWrite(waiter, request.cost);
   }
 
   /** Tells admission control that a request has completed. */
   release({ cost }: CostedRequest): void {
-    if (cost > 0) this.#node.admission.end(cost);
+    if (cost > 0) this.#node.admission.endWrite(cost);
   }
 
   /**
    * Runs a request on its shard or on the coordinator. Unlike a connection, this method keeps no order among requests.
    */
   execute(request: RoutedRequest): void {
-    const { isCoordinated = false, script = NO_SCRIPT } = request;
+    const { isCoordinated = false, scriptId = NO_SCRIPT } = request;
     const node = this.#node;
-    if (isCoordinated || this.scripts.skipsShard(script)) return node.coordinate(request);
-    if (script === NO_SCRIPT) return executeOrCoordinate(node, request);
+    if (isCoordinated || this.scripts.skipsShard(scriptId)) return node.coordinate(request);
+    if (scriptId === NO_SCRIPT) return executeOrCoordinate(node, request);
     executeOrCoordinate(node, request, (reply) => {
-      if (needsCoordinator(reply)) this.scripts.escalated(script);
-      else this.scripts.ranOnShard(script, reply);
+      if (needsCoordinator(reply)) this.scripts.escalated(scriptId);
+      else this.scripts.ranOnShard(scriptId, reply);
     });
   }
 

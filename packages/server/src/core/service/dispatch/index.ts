@@ -12,5 +12,5 @@
  * find a shard's leader (`routing` does).
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
-export { Coordinated, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
+export { CoordinatorRoute, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
 export { combinedScriptId, NO_SCRIPT, scriptIdOf } from "./script-routes.ts";

@@ -12,7 +12,7 @@ import {
   valuesTooLong,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type CollectedReply, failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
+import { combinedError, type KeyspaceClient, type ReplyReservation, sendToShard } from "../keyspace/index.ts";
 
 /** The part of a command that one shard executes. */
 interface Part {
@@ -27,7 +27,7 @@ export type Parts = ReadonlyMap<GroupId, Part>;
 export type Replies = ReadonlyMap<GroupId, Reply>;
 
 /** Groups the keys by shard. Returns an error, before anything has been executed, if a part is invalid. */
-export function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
+export function splitByShard(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
   const { step } = spec.keys;
   const parts = new Map<GroupId, Part>();
   for (const [position, key] of keysOf(spec, args).entries()) {
@@ -40,9 +40,9 @@ export function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: No
     part.positions.push(position);
   }
   for (const part of parts.values()) {
-    const admitted = validateCommand(spec, part.args, (slot) => node.shardOf(slot), undefined, node.requestLimits);
-    if (typeof admitted !== "number") return admitted;
-    part.slot = admitted;
+    const validated = validateCommand(spec, part.args, (slot) => node.shardOf(slot), undefined, node.requestLimits);
+    if (typeof validated !== "number") return validated;
+    part.slot = validated;
   }
   return parts;
 }
@@ -56,7 +56,7 @@ export function sendParts(
   parts: Parts,
   client: KeyspaceClient,
   node: NodeApi,
-  memory: CollectedReply,
+  memory: ReplyReservation,
   done: (result: Replies | Reply) => void,
 ): void {
   const replies = new Map<GroupId, Reply>();
@@ -69,7 +69,7 @@ export function sendParts(
       replies.set(group, reply);
       if (replies.size < parts.size) return;
       done(
-        failureOf(spec, replies, "some shards have done their part", "Send the command again to complete it.") ??
+        combinedError(spec, replies, "some shards have done their part", "Send the command again to complete it.") ??
           replies,
       );
     });

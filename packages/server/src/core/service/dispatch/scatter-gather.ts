@@ -10,9 +10,9 @@ import {
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { CollectedReply, isAtomicFor, type KeyspaceClient } from "../keyspace/index.ts";
+import { isAtomicFor, type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
 import { readAtomically } from "./atomic-read.ts";
-import { inKeyOrder, type Parts, partsOf, type Replies, sendParts } from "./parts.ts";
+import { inKeyOrder, type Parts, type Replies, sendParts, splitByShard } from "./parts.ts";
 
 /** Combines the replies of the parts, none of which is an error. */
 type Join = (parts: Parts, replies: Replies) => Reply;
@@ -40,21 +40,21 @@ function scatterGather(
   client: KeyspaceClient,
   node: NodeApi,
 ): Reply | AsyncReply {
-  const parts = partsOf(spec, args, node);
+  const parts = splitByShard(spec, args, node);
   if ("type" in parts) return parts;
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   // A client that has sent READONLY accepts outdated values, and gets them without a leader.
   if (!isWrite(spec) && !client.stale && isAtomicFor(client, node)) {
-    readAtomically({ spec, args, parts }, client, node, (reply) => later.complete(reply));
-    return later;
+    readAtomically({ spec, args, parts }, client, node, (reply) => asyncReply.complete(reply));
+    return asyncReply;
   }
-  if (isWrite(spec)) for (const group of parts.keys()) client.wrote?.(group);
-  const memory = new CollectedReply(node.admission.replies);
+  if (isWrite(spec)) for (const group of parts.keys()) client.recordWrite?.(group);
+  const memory = new ReplyReservation(node.admission.replies);
   sendParts(spec, parts, client, node, memory, (result) => {
-    memory.end();
-    later.complete("type" in result ? result : join(parts, result));
+    memory.release();
+    asyncReply.complete("type" in result ? result : join(parts, result));
   });
-  return later;
+  return asyncReply;
 }
 
 /**

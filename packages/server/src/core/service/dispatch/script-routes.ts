@@ -3,9 +3,9 @@ import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 /** The number of scripts that a node remembers. Applications have a few dozen. */
 const SCRIPT_ROUTES_MAX = 4_096;
 /** The longest series of runs that go straight to the coordinator before the shard is tried again. */
-export const DIRECT_RUNS_MAX = 256;
+export const COORDINATOR_RUNS_MAX = 256;
 /** A script is expected to stay in its shard after it has done so this many times in a row. */
-export const LOCAL_RUNS_MIN = 100;
+export const SHARD_RUNS_MIN = 100;
 /** The hash of a script covers at most this many bytes, evenly spaced. */
 const HASHED_BYTES_MAX = 256;
 /** The id of a command that is not a script. */
@@ -32,9 +32,9 @@ interface Route {
   /** How many runs skip the shard after the next escalation. */
   backoff: number;
   /** How many more runs skip the shard now. */
-  directRuns: number;
-  /** How many runs in a row have stayed in their shard, up to LOCAL_RUNS_MIN. */
-  localRuns: number;
+  coordinatorRuns: number;
+  /** How many runs in a row have stayed in their shard, up to SHARD_RUNS_MIN. */
+  shardRuns: number;
 }
 
 /**
@@ -49,45 +49,45 @@ export class ScriptRoutes {
   readonly #routes: Map<number, Route> = new Map();
 
   /** Counts one run of the script, and returns true if that run should go straight to the coordinator. */
-  skipsShard(script: number): boolean {
-    const route = script === NO_SCRIPT ? undefined : this.#routes.get(script);
-    if (route === undefined || route.directRuns === 0) return false;
-    route.directRuns -= 1;
+  skipsShard(scriptId: number): boolean {
+    const route = scriptId === NO_SCRIPT ? undefined : this.#routes.get(scriptId);
+    if (route === undefined || route.coordinatorRuns === 0) return false;
+    route.coordinatorRuns -= 1;
     return true;
   }
 
   /** Whether the script counts as a plain command of its shard, because its last runs have all stayed there. */
-  isLocal(script: number): boolean {
-    return this.#routes.get(script)?.localRuns === LOCAL_RUNS_MIN;
+  staysInShard(scriptId: number): boolean {
+    return this.#routes.get(scriptId)?.shardRuns === SHARD_RUNS_MIN;
   }
 
   /**
    * Records an escalation of any cause. A run that a lock has stopped might have left its shard later, so the script no
    * longer counts as local after that either.
    */
-  escalated(script: number): void {
-    const route = this.#routeOf(script);
-    route.localRuns = 0;
-    if (route.directRuns > 0) return;
-    route.directRuns = route.backoff;
-    route.backoff = Math.min(Math.max(route.backoff, 1) * 4, DIRECT_RUNS_MAX);
+  escalated(scriptId: number): void {
+    const route = this.#routeOf(scriptId);
+    route.shardRuns = 0;
+    if (route.coordinatorRuns > 0) return;
+    route.coordinatorRuns = route.backoff;
+    route.backoff = Math.min(Math.max(route.backoff, 1) * 4, COORDINATOR_RUNS_MAX);
   }
 
   /** Records a run that its shard has completed. An error does not count, because the script may not have run. */
-  ranOnShard(script: number, reply: Reply): void {
+  ranOnShard(scriptId: number, reply: Reply): void {
     if (reply.type === "error") return;
-    const route = this.#routeOf(script);
+    const route = this.#routeOf(scriptId);
     route.backoff = 0;
-    route.directRuns = 0;
-    route.localRuns = Math.min(route.localRuns + 1, LOCAL_RUNS_MIN);
+    route.coordinatorRuns = 0;
+    route.shardRuns = Math.min(route.shardRuns + 1, SHARD_RUNS_MIN);
   }
 
-  #routeOf(script: number): Route {
-    let route = this.#routes.get(script);
+  #routeOf(scriptId: number): Route {
+    let route = this.#routes.get(scriptId);
     if (route !== undefined) return route;
     if (this.#routes.size >= SCRIPT_ROUTES_MAX) this.#routes.delete(this.#routes.keys().next().value as number);
-    route = { backoff: 0, directRuns: 0, localRuns: 0 };
-    this.#routes.set(script, route);
+    route = { backoff: 0, coordinatorRuns: 0, shardRuns: 0 };
+    this.#routes.set(scriptId, route);
     return route;
   }
 }

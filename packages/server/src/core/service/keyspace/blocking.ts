@@ -1,4 +1,4 @@
-import { assert, inAnySlots, inDatabase, type Slot, u16At, u32At } from "../../base/index.ts";
+import { assert, type Slot, u16At, u32At, withDatabaseNumber, withMultiSlotFlag } from "../../base/index.ts";
 import {
   AsyncReply,
   allCommands,
@@ -29,7 +29,7 @@ const POLL_ID_MAX: number = 2 ** 48 - 1;
  * blocks, so across leader changes an element is removed only by a command whose reply goes to its client.
  */
 class BlockedClient implements Poller {
-  readonly later: AsyncReply = new AsyncReply(
+  readonly asyncReply: AsyncReply = new AsyncReply(
     () => this.#end(),
     (reply = NIL_ARRAY) => {
       if (this.#isInFlight) this.#unblocked = reply;
@@ -118,7 +118,7 @@ class BlockedClient implements Poller {
     const { node } = this.#all;
     const shards = keysOf(this.#spec, args).flatMap((key) => node.shardOf(slotOfKey(key)) ?? []);
     if (isCoordinated) recordCoordinatedWrite(this.client, node, shards);
-    else for (const group of shards) this.client.wrote?.(group);
+    else for (const group of shards) this.client.recordWrite?.(group);
   }
 
   #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply, isCoordinated: boolean) => void): void {
@@ -135,7 +135,7 @@ class BlockedClient implements Poller {
       this.#isInFlight = false;
       done(reply, isCoordinated);
     };
-    const request = { spec, args, slot: inDatabase(database, slot), redirect, stale, complete };
+    const request = { spec, args, slot: withDatabaseNumber(database, slot), redirect, stale, complete };
     this.#isInFlight = true;
     if (spansShards) coordinate();
     else node.execute(request);
@@ -162,7 +162,7 @@ class BlockedClient implements Poller {
 
   #finish(reply: Reply): void {
     this.#end();
-    this.later.complete(reply);
+    this.asyncReply.complete(reply);
   }
 
   #end(): void {
@@ -177,14 +177,14 @@ function locate(keys: readonly Uint8Array[], node: NodeApi): { readonly slot: Sl
   const slots = keys.map(slotOfKey);
   const first = slots[0] as Slot;
   return {
-    slot: slots.every((slot) => slot === first) ? first : inAnySlots(first),
+    slot: slots.every((slot) => slot === first) ? first : withMultiSlotFlag(first),
     spansShards: slots.some((slot) => node.shardOf(slot) !== node.shardOf(first)),
   };
 }
 
 class BlockedClients {
   readonly node: NodeApi;
-  readonly #open: Set<BlockedClient> = new Set();
+  readonly #clients: Set<BlockedClient> = new Set();
   readonly #randomBytes: (count: number) => Uint8Array;
   #lastPollId: number = NO_POLL_ID;
 
@@ -193,9 +193,9 @@ class BlockedClients {
     this.#randomBytes = randomBytes;
     node.onTick(() => {
       let nextMs = Number.POSITIVE_INFINITY;
-      for (const wait of this.#open) {
-        if (wait.tick()) nextMs = Math.min(nextMs, wait.nextMs);
-        else this.#open.delete(wait);
+      for (const blocked of this.#clients) {
+        if (blocked.tick()) nextMs = Math.min(nextMs, blocked.nextMs);
+        else this.#clients.delete(blocked);
       }
       return nextMs;
     });
@@ -218,15 +218,15 @@ class BlockedClients {
   /** The dispatcher has validated the command, and has rejected keys that this client may not use together. */
   begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): AsyncReply {
     // Copy the arguments, which are views of the connection's input buffer.
-    const wait = new BlockedClient(
+    const blocked = new BlockedClient(
       client,
       this,
       spec,
       args.map((arg) => arg.slice()),
     );
-    this.#open.add(wait);
-    wait.begin();
-    return wait.later;
+    this.#clients.add(blocked);
+    blocked.begin();
+    return blocked.asyncReply;
   }
 }
 
@@ -236,9 +236,9 @@ export function blockingHandlers(
   randomBytes: (count: number) => Uint8Array,
 ): NodeHandlers<KeyspaceClient> {
   const waits = new BlockedClients(node, randomBytes);
-  const those = allCommands.filter(({ blocks }) => blocks !== undefined);
+  const blockingCommands = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
-    those.map((spec) => [
+    blockingCommands.map((spec) => [
       spec.name,
       (args: readonly Uint8Array[], client: KeyspaceClient) => waits.begin(spec, args, client),
     ]),

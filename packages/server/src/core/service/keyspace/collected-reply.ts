@@ -3,7 +3,7 @@ import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { REPLY_MEMORY_FULL, type Reply } from "../../execution/commands/index.ts";
 
 /** The memory of a reply that this node combines from the replies of several shards. */
-export class CollectedReply {
+export class ReplyReservation {
   readonly #memory: ReplyMemory;
   #bytes = 0;
 
@@ -21,7 +21,7 @@ export class CollectedReply {
   }
 
   /** The caller must call this when the command has completed or failed. */
-  end(): void {
+  release(): void {
     this.#memory.endCollecting(this.#bytes);
     this.#bytes = 0;
   }

@@ -14,6 +14,6 @@ export const isAtomicFor = ({ atomicMultiKeyCommands }: KeyspaceClient, { map }:
 /** Records a write that the coordinator runs on these shards. WAIT also covers the log that holds the decision. */
 export function recordCoordinatedWrite(client: KeyspaceClient, { map }: NodeApi, shards: Iterable<GroupId>): void {
   const coordinator = coordinatorOf(map);
-  for (const group of shards) client.wrote?.(group);
-  if (coordinator !== undefined) client.wrote?.(coordinator);
+  for (const group of shards) client.recordWrite?.(group);
+  if (coordinator !== undefined) client.recordWrite?.(coordinator);
 }

@@ -6,7 +6,7 @@ import { type CommandSpec, type ErrorReply, errorReply, type Reply } from "../..
  * clients retry promises that nothing happened, so a write that succeeded on some shards fails with INDETERMINATE. In
  * that message, `partly` describes what was done, and `advice` says what to do next.
  */
-export function failureOf(
+export function combinedError(
   { flags }: CommandSpec,
   replies: ReadonlyMap<GroupId, Reply>,
   partly: string,

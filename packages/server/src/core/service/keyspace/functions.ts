@@ -18,7 +18,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
-import { EVERYWHERE, NOT_BUSY } from "./scripts.ts";
+import { ALL_SHARDS, NOT_BUSY } from "./scripts.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 const NEEDS_UPGRADE = err(
@@ -50,15 +50,15 @@ const handlerOf =
     const args = functionArguments(spec, given, client.redirect);
     const refusal = spec.check?.(args);
     if (refusal !== undefined) return refusal;
-    if (!mayCoordinate(EVERYWHERE, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
-    const later = new AsyncReply();
-    const complete = (reply: Reply): void => later.complete(reply);
+    if (!mayCoordinate(ALL_SHARDS, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
+    const asyncReply = new AsyncReply();
+    const complete = (reply: Reply): void => asyncReply.complete(reply);
     if (isWrite(spec)) {
       const shards = node.map.shards.map(({ group }) => group);
       recordCoordinatedWrite(client, node, shards);
-      node.coordinate({ ...EVERYWHERE, spec, args, slot: 0 as Slot, complete });
-    } else sendToShard(EVERYWHERE, node, spec, 0 as Slot, args, complete);
-    return later;
+      node.coordinate({ ...ALL_SHARDS, spec, args, slot: 0 as Slot, complete });
+    } else sendToShard(ALL_SHARDS, node, spec, 0 as Slot, args, complete);
+    return asyncReply;
   };
 
 /** Returns the handlers of FUNCTION, which covers the whole cluster on both ports. */

@@ -14,13 +14,13 @@ import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../executi
 import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
 import { clusterScan } from "./cluster-scan.ts";
-import { flush, swap } from "./flush-and-swap.ts";
+import { clearKeys, swapDatabases } from "./flush-and-swap.ts";
 import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
 import { ShardOperations } from "./shard-operations.ts";
-import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
+import { errorAmong, type KeyspaceClient, oneSlotPerShard, sendToShard, sendToShards, slotsToRead } from "./shards.ts";
 import { slotStatsHandlers } from "./slot-stats.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
@@ -33,43 +33,43 @@ const RANDOM_KEY_SHARDS_MAX = 16;
 function countAll(
   client: KeyspaceClient,
   node: NodeApi,
-  done: (later: AsyncReply, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
+  done: (asyncReply: AsyncReply, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
 ): AsyncReply {
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges) return later.complete(ranges);
-    const shards = shardsOf(ranges);
+    if ("type" in ranges) return asyncReply.complete(ranges);
+    const shards = oneSlotPerShard(ranges);
     sendToShards(client, node, SHARD_KEYS, [], shards, (counts) => {
       const failed = errorAmong(counts);
-      if (failed !== undefined) later.complete(failed);
-      else done(later, counts, shards);
+      if (failed !== undefined) asyncReply.complete(failed);
+      else done(asyncReply, counts, shards);
     });
   });
-  return later;
+  return asyncReply;
 }
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
 /** Counts by ranges of slots, so that slots that move meanwhile count once. */
 function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
-  const later = new AsyncReply();
-  let [sum, open] = [0, 0];
+  const asyncReply = new AsyncReply();
+  let [sum, pending] = [0, 0];
   const count = (from: number, to: number): void =>
     sendToShard(client, node, SLOT_KEYS, from as Slot, [encodeLastSlot(to)], (reply) => {
-      if (later.reply !== undefined) return;
-      if (reply.type !== "array") return later.complete(reply);
+      if (asyncReply.reply !== undefined) return;
+      if (reply.type !== "array") return asyncReply.complete(reply);
       const [keys, next] = reply.items.map(countOf) as [number, number];
       sum += keys;
       if (next <= to) return count(next, to);
-      open -= 1;
-      if (open === 0) later.complete(integer(sum));
+      pending -= 1;
+      if (pending === 0) asyncReply.complete(integer(sum));
     });
   slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges || ranges.length === 0) return later.complete("type" in ranges ? ranges : integer(0));
-    open = ranges.length;
+    if ("type" in ranges || ranges.length === 0) return asyncReply.complete("type" in ranges ? ranges : integer(0));
+    pending = ranges.length;
     for (const { from, to } of ranges) count(from, to);
   });
-  return later;
+  return asyncReply;
 }
 
 const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
@@ -121,9 +121,9 @@ function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: 
   if (slot < 0n || slot >= SLOT_COUNT) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   if (node.shardOf(at) === undefined) return SLOT_NOT_SERVED;
-  const later = new AsyncReply();
-  sendToShard(client, node, SLOT_KEYS, at, [], (reply) => later.complete(reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  sendToShard(client, node, SLOT_KEYS, at, [], (reply) => asyncReply.complete(reply));
+  return asyncReply;
 }
 
 /** Returns the handlers of this folder. `uptimeMs` is a monotonic clock. */
@@ -140,14 +140,14 @@ export function keyspaceHandlers(
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),
     dbsize: (_, client) => size(client, node),
-    flushall: (args, client) => flush(args, client, node, operations, true),
-    flushdb: (args, client) => flush(args, client, node, operations, false),
+    flushall: (args, client) => clearKeys(args, client, node, operations, true),
+    flushdb: (args, client) => clearKeys(args, client, node, operations, false),
     ...functionHandlers(node),
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),
     ...slotStatsHandlers(node),
-    swapdb: (args, client) => swap(args, client, node, operations),
+    swapdb: (args, client) => swapDatabases(args, client, node, operations),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };
 }

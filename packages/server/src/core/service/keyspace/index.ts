@@ -12,13 +12,20 @@
  *
  * It does not: read rows or check expiry (the replica does).
  */
-export { CollectedReply } from "./collected-reply.ts";
+export { ReplyReservation } from "./collected-reply.ts";
 export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
-export { failureOf } from "./failure.ts";
+export { combinedError } from "./failure.ts";
 export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";
 export { checkScriptFlush } from "./scripts.ts";
-export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+export {
+  type KeyScope,
+  type KeyspaceClient,
+  oneSlotPerShard,
+  sendToShard,
+  sendToShards,
+  slotsInScope,
+} from "./shards.ts";
 export { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "./slot-stats.ts";
-export { snapshotHandlers } from "./snapshots.ts";
+export { clusterSnapshotHandlers } from "./snapshots.ts";

@@ -1,11 +1,11 @@
 import { keySlot } from "@sherd/client/protocol";
 import { compareBytes, type RequestLimits, type Slot } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
-import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../../execution/state-machine/index.ts";
+import { decodeKeyScanReply, encodeKeyScanRequest, KEY_SCAN } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, type ShardSlots, sendToShard } from "./shards.ts";
 
-/** The position of an iteration over the keys. `cursorId` is defined by `KeyPageRequest`. */
+/** The position of an iteration over the keys. `cursorId` is defined by `KeyScanRequest`. */
 export interface KeyPosition {
   readonly slot: Slot;
   readonly cursorId: number;
@@ -19,7 +19,7 @@ export interface KeyQuery {
   readonly pattern: Uint8Array | undefined;
 }
 
-export interface KeysFound {
+export interface ScanResult {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
   /** The position at which the iteration continues, or undefined at its end. */
@@ -27,10 +27,13 @@ export interface KeysFound {
 }
 
 /** Returns an error if the pattern is too long. */
-export const patternRefusalOf = ({ length }: Uint8Array, { patternBytesMax }: RequestLimits): ErrorReply | undefined =>
+export const checkPatternLength = (
+  { length }: Uint8Array,
+  { patternBytesMax }: RequestLimits,
+): ErrorReply | undefined =>
   length > patternBytesMax ? err(`the pattern is longer than ${patternBytesMax} bytes`) : undefined;
 
-const NO_PAGE = err(
+const UNEXPECTED_REPLY = err(
   "the shard's leader sent an unexpected reply, because it runs a different version of sherd than this node; upgrade all nodes",
 );
 
@@ -38,27 +41,27 @@ const NO_PAGE = err(
  * Reads one page of keys from the shard that owns the next slots. `ranges` must be in ascending order. Returns false,
  * and never calls `done`, if no slots are left. Otherwise `done` is called, possibly synchronously.
  */
-export function readKeys(
+export function scanShard(
   client: KeyspaceClient,
   node: NodeApi,
   ranges: readonly ShardSlots[],
   { from, keysMax, pattern }: KeyQuery,
-  done: (found: KeysFound | ErrorReply) => void,
+  done: (found: ScanResult | ErrorReply) => void,
 ): boolean {
   const at = ranges.findIndex(({ to }) => to >= from.slot);
   const range = ranges[at];
   if (range === undefined) return false;
   const isInRange = from.slot >= range.from;
   const slot = isInRange ? from.slot : range.from;
-  const args = encodeKeyPageRequest({ cursorId: isInRange ? from.cursorId : 0, toSlot: range.to, keysMax, pattern });
-  sendToShard(client, node, KEY_PAGE, slot, args, (reply) => {
+  const args = encodeKeyScanRequest({ cursorId: isInRange ? from.cursorId : 0, toSlot: range.to, keysMax, pattern });
+  sendToShard(client, node, KEY_SCAN, slot, args, (reply) => {
     if (reply.type === "error") return done(reply);
-    const page = decodeKeyPageReply(reply);
-    if (page === undefined) return done(NO_PAGE);
+    const result = decodeKeyScanReply(reply);
+    if (result === undefined) return done(UNEXPECTED_REPLY);
     const following = ranges[at + 1];
-    const next = page.next ?? (following && { slot: following.from, cursorId: 0 });
-    const keys = withoutRepeats(page.keys, from);
-    done({ keys, examined: page.examined, next: next && { ...next, last: keys.at(-1) ?? from.last } });
+    const next = result.next ?? (following && { slot: following.from, cursorId: 0 });
+    const keys = withoutRepeats(result.keys, from);
+    done({ keys, examined: result.examined, next: next && { ...next, last: keys.at(-1) ?? from.last } });
   });
   return true;
 }

@@ -1,4 +1,4 @@
-import { inAnySlots, utf8Bytes } from "../../base/index.ts";
+import { utf8Bytes, withMultiSlotFlag } from "../../base/index.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -27,7 +27,7 @@ export function keysOfType(client: KeyspaceClient, node: NodeApi, keys: Keys, ty
   const others = keys.findIndex((key) => slotOfKey(key) !== slot);
   const asked = new TransactionEncoder();
   for (const key of keys) asked.add(TYPE.opcode, [key]);
-  const at = others < 0 ? slot : inAnySlots(slot);
+  const at = others < 0 ? slot : withMultiSlotFlag(slot);
   sendToShard(client, node, transactions.read, at, [asked.finish([])], (reply) => {
     if (reply.type !== "error") return done(ofType(keys, reply, type));
     if (others < 0 || reply.kind !== "ERR") return done(reply);

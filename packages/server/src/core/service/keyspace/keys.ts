@@ -1,4 +1,4 @@
-import { assert, type GroupId, KEY_PAGE_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { assert, type GroupId, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -12,8 +12,8 @@ import {
   replyLimitText,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { CollectedReply } from "./collected-reply.ts";
-import { type KeyPosition, patternRefusalOf, readKeys } from "./key-pages.ts";
+import { ReplyReservation } from "./collected-reply.ts";
+import { checkPatternLength, type KeyPosition, scanShard } from "./key-pages.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 /** KEYS fails after this time, because reading a whole cluster can take very long. */
@@ -36,13 +36,13 @@ class KeyCollector extends AsyncReply {
   /** The number of keys collected. */
   count = 0;
   readonly #packer: Packer = new Packer();
-  readonly #memory: CollectedReply;
+  readonly #memory: ReplyReservation;
   #ended = false;
   readonly #onEnd: () => void;
 
   constructor(node: NodeApi, onEnd: () => void) {
     super(() => this.#end());
-    this.#memory = new CollectedReply(node.admission.replies);
+    this.#memory = new ReplyReservation(node.admission.replies);
     this.#packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
     this.#onEnd = onEnd;
   }
@@ -68,7 +68,7 @@ class KeyCollector extends AsyncReply {
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#memory.end();
+    this.#memory.release();
     this.#onEnd();
   }
 }
@@ -89,7 +89,7 @@ export class KeysCommand {
   /** Reads all shards concurrently, each page by page. */
   run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
     assert(given !== undefined, "the table says that KEYS has a pattern");
-    const refusal = patternRefusalOf(given, this.#node.requestLimits);
+    const refusal = checkPatternLength(given, this.#node.requestLimits);
     if (refusal !== undefined) return refusal;
     if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
     const pattern = given.slice();
@@ -98,28 +98,28 @@ export class KeysCommand {
     const collector = new KeyCollector(this.#node, () => {
       this.#inFlight -= 1;
     });
-    let open = 0;
+    let pending = 0;
     const walk = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
-      readKeys(client, this.#node, ranges, { from, keysMax: KEY_PAGE_KEYS_MAX, pattern }, (page) => {
+      scanShard(client, this.#node, ranges, { from, keysMax: SCAN_STEP_KEYS_MAX, pattern }, (result) => {
         if (collector.ended) return;
-        if ("type" in page) return collector.finish(page);
-        collector.add(page.keys);
-        if (page.next !== undefined) {
+        if ("type" in result) return collector.finish(result);
+        collector.add(result.keys);
+        if (result.next !== undefined) {
           if (this.#uptimeMs() >= until) return collector.finish(TOO_LONG);
-          if (!collector.ended) walk(ranges, page.next);
+          if (!collector.ended) walk(ranges, result.next);
           return;
         }
-        open -= 1;
-        if (open === 0) collector.finish();
+        pending -= 1;
+        if (pending === 0) collector.finish();
       });
     };
     slotsToRead(client, this.#node, (all) => {
       if (collector.ended) return;
       if ("type" in all) return collector.finish(all);
       const byShard = rangesByShard(all);
-      open = byShard.length;
+      pending = byShard.length;
       for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
-      if (open === 0) collector.finish();
+      if (pending === 0) collector.finish();
     });
     return collector;
   }
@@ -150,13 +150,19 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
   const ranges = [{ group, from: at, to: at }];
   const walk = (from: KeyPosition): void => {
     const left = Number(count) - collector.count;
-    readKeys(client, node, ranges, { from, keysMax: Math.min(left, KEY_PAGE_KEYS_MAX), pattern: undefined }, (page) => {
-      if (collector.ended) return;
-      if ("type" in page) return collector.finish(page);
-      collector.add(page.keys.slice(0, left));
-      if (page.next === undefined || page.keys.length >= left) collector.finish();
-      else if (!collector.ended) walk(page.next);
-    });
+    scanShard(
+      client,
+      node,
+      ranges,
+      { from, keysMax: Math.min(left, SCAN_STEP_KEYS_MAX), pattern: undefined },
+      (result) => {
+        if (collector.ended) return;
+        if ("type" in result) return collector.finish(result);
+        collector.add(result.keys.slice(0, left));
+        if (result.next === undefined || result.keys.length >= left) collector.finish();
+        else if (!collector.ended) walk(result.next);
+      },
+    );
   };
   walk({ slot: at, cursorId: 0 });
   return collector;

@@ -1,8 +1,8 @@
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { isInAnySlots, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
+import { hasMultiSlotFlag, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../execution/commands/index.ts";
-import { encodeKeyPageReply, FLUSH, KEY_PAGE } from "../../execution/state-machine/index.ts";
+import { CLEAR_KEYS, encodeKeyScanReply, KEY_SCAN } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
 import { FakeClient, type Shown } from "../connection/testing/fake-client.ts";
 import { world } from "../connection/testing/world.ts";
@@ -46,7 +46,7 @@ test("SCAN with TYPE while a leader of an older version takes the keys of one sl
   const { node, client } = world();
   for (const key of ["foo", "bar", "{bar}2"]) client.ask("SET", key, "1");
   node.reply = ({ spec, slot }) =>
-    spec.name === "exec" && isInAnySlots(slot) ? errorReply("ERR", "another slot") : undefined;
+    spec.name === "exec" && hasMultiSlotFlag(slot) ? errorReply("ERR", "another slot") : undefined;
   expect(client.ask("SCAN", "0", "TYPE", "string")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
 });
 
@@ -75,7 +75,7 @@ test("a SCAN that finds nothing returns a cursor after a bounded number of reads
   const { node, client } = world();
   let reads = 0;
   node.reply = ({ spec }): Reply | undefined => {
-    if (spec !== KEY_PAGE) return undefined;
+    if (spec !== KEY_SCAN) return undefined;
     reads += 1;
     const one = { type: "integer", value: 1 } as const;
     return { type: "array", items: [one, one, { type: "integer", value: 0 }, { type: "array", items: [] }] };
@@ -97,11 +97,11 @@ test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
   const slot = keySlot(utf8Bytes("{t}"));
   let reads = 0;
   node.reply = ({ spec }): Reply | undefined => {
-    if (spec !== KEY_PAGE) return undefined;
+    if (spec !== KEY_SCAN) return undefined;
     reads += 1;
     const names = ["{t}1", "{t}2", "{t}3", "{t}4"].slice(0, reads + 1);
     const next = reads === 3 ? undefined : { slot: slot as Slot, cursorId: 7 };
-    return encodeKeyPageReply({ keys: names.map(utf8Bytes), examined: names.length, next });
+    return encodeKeyScanReply({ keys: names.map(utf8Bytes), examined: names.length, next });
   };
   expect(client.ask("KEYS", "*")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);
   reads = 0;
@@ -111,7 +111,7 @@ test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
 test("a partly successful FLUSHALL does not fail with a retryable error", () => {
   const answers = (first: Reply, second: Reply): Shown => {
     const { node, client } = filled();
-    node.reply = ({ spec, slot }) => (spec === FLUSH ? (slot < 8192 ? first : second) : undefined);
+    node.reply = ({ spec, slot }) => (spec === CLEAR_KEYS ? (slot < 8192 ? first : second) : undefined);
     return client.ask("FLUSHALL");
   };
   expect(answers(OK, OK)).toBe("OK");
@@ -158,7 +158,7 @@ test("KEYS fails above its reply limit, and recommends SCAN", () => {
   const keys = Array.from({ length: 1_000 }, () => ({ type: "bulk", bytes: new Uint8Array(1_000) }) as const);
   const one = { type: "integer", value: 1 } as const;
   node.reply = ({ spec }): Reply | undefined =>
-    spec === KEY_PAGE ? { type: "array", items: [one, one, one, { type: "array", items: keys }] } : undefined;
+    spec === KEY_SCAN ? { type: "array", items: [one, one, one, { type: "array", items: keys }] } : undefined;
   expect(client.ask("KEYS", "*")).toMatch(/^-ERR the keys take more than 33554432 bytes .* together; use SCAN/);
   expect(node.admission.replies.bytes).toBe(0);
   expect(client.ask("DBSIZE")).toBe(0);

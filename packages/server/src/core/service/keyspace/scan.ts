@@ -1,4 +1,4 @@
-import { KEY_PAGE_KEYS_MAX, latin1, type RequestLimits, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { latin1, type RequestLimits, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type KeyPosition, patternRefusalOf, readKeys } from "./key-pages.ts";
+import { checkPatternLength, type KeyPosition, scanShard } from "./key-pages.ts";
 import { keysOfType } from "./keys-of-type.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
@@ -98,11 +98,11 @@ export function scanFrom(
   let bytes = 0;
   let reads = 0;
   let gone = false;
-  const later = new AsyncReply(() => {
+  const asyncReply = new AsyncReply(() => {
     gone = true;
   });
   const finish = (next?: KeyPosition): void =>
-    later.complete(array([bulkText(next === undefined ? "0" : iteration.cursorOf(next)), array(keys.map(bulk))]));
+    asyncReply.complete(array([bulkText(next === undefined ? "0" : iteration.cursorOf(next)), array(keys.map(bulk))]));
   const take = (ranges: readonly ShardSlots[], found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
     for (const key of found) {
       bytes += key.length;
@@ -113,26 +113,26 @@ export function scanFrom(
     readOn(ranges, next);
   };
   const readOn = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
-    const keysMax = Math.min(count - examined, KEY_PAGE_KEYS_MAX);
-    const asked = readKeys(client, node, ranges, { from, keysMax, pattern }, (page) => {
+    const keysMax = Math.min(count - examined, SCAN_STEP_KEYS_MAX);
+    const asked = scanShard(client, node, ranges, { from, keysMax, pattern }, (result) => {
       if (gone) return;
-      if ("type" in page) return later.complete(page);
+      if ("type" in result) return asyncReply.complete(result);
       reads += 1;
-      examined += page.examined;
-      if (kind === undefined) return take(ranges, page.keys, page.next);
-      keysOfType(client, node, page.keys, kind, (found) => {
+      examined += result.examined;
+      if (kind === undefined) return take(ranges, result.keys, result.next);
+      keysOfType(client, node, result.keys, kind, (found) => {
         if (gone) return;
-        if ("type" in found) later.complete(found);
-        else take(ranges, found, page.next);
+        if ("type" in found) asyncReply.complete(found);
+        else take(ranges, found, result.next);
       });
     });
     if (!asked) finish();
   };
   slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges) later.complete(ranges);
+    if ("type" in ranges) asyncReply.complete(ranges);
     else if (!gone) readOn(upTo(iteration.lastSlot, ranges), iteration.from);
   });
-  return later;
+  return asyncReply;
 }
 
 const upTo = (lastSlot: number, ranges: readonly ShardSlots[]): ShardSlots[] =>
@@ -158,7 +158,7 @@ export function scanOptions(args: readonly Uint8Array[], limits: RequestLimits):
         break;
       }
       case "match": {
-        const refusal = patternRefusalOf(value, limits);
+        const refusal = checkPatternLength(value, limits);
         if (refusal !== undefined) return refusal;
         // Copy the pattern, because it is sent with every read.
         pattern = value.slice();

@@ -13,63 +13,67 @@ import {
   scripts,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { failureOf } from "./failure.ts";
-import { errorAmong, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+import { combinedError } from "./failure.ts";
+import { errorAmong, oneSlotPerShard, sendToShard, sendToShards, slotsInScope } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 export const NOT_BUSY: Reply = errorReply("NOTBUSY", "No scripts in execution right now.");
 const AGAIN = "Send the command again to apply it to all shards.";
 /** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
-export const EVERYWHERE = { redirect: false, stale: false } as const;
+export const ALL_SHARDS = { redirect: false, stale: false } as const;
 
 /** Validates the arguments of SCRIPT FLUSH. */
 export const checkScriptFlush = (args: readonly Uint8Array[]): Reply | undefined => checkFlushMode(args) && BAD_FLUSH;
 
 /** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
 export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
-  const shards = (): ReturnType<typeof shardsOf> => shardsOf(slotsFor(EVERYWHERE, node));
+  const shards = (): ReturnType<typeof oneSlotPerShard> => oneSlotPerShard(slotsInScope(ALL_SHARDS, node));
   return {
     "script|load": (args) => {
-      const later = new AsyncReply();
-      sendToShards(EVERYWHERE, node, scripts.load, args, shards(), (replies) => {
+      const asyncReply = new AsyncReply();
+      sendToShards(ALL_SHARDS, node, scripts.load, args, shards(), (replies) => {
         const [sha] = replies.values();
-        later.complete(failureOf(scripts.load, replies, "some shards have the script", AGAIN) ?? (sha as Reply));
+        asyncReply.complete(
+          combinedError(scripts.load, replies, "some shards have the script", AGAIN) ?? (sha as Reply),
+        );
       });
-      return later;
+      return asyncReply;
     },
     "script|flush": (args) => {
       const refusal = checkScriptFlush(args);
       if (refusal !== undefined) return refusal;
-      const later = new AsyncReply();
-      sendToShards(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
-        later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);
+      const asyncReply = new AsyncReply();
+      sendToShards(ALL_SHARDS, node, scripts.flush, [], shards(), (replies) => {
+        asyncReply.complete(
+          combinedError(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK,
+        );
       });
-      return later;
+      return asyncReply;
     },
     "script|exists": (args) => {
-      const later = new AsyncReply();
-      sendToShards(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
-        later.complete(errorAmong(replies) ?? everywhere(args.length, [...replies.values()]));
+      const asyncReply = new AsyncReply();
+      sendToShards(ALL_SHARDS, node, scripts.exists, args, shards(), (replies) => {
+        asyncReply.complete(errorAmong(replies) ?? existOnAllShards(args.length, [...replies.values()]));
       });
-      return later;
+      return asyncReply;
     },
     "script|show": (args) => {
-      const later = new AsyncReply();
+      const asyncReply = new AsyncReply();
       // EVAL stores its script in one shard only.
-      sendToShards(EVERYWHERE, node, scripts.show, args, shards(), (byShard) => {
+      sendToShards(ALL_SHARDS, node, scripts.show, args, shards(), (byShard) => {
         const replies = [...byShard.values()];
         const text = replies.find(({ type }) => type === "bulk");
         const failure = replies.find((reply) => reply.type === "error" && reply.kind !== "NOSCRIPT");
-        later.complete(text ?? failure ?? (replies[0] as Reply));
+        asyncReply.complete(text ?? failure ?? (replies[0] as Reply));
       });
-      return later;
+      return asyncReply;
     },
     "sherd.scripts": (args) => {
       if (args.length > 1) return SYNTAX_ERROR;
       // All shards have the same scripts, so one shard is enough.
-      const later = new AsyncReply();
-      sendToShard(EVERYWHERE, node, scripts.list, 0 as Slot, args, (reply) => later.complete(reply));
-      return later;
+      const asyncReply = new AsyncReply();
+      sendToShard(ALL_SHARDS, node, scripts.list, 0 as Slot, args, (reply) => asyncReply.complete(reply));
+      return asyncReply;
     },
     // A script runs to completion before the node handles another command, and it stops by itself at its limit.
     "script|kill": () => NOT_BUSY,
@@ -77,7 +81,7 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
 }
 
 /** A script exists only if every shard has it, because EVALSHA may run on any of them. */
-const everywhere = (count: number, replies: readonly Reply[]): Reply =>
+const existOnAllShards = (count: number, replies: readonly Reply[]): Reply =>
   array(
     Array.from({ length: count }, (_, at) => {
       const has = replies.every((reply) => {

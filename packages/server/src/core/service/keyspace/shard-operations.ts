@@ -1,4 +1,4 @@
-import { type GroupId, LEADERLESS_HOLD_MS, mark, type Slot } from "../../base/index.ts";
+import { coverageProbe, type GroupId, LEADERLESS_HOLD_MS, type Slot } from "../../base/index.ts";
 import { type CommandSpec, errorReply, needsCoordinator, type Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
@@ -40,7 +40,7 @@ export class ShardOperations {
     const attempt = (group: GroupId, slot: Slot): void =>
       sendToShard(client, this.#node, spec, slot, args, (reply) => {
         if (needsCoordinator(reply) && this.#node.nowMs < untilMs) {
-          mark("keyspace: flush waits for locks");
+          coverageProbe("keyspace: flush waits for locks");
           this.#retries.push(() => attempt(group, slot));
           return;
         }

@@ -1,4 +1,4 @@
-import { type GroupId, inAnySlots, type Slot } from "../../base/index.ts";
+import { type GroupId, type Slot, withMultiSlotFlag } from "../../base/index.ts";
 import { type BlockingRequest, slotOfKey } from "../../execution/commands/index.ts";
 import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, NO_POLL_ID } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
@@ -60,7 +60,7 @@ export class ShardPolls {
       const group = node.shardOf(slot);
       const part = parts.get(group) ?? { slot, positions: [], pollId: undefined, retryAtMs: 0 };
       parts.set(group, part);
-      if (slot !== part.slot) part.slot = inAnySlots(part.slot);
+      if (slot !== part.slot) part.slot = withMultiSlotFlag(part.slot);
       part.positions.push(position);
     }
     this.#parts = [...parts.values()];

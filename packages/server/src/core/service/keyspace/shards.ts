@@ -1,4 +1,4 @@
-import { type GroupId, inDatabase, type Slot } from "../../base/index.ts";
+import { type GroupId, type Slot, withDatabaseNumber } from "../../base/index.ts";
 import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
 import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
@@ -26,14 +26,14 @@ export interface KeyspaceClient extends KeyScope {
   /** Overrides the cluster's setting for this client: see `isAtomicFor`. */
   readonly atomicMultiKeyCommands?: boolean | undefined;
   /** Records that the client wrote to this shard, so that WAIT includes it. */
-  wrote?(group: GroupId): void;
+  recordWrite?(group: GroupId): void;
 }
 
 /**
  * Returns the slots in scope, in ascending order. For cluster clients, which ask every node, shards that another node
  * leads are left out. A shard without a leader is included: otherwise every node would skip it and reply OK.
  */
-export function slotsFor({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
+export function slotsInScope({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
   const ranges: ShardSlots[] = [];
   for (const { group, slots } of node.map.shards) {
     const leader = node.leaderOf(group)?.node;
@@ -44,7 +44,7 @@ export function slotsFor({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
 }
 
 /**
- * Like `slotsFor`, for reads, where two nodes must not both report a shard. This function waits until each shard has a
+ * Like `slotsInScope`, for reads, where two nodes must not both report a shard. This function waits until each shard has a
  * leader, and leaves the shard out if that is another node. `done` may be called synchronously. It gets an error if no
  * leader is found.
  */
@@ -53,20 +53,20 @@ export function slotsToRead(
   node: NodeApi,
   done: (ranges: readonly ShardSlots[] | ErrorReply) => void,
 ): void {
-  const ranges = slotsFor(scope, node);
-  const undecided = shardsOf(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
+  const ranges = slotsInScope(scope, node);
+  const undecided = oneSlotPerShard(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
   const elsewhere = new Set<GroupId>();
-  let open = undecided.size;
+  let pending = undecided.size;
   let failed: ErrorReply | undefined;
   const finish = (): void => done(failed ?? ranges.filter(({ group }) => !elsewhere.has(group)));
-  if (open === 0) return finish();
+  if (pending === 0) return finish();
   for (const [group, slot] of undecided) {
     // This read is only a probe: it shows whether this node serves the shard.
     const complete = (reply: Reply): void => {
       if (reply.type === "error" && reply.kind === "MOVED") elsewhere.add(group);
       else if (reply.type === "error") failed ??= reply;
-      open -= 1;
-      if (open === 0) finish();
+      pending -= 1;
+      if (pending === 0) finish();
     };
     node.execute({ spec: SHARD_KEYS, args: [], slot, redirect: true, stale: false, complete });
   }
@@ -75,7 +75,7 @@ export function slotsToRead(
 const leads = (node: NodeApi, group: GroupId): boolean => node.leaderOf(group)?.node === node.id;
 
 /** Returns one slot of each shard, by which requests are routed to that shard. */
-export function shardsOf(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
+export function oneSlotPerShard(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
   const shards = new Map<GroupId, Slot>();
   for (const { group, from } of ranges) if (!shards.has(group)) shards.set(group, from);
   return shards;
@@ -98,7 +98,7 @@ const routeOf = (
   { stale, database = 0 }: KeyspaceClient,
   slot: Slot,
 ): Pick<Request, "slot" | "redirect" | "stale"> => ({
-  slot: inDatabase(database, slot),
+  slot: withDatabaseNumber(database, slot),
   redirect: false,
   stale,
 });

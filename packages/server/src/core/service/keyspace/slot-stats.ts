@@ -14,7 +14,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { decodeSlotStats, encodeLastSlot, SLOT_STATS, type SlotStats } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type KeyScope, slotsFor } from "./shards.ts";
+import { type KeyScope, slotsInScope } from "./shards.ts";
 
 /** The first three are Valkey's. Its `cpu-usec` is missing, because commands are applied in batches that are not timed per slot. */
 const METRICS: ReadonlyMap<string, keyof SlotStats> = new Map([
@@ -45,7 +45,7 @@ export function collectSlotStats(
   done: (result: StatsBySlot | ErrorReply) => void,
 ): void {
   const parts: SlotRange[] = [];
-  for (const shard of slotsFor({ redirect }, node)) {
+  for (const shard of slotsInScope({ redirect }, node)) {
     const last = Math.min(shard.to, range.to);
     for (let from = Math.max(shard.from, range.from); from <= last; from += SLOTS_PER_READ) {
       parts.push({ from, to: Math.min(last, from + SLOTS_PER_READ - 1) });
@@ -53,14 +53,14 @@ export function collectSlotStats(
   }
   const found: StatsBySlot[] = [];
   let failure: ErrorReply | undefined;
-  let open = parts.length;
-  if (open === 0) return done([]);
+  let pending = parts.length;
+  if (pending === 0) return done([]);
   for (const [at, { from, to }] of parts.entries()) {
     const complete = (reply: Reply): void => {
       if (reply.type === "bulk") found[at] = decodeSlotStats(reply.bytes).map((stats, rank) => [from + rank, stats]);
       else failure ??= reply.type === "error" ? reply : err("a shard has sent an unexpected reply");
-      open -= 1;
-      if (open === 0) done(failure ?? found.flat());
+      pending -= 1;
+      if (pending === 0) done(failure ?? found.flat());
     };
     const args = [encodeLastSlot(to)];
     node.execute({ spec: SLOT_STATS, args, slot: from as Slot, redirect: false, stale: false, complete });
@@ -118,10 +118,10 @@ export const slotStatsHandlers = (node: NodeApi): NodeHandlers<KeyScope> => ({
     const name = word(kind as Uint8Array);
     const query = name === "slotsrange" ? parseRange(args) : name === "orderby" ? parseOrder(args) : SYNTAX_ERROR;
     if ("type" in query) return query;
-    const later = new AsyncReply();
+    const asyncReply = new AsyncReply();
     collectSlotStats(node, redirect, query.range, (result) =>
-      later.complete("type" in result ? result : statsReply(query.select(result))),
+      asyncReply.complete("type" in result ? result : statsReply(query.select(result))),
     );
-    return later;
+    return asyncReply;
   },
 });

@@ -16,10 +16,10 @@ import {
 import {
   type BatchId,
   CLUSTER_SNAPSHOT_CODEC,
+  CLUSTER_SNAPSHOT_STEP,
   type ClusterSnapshot,
   decodePageNames,
   type RowSelection,
-  SNAPSHOT,
   SNAPSHOT_FLUSH,
   SNAPSHOT_LOST,
   SNAPSHOT_OPEN,
@@ -64,12 +64,12 @@ function sendToAll(
   message: { readonly spec: CommandSpec; readonly args: Args },
   done: (reply: Reply) => void,
 ): void {
-  let open = shards.length;
+  let pending = shards.length;
   let result: Reply = OK;
   const complete = (reply: Reply): void => {
     if (reply.type === "error" && result === OK) result = reply;
-    open -= 1;
-    if (open === 0) done(result);
+    pending -= 1;
+    if (pending === 0) done(result);
   };
   for (const { group } of shards)
     node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, stale: false, complete });
@@ -78,15 +78,15 @@ function sendToAll(
 /** The leaders flush first. The flush that captures the snapshot, for which writes wait, is then a small one. */
 function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
   if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   const complete = (reply: Reply): void =>
-    later.complete(reply.type === "bulk" ? describe(node, CLUSTER_SNAPSHOT_CODEC.decode(reply.bytes)) : reply);
+    asyncReply.complete(reply.type === "bulk" ? describe(node, CLUSTER_SNAPSHOT_CODEC.decode(reply.bytes)) : reply);
   sendToAll(node, node.map.shards, { spec: SNAPSHOT_FLUSH, args: [] }, (flushed) => {
-    if (flushed !== OK) return later.complete(flushed);
+    if (flushed !== OK) return asyncReply.complete(flushed);
     const args = [randomBytes(TOKEN_BYTES)];
     node.coordinate({ spec: SNAPSHOT_OPEN, args, slot: NO_SLOT, redirect: false, stale: false, complete });
   });
-  return later;
+  return asyncReply;
 }
 
 function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply {
@@ -115,10 +115,10 @@ function changeLease(node: NodeApi, action: number, args: Args): Reply | AsyncRe
   const id = idOf(args[0]);
   if (id === undefined) return BAD_ID;
   if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
-  const later = new AsyncReply();
-  const message = { spec: SNAPSHOT, args: [SNAPSHOT_STEP_CODEC.encode({ action, id })] };
-  sendToAll(node, shardsWithRows(node), message, (reply) => later.complete(reply));
-  return later;
+  const asyncReply = new AsyncReply();
+  const message = { spec: CLUSTER_SNAPSHOT_STEP, args: [SNAPSHOT_STEP_CODEC.encode({ action, id })] };
+  sendToAll(node, shardsWithRows(node), message, (reply) => asyncReply.complete(reply));
+  return asyncReply;
 }
 
 /** Reads from this node's replica if that has the snapshot, and otherwise from the shard's leader. */
@@ -129,15 +129,15 @@ function read(node: NodeApi, args: Args, selection: RowSelection): Reply | Async
   if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
   const shard = shardsWithRows(node).find((one) => one.group === group)?.group;
   if (shard === undefined) return NO_SHARD;
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   const encoded = [SNAPSHOT_READ_CODEC.encode({ id, database, ...selection })];
   const send = (stale: boolean): void => {
     const complete = (reply: Reply): void =>
-      stale && reply.type === "error" && reply.kind === SNAPSHOT_LOST ? send(false) : later.complete(reply);
+      stale && reply.type === "error" && reply.kind === SNAPSHOT_LOST ? send(false) : asyncReply.complete(reply);
     node.execute({ spec: SNAPSHOT_READ, args: encoded, slot: NO_SLOT, shard, redirect: false, stale, complete });
   };
   send(true);
-  return later;
+  return asyncReply;
 }
 
 function readKeys(node: NodeApi, args: Args): Reply | AsyncReply {
@@ -154,7 +154,7 @@ function readPages(node: NodeApi, args: Args): Reply | AsyncReply {
 }
 
 /** The subcommands of SHERD.SNAPSHOT. The caller must check that the user may read all keys. */
-export const snapshotHandlers = (node: NodeApi, randomBytes: RandomBytes): NodeHandlers<unknown> => ({
+export const clusterSnapshotHandlers = (node: NodeApi, randomBytes: RandomBytes): NodeHandlers<unknown> => ({
   "sherd.snapshot|close": (args) => changeLease(node, SnapshotAction.close, args),
   "sherd.snapshot|keys": (args) => readKeys(node, args),
   "sherd.snapshot|open": () => open(node, randomBytes),

@@ -59,7 +59,7 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHa
     // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
     if (client.closed) return NIL;
     const names = args.map(latin1);
-    const refusal = pubsub.refusalOf(client.subscriber, kind, names);
+    const refusal = pubsub.checkLimits(client.subscriber, kind, names);
     if (refusal !== undefined) return refusal;
     client.subscriber ??= new Subscriber(client);
     const { subscriber } = client;

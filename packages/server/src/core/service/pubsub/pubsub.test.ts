@@ -346,7 +346,7 @@ describe("limits", () => {
     const subscribers: Subscriber[] = [];
     const subscribe = (): boolean => {
       const subscriber = new Subscriber(client().connection);
-      if (pubsub.refusalOf(subscriber, "channel", names) !== undefined) return false;
+      if (pubsub.checkLimits(subscriber, "channel", names) !== undefined) return false;
       for (const name of names) pubsub.subscribe(subscriber, "channel", name);
       subscribers.push(subscriber);
       return true;
@@ -355,7 +355,7 @@ describe("limits", () => {
     expect(all(client(), "SUBSCRIBE", ...names.slice(1))).toEqual([
       "-ERR this node has as many subscriptions as it can hold; use fewer subscriptions, or another node",
     ]);
-    pubsub.end(subscribers[0] as Subscriber);
+    pubsub.unsubscribeAll(subscribers[0] as Subscriber);
     expect([subscribe(), subscribe()]).toEqual([true, false]);
   });
 

@@ -101,7 +101,7 @@ export class PubSub {
   // --- subscriptions
 
   /** Returns an error if subscribing to all these names would exceed a limit. */
-  refusalOf(
+  checkLimits(
     subscriber: Subscriber | undefined,
     kind: SubscriptionKind,
     names: readonly string[],
@@ -113,10 +113,10 @@ export class PubSub {
     const added = own === undefined ? names : names.filter((name) => !own.has(mapKeyOf(name)));
     if ((subscriber?.total ?? 0) + added.length > CONNECTION_SUBSCRIPTIONS_MAX) return TOO_MANY;
     if (added.reduce((bytes, name) => bytes + costOf(name), this.#bytes) > SUBSCRIPTIONS_BYTES_MAX) return NODE_FULL;
-    return kind === "pattern" ? this.#refusalOfPatterns(added) : undefined;
+    return kind === "pattern" ? this.#checkPatternLimit(added) : undefined;
   }
 
-  #refusalOfPatterns(patterns: readonly string[]): ErrorReply | undefined {
+  #checkPatternLimit(patterns: readonly string[]): ErrorReply | undefined {
     let steps = this.#patternSteps;
     for (const pattern of patterns) if (!this.#patterns.has(pattern)) steps += stepsOf(pattern, new Glob(pattern));
     return steps > PATTERNS_STEPS_MAX ? PATTERNS_FULL : undefined;
@@ -145,7 +145,7 @@ export class PubSub {
   }
 
   /** Ends all subscriptions of a connection, on RESET or disconnect. */
-  end(subscriber: Subscriber): void {
+  unsubscribeAll(subscriber: Subscriber): void {
     for (const kind of KINDS) {
       for (const mapKey of subscriber.names[kind]) this.unsubscribe(subscriber, kind, keyOfMapKey(mapKey));
     }

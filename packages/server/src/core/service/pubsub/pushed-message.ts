@@ -40,7 +40,7 @@ export class PushedMessage {
     writer.resp = resp;
     writer.reply(this.reply);
     const pieces: Uint8Array[] = [];
-    writer.drain((bytes) => {
+    writer.sendTo((bytes) => {
       pieces.push(bytes);
       return false;
     });

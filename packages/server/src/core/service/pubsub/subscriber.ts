@@ -69,7 +69,7 @@ export class Subscriber {
   }
 
   /** Returns an error if the client may not send this command while it is subscribed. */
-  refusalOf(spec: CommandSpec | undefined, args: readonly Uint8Array[]): ErrorReply | undefined {
+  checkCommand(spec: CommandSpec | undefined, args: readonly Uint8Array[]): ErrorReply | undefined {
     if (!this.restricted || spec === undefined || ALLOWED.has(spec.name)) return undefined;
     const [first] = args;
     const named = spec.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);

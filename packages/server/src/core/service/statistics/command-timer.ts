@@ -147,7 +147,7 @@ export class CommandTimer {
       return;
     }
     const durationUs = (nowUs - request.arrivedUs) & TIME_MASK;
-    request.count(this.#statistics, durationUs);
+    request.recordStatistics(this.#statistics, durationUs);
     if (durationUs >= slowUs) this.#reportSlow(request, durationUs);
   }
 

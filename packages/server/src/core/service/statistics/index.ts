@@ -15,4 +15,4 @@ export { type Counts, ResetBaseline } from "./counts.ts";
 export type { LatencyEvent } from "./latency-monitor.ts";
 export { redactedCommand } from "./redacted-command.ts";
 export { SlowCommands, type SlowThresholds } from "./slow-commands.ts";
-export type { Sender, TimedCommand, TimedRequest } from "./timed-command.ts";
+export type { CommandClient, TimedCommand, TimedRequest } from "./timed-command.ts";

@@ -2,7 +2,7 @@ import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
 
 /** The client that sent a command, as SLOWLOG shows it. */
-export interface Sender {
+export interface CommandClient {
   readonly socket: { readonly remoteAddress: string };
   /** The name set with CLIENT SETNAME. */
   readonly name: string;
@@ -13,7 +13,7 @@ export interface TimedCommand {
   readonly spec: CommandSpec;
   /** Excludes the names of the command and of its subcommand. */
   readonly args: readonly Uint8Array[];
-  readonly owner: Sender;
+  readonly owner: CommandClient;
 }
 
 /** A command that is executed by a shard. */
@@ -25,5 +25,5 @@ export interface TimedRequest extends TimedCommand {
   /** True if the command has been counted, or will be at the end of this iteration. */
   counted: boolean;
   /** Records the command and its reply in the statistics. */
-  count(statistics: CommandStatistics, durationUs: number): void;
+  recordStatistics(statistics: CommandStatistics, durationUs: number): void;
 }

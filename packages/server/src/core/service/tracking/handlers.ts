@@ -101,16 +101,16 @@ function setTracking(args: readonly Uint8Array[], client: TrackingClient, source
   const { flags, redirect } = given;
   const mode = (["bcast", "optin", "optout"] as const).find((flag) => flags.has(flag)) ?? "default";
   const prefixes = mode === "bcast" && given.prefixes.length === 0 ? [""] : given.prefixes;
-  const later = new AsyncReply();
+  const asyncReply = new AsyncReply();
   tracking.whenReady(() => {
     const isTooMany =
       prefixes.length + (client.tracker?.prefixes.size ?? 0) > CONNECTION_PREFIXES_MAX ||
       prefixes.length + tracking.prefixes.items > NODE_PREFIXES_MAX;
     if (!isTooMany && !client.closed)
       tracking.enable(client, { mode, isNoLoop: flags.has("noloop"), redirect }, prefixes);
-    later.complete(isTooMany ? TOO_MANY_PREFIXES : OK);
+    asyncReply.complete(isTooMany ? TOO_MANY_PREFIXES : OK);
   });
-  return later;
+  return asyncReply;
 }
 
 function setCaching([given]: readonly Uint8Array[], { tracker }: TrackingClient): Reply {

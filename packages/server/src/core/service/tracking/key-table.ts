@@ -1,4 +1,4 @@
-import { keyOfMapKey, mapKeyOf, mark } from "../../base/index.ts";
+import { coverageProbe, keyOfMapKey, mapKeyOf } from "../../base/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
@@ -64,7 +64,7 @@ export class KeyTable {
     const exceeds = (share: number): boolean =>
       this.size > Math.ceil(share * keysMax) || this.#keyBytes + this.items * ITEM_BYTES > share * bytesMax;
     if (!exceeds(1)) return;
-    mark("tracking: keys evicted");
+    coverageProbe("tracking: keys evicted");
     for (const [name, entry] of this.#trackers) {
       if (!exceeds(1 - EVICTED_SHARE)) return;
       for (const tracker of trackersOf(entry)) this.#invalidate(tracker, name);

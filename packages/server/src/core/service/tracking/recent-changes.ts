@@ -20,7 +20,7 @@ interface Change {
  */
 export class RecentChanges {
   /** Counts the reports of changes. A read remembers this number when it starts. */
-  now = 0;
+  changeCount = 0;
   /** Any key may have changed up to this number. */
   #unknownUntil = 0;
   #newer: Map<string, Change> = new Map();
@@ -32,19 +32,19 @@ export class RecentChanges {
     const name = mapKeyOf(key);
     const last = writer === NO_WRITER ? undefined : this.#lastOf(name);
     const otherNumber = last?.writer === writer ? last.otherNumber : (last?.number ?? 0);
-    this.now += 1;
-    this.#newer.set(name, { number: this.now, writer, otherNumber });
+    this.changeCount += 1;
+    this.#newer.set(name, { number: this.changeCount, writer, otherNumber });
     this.#newerBytes += ENTRY_BYTES + key.length + writer.length;
     if (this.#newerBytes <= GENERATION_BYTES_MAX) return;
     this.#unknownUntil = Math.max(this.#unknownUntil, this.#olderUntil);
-    [this.#older, this.#olderUntil] = [this.#newer, this.now];
+    [this.#older, this.#olderUntil] = [this.#newer, this.changeCount];
     [this.#newer, this.#newerBytes] = [new Map(), 0];
   }
 
   /** Every key counts as changed for the reads that are in flight. */
-  addAll(): void {
-    this.now += 1;
-    this.#unknownUntil = this.now;
+  markAllChanged(): void {
+    this.changeCount += 1;
+    this.#unknownUntil = this.changeCount;
     if (this.#newerBytes + this.#older.size === 0) return;
     this.#newer.clear();
     this.#older.clear();

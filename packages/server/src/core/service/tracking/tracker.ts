@@ -35,7 +35,7 @@ export interface ReadCommand {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   /** The reply may come from a client's session, and may then be older than the request. */
-  readonly origin?: unknown;
+  readonly sessionHeader?: unknown;
 }
 
 /** One connection's tracking, from CLIENT TRACKING ON until OFF. */
@@ -46,7 +46,7 @@ export class Tracker {
   readonly keys: Set<string> = new Set();
   readonly prefixes: Set<string> = new Set();
   /** The number of its `TrackedRead`s that have no reply yet. */
-  openReads = 0;
+  readsInFlight = 0;
   /** CLIENT CACHING has been sent for the next command. */
   hasCachingForNext = false;
   isRedirectBroken = false;
@@ -99,7 +99,7 @@ export class Tracker {
    * The keys that must be invalidated by name when the client's cache is flushed. Lettuce's `ClientSideCaching` throws on
    * an invalidation without keys and keeps its values. Other clients are spared the names, which can take megabytes.
    */
-  keysThatSurviveFlush(): string[] {
+  keysToInvalidateByName(): string[] {
     return this.client.libraryName.startsWith("Lettuce") ? Array.from(this.keys, keyOfMapKey) : [];
   }
 

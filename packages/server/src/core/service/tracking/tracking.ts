@@ -1,4 +1,4 @@
-import { latin1, mark } from "../../base/index.ts";
+import { coverageProbe, latin1 } from "../../base/index.ts";
 import { isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
 import type { SubscriberOutputLimits } from "../pubsub/index.ts";
@@ -37,8 +37,8 @@ export class Tracking implements ChangeListener {
   readonly #keys: KeyTable = new KeyTable();
   readonly #recent: RecentChanges = new RecentChanges();
   /** The calls of `whenReady` that wait, with their deadlines. */
-  readonly #starting: Map<() => void, number> = new Map();
-  #openReads = 0;
+  readonly #readyCallbacks: Map<() => void, number> = new Map();
+  #readsInFlight = 0;
   #lostMs = 0;
 
   constructor(deps: TrackingDependencies) {
@@ -61,7 +61,7 @@ export class Tracking implements ChangeListener {
     const { keyChanges, nowMs } = this.#deps.node;
     keyChanges.renew();
     if (keyChanges.coversAll) start();
-    else this.#starting.set(start, nowMs + START_MS_MAX);
+    else this.#readyCallbacks.set(start, nowMs + START_MS_MAX);
   }
 
   /** Turns tracking on, or changes its options and adds prefixes. */
@@ -83,7 +83,7 @@ export class Tracking implements ChangeListener {
     this.#trackers.delete(tracker);
     this.#keys.forget(tracker);
     this.prefixes.forget(tracker);
-    this.#endReads(tracker, tracker.openReads);
+    this.#endReads(tracker, tracker.readsInFlight);
     this.#deps.unread.forget(client);
   }
 
@@ -99,9 +99,9 @@ export class Tracking implements ChangeListener {
     const writer = isOwnWrite && canCarryWriter && !runsScripts(command) ? tracker.writer : undefined;
     const isCacheable = tracker.tracksCommand && (isOwnWrite || mayReadKeys(command.spec));
     if (!isCacheable && writer === undefined) return undefined;
-    const since = command.origin === undefined ? this.#recent.now : Number.NEGATIVE_INFINITY;
-    tracker.openReads += 1;
-    this.#openReads += 1;
+    const since = command.sessionHeader === undefined ? this.#recent.changeCount : Number.NEGATIVE_INFINITY;
+    tracker.readsInFlight += 1;
+    this.#readsInFlight += 1;
     const replied = (reply: Reply): void => {
       if (!this.#trackers.has(tracker)) return;
       if (reply.type !== "error" || reply.kind === "WRONGTYPE")
@@ -118,7 +118,7 @@ export class Tracking implements ChangeListener {
    * In the second, the change has an id that the client no longer ignores.
    */
   #reportFailedWrite(tracker: Tracker, command: ReadCommand): void {
-    mark("tracking: own write failed");
+    coverageProbe("tracking: own write failed");
     if (tracker.options.isNoLoop) tracker.writer = this.#deps.node.keyChanges.newWriter();
     const keys = writtenKeysOf(command)
       .map(latin1)
@@ -131,9 +131,9 @@ export class Tracking implements ChangeListener {
   }
 
   #endReads(tracker: Tracker, count: number): void {
-    tracker.openReads -= count;
-    this.#openReads -= count;
-    if (this.#openReads === 0) this.#recent.addAll();
+    tracker.readsInFlight -= count;
+    this.#readsInFlight -= count;
+    if (this.#readsInFlight === 0) this.#recent.markAllChanged();
   }
 
   #track(tracker: Tracker, command: ReadCommand, reply: Reply, since: number, isCacheable: boolean): void {
@@ -150,7 +150,7 @@ export class Tracking implements ChangeListener {
     for (const bytes of read.keys) track(bytes);
     for (const bytes of read.written) track(bytes, tracker);
     if (outdated.size > 0) {
-      mark("tracking: invalidation follows the reply");
+      coverageProbe("tracking: invalidation follows the reply");
       tracker.invalidate([...outdated]);
     }
     this.#trim();
@@ -171,45 +171,45 @@ export class Tracking implements ChangeListener {
 
   changed(keys: Parameters<ChangeListener["changed"]>[0]): void {
     for (const [key, writer] of keys) {
-      if (this.#openReads > 0) this.#recent.add(key, writer);
+      if (this.#readsInFlight > 0) this.#recent.add(key, writer);
       this.#keys.invalidate(key, writer);
     }
     this.prefixes.invalidate(keys);
   }
 
   allChanged(): void {
-    this.#flush(() => true);
+    this.#invalidateAll(() => true);
   }
 
   lost(): void {
     const { keyChanges, nowMs } = this.#deps.node;
     this.#lostMs = nowMs;
-    this.#flush(({ keys, prefixes }) => keys.size + prefixes.size > 0);
-    if (keyChanges.coversAll) this.#start(Number.POSITIVE_INFINITY);
+    this.#invalidateAll(({ keys, prefixes }) => keys.size + prefixes.size > 0);
+    if (keyChanges.coversAll) this.#runReadyCallbacks(Number.POSITIVE_INFINITY);
   }
 
-  #flush(isAffected: (tracker: Tracker) => boolean): void {
-    this.#recent.addAll();
+  #invalidateAll(isAffected: (tracker: Tracker) => boolean): void {
+    this.#recent.markAllChanged();
     for (const tracker of this.#trackers) {
       if (!isAffected(tracker)) continue;
-      const surviving = tracker.keysThatSurviveFlush();
+      const surviving = tracker.keysToInvalidateByName();
       this.#keys.forget(tracker);
       tracker.invalidate();
       if (surviving.length > 0) tracker.invalidate(surviving);
     }
   }
 
-  #start(untilMs: number): void {
-    for (const [start, deadlineMs] of this.#starting) {
-      if (deadlineMs <= untilMs && this.#starting.delete(start)) start();
+  #runReadyCallbacks(untilMs: number): void {
+    for (const [start, deadlineMs] of this.#readyCallbacks) {
+      if (deadlineMs <= untilMs && this.#readyCallbacks.delete(start)) start();
     }
   }
 
   #onTick(nowMs: number): undefined {
-    if (this.#trackers.size + this.#starting.size === 0) return;
+    if (this.#trackers.size + this.#readyCallbacks.size === 0) return;
     const { keyChanges } = this.#deps.node;
     keyChanges.renew();
-    this.#start(nowMs);
+    this.#runReadyCallbacks(nowMs);
     this.#trim();
     if (keyChanges.coversAll || nowMs - this.#lostMs < FEED_SILENCE_MS) return;
     // A client in BCAST mode may read through other connections, which this node does not see.

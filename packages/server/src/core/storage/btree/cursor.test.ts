@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { type Slot, slot } from "../../base/index.ts";
-import { PageMissing, TreeValue } from "./index.ts";
+import { BufferedCollection, CommandAborted } from "./index.ts";
 import { NO_STORE } from "./value-pages.ts";
 
 test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
   const shapes = [{ keyBytes: 0, leafBytes: 256 }];
   const none = new Uint8Array(0);
-  const value = new TreeValue(
+  const value = new BufferedCollection(
     shapes,
     undefined,
     { ...NO_STORE, page: () => undefined, allocateValueId: () => 1 },
@@ -17,7 +17,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
     tree.seekAt(i);
     tree.insert(none, none, new Uint8Array(20));
   }
-  const { payload: saved, pages } = value.save();
+  const { payload: saved, pages } = value.encodeChanges();
   const payload = saved.slice();
   const there = new Set<number>();
   const missing = new Set<number>();
@@ -32,7 +32,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
     allocateValueId: () => 1,
   };
   const walk = (): number => {
-    const found = new TreeValue(shapes, payload, store, slot(0)).tree(0);
+    const found = new BufferedCollection(shapes, payload, store, slot(0)).tree(0);
     let members = 0;
     for (let hasElement = found.seekAt(0); hasElement; hasElement = found.next()) members += 1;
     return members;
@@ -44,7 +44,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
     try {
       members = walk();
     } catch (error) {
-      if (!(error instanceof PageMissing)) throw error;
+      if (!(error instanceof CommandAborted)) throw error;
       for (const number of missing) there.add(number);
       missing.clear();
     }

@@ -1,18 +1,18 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
-import { suffixAt, valueAt } from "./overflow.ts";
+import { nameAt, valueAt } from "./overflow.ts";
 import {
   bodyAt,
   childAt,
   compareInline,
   type EntryShape,
+  elementsBefore,
   entriesOf,
   HEADER_BYTES,
   hasKeyAt,
   heightOf,
-  inlineSuffixBytes,
+  INLINE_NAME_BYTES_MAX,
+  inlineNameBytes,
   inlineValue,
-  LONG_SUFFIX_BYTES,
-  membersBefore,
   overflowBytesOf,
   overflowPageAt,
   slotAt,
@@ -32,7 +32,7 @@ import {
   prefetchSiblings,
   type Scan,
 } from "./read-ahead.ts";
-import { PageMissing, type Pages } from "./value-pages.ts";
+import { CommandAborted, type Pages } from "./value-pages.ts";
 
 /**
  * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
@@ -61,17 +61,17 @@ export abstract class Cursor<From extends Pages = Pages> {
   protected readonly at: number[] = [0, 0, 0, 0];
   protected depth = 0;
   /** True if the last `seek` found an exact match. */
-  found = false;
+  isExactMatch = false;
   /** Set by `locate`. */
   page: Uint8Array = EMPTY_BYTES;
   keyFrom = 0;
-  suffixFrom = 0;
+  nameFrom = 0;
   valueFrom = 0;
-  end = 0;
+  valueEnd = 0;
   /** The number of leaves that `next`, `previous` and `follow` have visited. It determines how far to read ahead. */
-  #leaves = 0;
+  #visitedLeaves = 0;
   /** True while `follow` seeks to another leaf, which enables read-ahead. */
-  #isAhead = false;
+  #readsAhead = false;
   /** See `Scan.moves`. */
   #moves = 0;
   /** Set once an overflow page has been missed. Later seeks only prefetch, and also queue their overflow pages. */
@@ -88,10 +88,10 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** Reuses the cursor for another tree of the same shape. */
-  protected begin(root: Uint8Array, count: number): void {
+  protected reset(root: Uint8Array, count: number): void {
     this.root = root;
     this.count = count;
-    this.#leaves = 0;
+    this.#visitedLeaves = 0;
     this.#missedPart = undefined;
   }
 
@@ -100,7 +100,7 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** Like `pageOf`, for searches by key, which do not need current element counts. */
-  protected searched(number: number): Uint8Array {
+  protected pageForSearch(number: number): Uint8Array {
     return this.pageOf(number);
   }
 
@@ -110,13 +110,13 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** Compares an entry with a key and suffix. Returns a negative number, 0 or a positive number. */
-  protected compare(page: Uint8Array, entry: number, key: Uint8Array, suffix: Uint8Array): number {
+  protected compare(page: Uint8Array, entry: number, key: Uint8Array, name: Uint8Array): number {
     const slot = slotAt(page, entry);
     for (let i = 0; i < this.shape.keyBytes; i += 1) {
       const difference = (page[slot + i] as number) - (key[i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareSuffix(page, entry, suffix);
+    return this.#compareName(page, entry, name);
   }
 
   /** Compares the current element's key with `key`. */
@@ -147,26 +147,26 @@ export abstract class Cursor<From extends Pages = Pages> {
       const difference = (page[slot + i] as number) - (otherPage[otherSlot + i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareSuffix(page, entry, other.suffix);
+    return this.#compareName(page, entry, other.name);
   }
 
   /**
    * Binary search: returns the first entry that is not less than the key and suffix. Sets `found` if the entry is equal.
    */
-  protected lower(page: Uint8Array, key: Uint8Array, suffix: Uint8Array): number {
+  protected lowerBound(page: Uint8Array, key: Uint8Array, name: Uint8Array): number {
     const { keyBytes } = this.shape;
     const slotBytes = slotBytesOf(page);
     let low = 0;
     let high = entriesOf(page);
-    this.found = false;
+    this.isExactMatch = false;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const slot = HEADER_BYTES + middle * slotBytes;
       let order = 0;
       for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[slot + i] as number) - (key[i] as number);
-      if (order === 0) order = this.#compareSuffix(page, middle, suffix);
+      if (order === 0) order = this.#compareName(page, middle, name);
       if (order === 0) {
-        this.found = true;
+        this.isExactMatch = true;
         return middle;
       }
       if (order < 0) low = middle + 1;
@@ -175,30 +175,30 @@ export abstract class Cursor<From extends Pages = Pages> {
     return low;
   }
 
-  #compareSuffix(page: Uint8Array, entry: number, suffix: Uint8Array): number {
-    const order = compareInline(page, bodyAt(page, entry), suffix);
+  #compareName(page: Uint8Array, entry: number, name: Uint8Array): number {
+    const order = compareInline(page, bodyAt(page, entry), name);
     if (order !== undefined) return order;
-    const whole = suffixAt(page, entry, this.pages);
-    const common = Math.min(whole.length, suffix.length);
+    const whole = nameAt(page, entry, this.pages);
+    const common = Math.min(whole.length, name.length);
     for (let i = 0; i < common; i += 1) {
-      const difference = (whole[i] as number) - (suffix[i] as number);
+      const difference = (whole[i] as number) - (name[i] as number);
       if (difference !== 0) return difference;
     }
-    return whole.length - suffix.length;
+    return whole.length - name.length;
   }
 
   /** Moves to the first element that is not less than the key and suffix. Returns true if the element is equal. */
-  seek(key: Uint8Array, suffix: Uint8Array): boolean {
+  seek(key: Uint8Array, name: Uint8Array): boolean {
     let number = this.rootNumber;
     for (let depth = 0; ; depth += 1) {
-      const page = this.searched(number);
-      let entry = this.lower(page, key, suffix);
+      const page = this.pageForSearch(number);
+      let entry = this.lowerBound(page, key, name);
       const isLeaf = heightOf(page) === 0;
-      if (!isLeaf && !this.found && entry > 0) entry -= 1;
-      this.#enter(depth, number, page, entry);
-      if (isLeaf) return this.#arrive(this.found);
+      if (!isLeaf && !this.isExactMatch && entry > 0) entry -= 1;
+      this.#setPath(depth, number, page, entry);
+      if (isLeaf) return this.#finishSeek(this.isExactMatch);
       number = childAt(page, entry);
-      if (this.#isAhead && !this.#isCached(number)) this.#readAheadAndAbort(depth, 1);
+      if (this.#readsAhead && !this.#isCached(number)) this.#readAheadAndAbort(depth, 1);
     }
   }
 
@@ -207,25 +207,25 @@ export abstract class Cursor<From extends Pages = Pages> {
    * ordering. Returns true if the elements are equal. The tree must not have changed since the cursor was last
    * positioned.
    */
-  follow(other: Cursor): boolean {
+  advanceTo(other: Cursor): boolean {
     try {
-      return this.#follow(other);
+      return this.#advanceTo(other);
     } catch (error) {
-      if (error instanceof PageMissing)
+      if (error instanceof CommandAborted)
         eachAhead(other.#scan(), (leaf, entry) => this.prefetchPath(leaf.subarray(slotAt(leaf, entry)), EMPTY_BYTES));
       throw error;
     }
   }
 
-  #follow(other: Cursor): boolean {
+  #advanceTo(other: Cursor): boolean {
     const leaf = this.path[this.depth];
     const entries = leaf === undefined ? 0 : entriesOf(leaf);
     if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
-      this.#leaves += 1;
-      this.#isAhead = true;
-      this.seek(other.key, other.suffix);
-      this.#isAhead = false;
-      return this.found;
+      this.#visitedLeaves += 1;
+      this.#readsAhead = true;
+      this.seek(other.key, other.name);
+      this.#readsAhead = false;
+      return this.isExactMatch;
     }
     let entry = this.at[this.depth] as number;
     let order = this.#compareWith(leaf, entry, other);
@@ -237,22 +237,22 @@ export abstract class Cursor<From extends Pages = Pages> {
   /**
    * Moves to the element with this suffix, whatever its key, in a tree of a single page. Returns false if there is none.
    */
-  seekSuffix(suffix: Uint8Array): boolean {
+  seekName(name: Uint8Array): boolean {
     const { root } = this;
     const entries = entriesOf(root);
     let entry = 0;
-    while (entry < entries && !this.#hasSuffix(root, entry, suffix)) entry += 1;
-    this.#enter(0, this.rootNumber, root, entry);
-    return this.#arrive(entry < entries);
+    while (entry < entries && !this.#hasName(root, entry, name)) entry += 1;
+    this.#setPath(0, this.rootNumber, root, entry);
+    return this.#finishSeek(entry < entries);
   }
 
   /** Compares from the last byte, because elements often share a prefix. */
-  #hasSuffix(page: Uint8Array, entry: number, suffix: Uint8Array): boolean {
+  #hasName(page: Uint8Array, entry: number, name: Uint8Array): boolean {
     const body = bodyAt(page, entry);
-    const length = inlineSuffixBytes(page, body);
-    if (length < 0) return this.#compareSuffix(page, entry, suffix) === 0;
-    if (length !== suffix.length) return false;
-    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== suffix[i]) return false;
+    const length = inlineNameBytes(page, body);
+    if (length < 0) return this.#compareName(page, entry, name) === 0;
+    if (length !== name.length) return false;
+    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== name[i]) return false;
     return true;
   }
 
@@ -264,8 +264,8 @@ export abstract class Cursor<From extends Pages = Pages> {
     for (let depth = 0; ; depth += 1) {
       const page = this.pageOf(number);
       if (heightOf(page) === 0) {
-        this.#enter(depth, number, page, left);
-        return this.#arrive(left < entriesOf(page));
+        this.#setPath(depth, number, page, left);
+        return this.#finishSeek(left < entriesOf(page));
       }
       // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
@@ -281,13 +281,13 @@ export abstract class Cursor<From extends Pages = Pages> {
         left -= first;
       }
       elementCount = subtreeCountAt(page, entry);
-      this.#enter(depth, number, page, entry);
+      this.#setPath(depth, number, page, entry);
       number = childAt(page, entry);
     }
   }
 
   /** Ends a seek, and returns `exists`. */
-  #arrive(exists: boolean): boolean {
+  #finishSeek(exists: boolean): boolean {
     this.#moves = 0;
     if (this.hasMissedSibling && this.depth > 0)
       prefetchSiblings(this.pages, this.path[this.depth - 1] as Uint8Array, this.at[this.depth - 1] as number);
@@ -304,13 +304,13 @@ export abstract class Cursor<From extends Pages = Pages> {
   /**
    * For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move.
    */
-  prefetchPath(key: Uint8Array, suffix: Uint8Array): void {
+  prefetchPath(key: Uint8Array, name: Uint8Array): void {
     // A comparison with a suffix of this length never reads an overflow page.
-    const start = suffix.subarray(0, LONG_SUFFIX_BYTES);
+    const start = name.subarray(0, INLINE_NAME_BYTES_MAX);
     for (let page: Uint8Array | undefined = this.root; page !== undefined && entriesOf(page) > 0; ) {
-      const entry = this.lower(page, key, start);
+      const entry = this.lowerBound(page, key, start);
       if (heightOf(page) > 0) {
-        const child: number = this.found || entry === 0 ? entry : entry - 1;
+        const child: number = this.isExactMatch || entry === 0 ? entry : entry - 1;
         if (this.hasMissedSibling && heightOf(page) === 1) prefetchSiblings(this.pages, page, child);
         page = this.pages.peek(childAt(page, child), 0);
         continue;
@@ -327,7 +327,7 @@ export abstract class Cursor<From extends Pages = Pages> {
 
   /** Reads ahead if the error is a miss of the current element's overflow page. Returns the error. */
   #afterOverflowMiss(error: unknown, part: ElementPart): unknown {
-    if (!(error instanceof PageMissing)) return error;
+    if (!(error instanceof CommandAborted)) return error;
     this.#missedPart = part;
     prefetchOverflowAhead(this.#scan(), part);
     return error;
@@ -337,7 +337,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     return { pages: this.pages, path: this.path, at: this.at, depth: this.depth, moves: this.#moves };
   }
 
-  #enter(depth: number, number: number, page: Uint8Array, entry: number): void {
+  #setPath(depth: number, number: number, page: Uint8Array, entry: number): void {
     this.numbers[depth] = number;
     this.path[depth] = page;
     this.at[depth] = entry;
@@ -348,13 +348,13 @@ export abstract class Cursor<From extends Pages = Pages> {
   rank(): number {
     let sum = this.at[this.depth] as number;
     for (let depth = 0; depth < this.depth; depth += 1)
-      sum += membersBefore(this.pageAt(depth), this.at[depth] as number);
+      sum += elementsBefore(this.pageAt(depth), this.at[depth] as number);
     return sum;
   }
 
   /** Moves to the last element that is not greater than the key and suffix. Returns false if there is none. */
-  seekLast(key: Uint8Array, suffix: Uint8Array): boolean {
-    return this.seek(key, suffix) || this.previous();
+  seekLast(key: Uint8Array, name: Uint8Array): boolean {
+    return this.seek(key, name) || this.previous();
   }
 
   /**
@@ -362,7 +362,7 @@ export abstract class Cursor<From extends Pages = Pages> {
    */
   moveToElement(): boolean {
     const page = this.path[this.depth] as Uint8Array;
-    return (this.at[this.depth] as number) < entriesOf(page) || this.#toLeaf(1);
+    return (this.at[this.depth] as number) < entriesOf(page) || this.#moveToLeaf(1);
   }
 
   /** Moves to the next element. Returns false if there is none. */
@@ -370,7 +370,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     this.#moves += 1;
     const entry = (this.at[this.depth] as number) + 1;
     this.at[this.depth] = entry;
-    return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#toLeaf(1);
+    return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#moveToLeaf(1);
   }
 
   /** Advances by the given number of elements. Returns false if that is past the end. */
@@ -385,13 +385,13 @@ export abstract class Cursor<From extends Pages = Pages> {
   previous(): boolean {
     this.#moves -= 1;
     const entry = (this.at[this.depth] as number) - 1;
-    if (entry < 0) return this.#toLeaf(-1);
+    if (entry < 0) return this.#moveToLeaf(-1);
     this.at[this.depth] = entry;
     return true;
   }
 
   /** Moves to the first element of the next leaf, or to the last element of the previous leaf. */
-  #toLeaf(step: 1 | -1): boolean {
+  #moveToLeaf(step: 1 | -1): boolean {
     let depth = this.depth - 1;
     for (; depth >= 0; depth -= 1) {
       const entry = (this.at[depth] as number) + step;
@@ -403,9 +403,9 @@ export abstract class Cursor<From extends Pages = Pages> {
       const number = childAt(this.path[depth] as Uint8Array, this.at[depth] as number);
       if (!this.#isCached(number)) this.#readAheadAndAbort(depth, step);
       const page = this.pageOf(number);
-      this.#enter(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
+      this.#setPath(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
     }
-    this.#leaves += 1;
+    this.#visitedLeaves += 1;
     return true;
   }
 
@@ -414,20 +414,20 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   #readAheadAndAbort(depth: number, step: 1 | -1): never {
-    prefetchLeaves(this.pages, { ...this.#scan(), depth }, step, this.#leaves);
+    prefetchLeaves(this.pages, { ...this.#scan(), depth }, step, this.#visitedLeaves);
     return this.pages.missing();
   }
 
   /** The current leaf's element count, its size, and the total size of its overflow pages. */
-  get leaf(): { readonly elementCount: number; readonly bytes: number; readonly restBytes: number } {
+  get leaf(): { readonly elementCount: number; readonly bytes: number; readonly overflowBytes: number } {
     const page = this.path[this.depth] as Uint8Array;
-    return { elementCount: entriesOf(page), bytes: page.length, restBytes: overflowBytesOf(page) };
+    return { elementCount: entriesOf(page), bytes: page.length, overflowBytes: overflowBytesOf(page) };
   }
 
   // --- the current element
 
   /**
-   * Sets `page`, `keyFrom`, `suffixFrom`, `valueFrom` and `end` to the location of the current element, so that the
+   * Sets `page`, `keyFrom`, `nameFrom`, `valueFrom` and `end` to the location of the current element, so that the
    * caller can copy it without allocating views. Returns false if the element has an overflow page; only `page` and
    * `keyFrom` are then set.
    */
@@ -442,11 +442,11 @@ export abstract class Cursor<From extends Pages = Pages> {
     const bodies = HEADER_BYTES + entriesOf(page) * slotBytes;
     this.keyFrom = slot;
     const body = bodies + u16At(page, slot + keyBytes);
-    const suffixBytes = inlineSuffixBytes(page, body);
-    if (suffixBytes < 0) return false;
-    this.suffixFrom = body + 2;
-    this.valueFrom = body + 2 + suffixBytes;
-    this.end = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
+    const nameBytes = inlineNameBytes(page, body);
+    if (nameBytes < 0) return false;
+    this.nameFrom = body + 2;
+    this.valueFrom = body + 2 + nameBytes;
+    this.valueEnd = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
     return true;
   }
 
@@ -457,9 +457,9 @@ export abstract class Cursor<From extends Pages = Pages> {
     return page.subarray(slot, slot + this.shape.keyBytes);
   }
 
-  get suffix(): Uint8Array {
+  get name(): Uint8Array {
     try {
-      return suffixAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+      return nameAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
     } catch (error) {
       throw this.#afterOverflowMiss(error, "suffix");
     }
@@ -474,7 +474,7 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** The value, in bytes that stay valid when the page is edited in place. */
-  get valueToKeep(): Uint8Array {
+  get stableValue(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
     const entry = this.at[this.depth] as number;
     return overflowPageAt(page, entry) === 0 ? copyOf(inlineValue(page, entry)) : this.value;

@@ -3,7 +3,7 @@ const SMALL_RUN = 24;
 /** One bucket for elements that have no more bytes, and one for each byte value. */
 const BUCKETS = 257;
 /** The initial estimate of an element's suffix length. */
-const SUFFIX_BYTES = 24;
+const NAME_BYTES = 24;
 
 /**
  * A batch of elements to insert into a tree or remove from it, so that each page is written once. The elements are
@@ -23,59 +23,59 @@ export class ElementBatch {
   constructor(keyBytes: number, expected = 8, valueBytes = 0) {
     this.keyBytes = keyBytes;
     this.valueBytes = valueBytes;
-    this.#bytes = new Uint8Array((keyBytes + SUFFIX_BYTES) * (expected + 1));
+    this.#bytes = new Uint8Array((keyBytes + NAME_BYTES) * (expected + 1));
     this.#starts = new Uint32Array(expected + 2);
     this.#values = new Uint8Array(valueBytes * (expected + 1));
   }
 
   /** Appends a copy of the element. */
-  add(key: Uint8Array, suffix: Uint8Array, value?: Uint8Array): void {
+  add(key: Uint8Array, name: Uint8Array, value?: Uint8Array): void {
     const { count, keyBytes, valueBytes } = this;
     const start = this.#starts[count] as number;
-    const end = start + keyBytes + suffix.length;
+    const end = start + keyBytes + name.length;
     if (end > this.#bytes.length) this.#bytes = grown(this.#bytes, new Uint8Array(2 * end));
     if (count + 2 > this.#starts.length) {
       this.#starts = grown(this.#starts, new Uint32Array(2 * count + 2));
       this.#values = grown(this.#values, new Uint8Array(2 * (count + 1) * valueBytes));
     }
     this.#bytes.set(key, start);
-    this.#bytes.set(suffix, start + keyBytes);
+    this.#bytes.set(name, start + keyBytes);
     if (value !== undefined) this.#values.set(value, count * valueBytes);
     this.count += 1;
     this.#starts[count + 1] = end;
   }
 
-  /** Returns a view, as do `suffixOf` and `valueOf`. */
-  keyOf(member: number): Uint8Array {
-    const start = this.#starts[member] as number;
+  /** Returns a view, as do `nameOf` and `valueOf`. */
+  keyOf(index: number): Uint8Array {
+    const start = this.#starts[index] as number;
     return this.#bytes.subarray(start, start + this.keyBytes);
   }
 
-  suffixOf(member: number): Uint8Array {
-    return this.#bytes.subarray((this.#starts[member] as number) + this.keyBytes, this.#starts[member + 1]);
+  nameOf(index: number): Uint8Array {
+    return this.#bytes.subarray((this.#starts[index] as number) + this.keyBytes, this.#starts[index + 1]);
   }
 
-  valueOf(member: number): Uint8Array {
-    return this.#values.subarray(member * this.valueBytes, (member + 1) * this.valueBytes);
+  valueOf(index: number): Uint8Array {
+    return this.#values.subarray(index * this.valueBytes, (index + 1) * this.valueBytes);
   }
 
-  suffixBytesOf(member: number): number {
-    return (this.#starts[member + 1] as number) - (this.#starts[member] as number) - this.keyBytes;
+  nameBytesOf(index: number): number {
+    return (this.#starts[index + 1] as number) - (this.#starts[index] as number) - this.keyBytes;
   }
 
-  copyKey(member: number, to: Uint8Array, at: number): void {
-    const start = this.#starts[member] as number;
+  copyKey(index: number, to: Uint8Array, at: number): void {
+    const start = this.#starts[index] as number;
     for (let i = 0; i < this.keyBytes; i += 1) to[at + i] = this.#bytes[start + i] as number;
   }
 
-  copySuffix(member: number, to: Uint8Array, at: number): void {
-    const start = (this.#starts[member] as number) + this.keyBytes;
-    const end = this.#starts[member + 1] as number;
+  copyName(index: number, to: Uint8Array, at: number): void {
+    const start = (this.#starts[index] as number) + this.keyBytes;
+    const end = this.#starts[index + 1] as number;
     for (let i = start; i < end; i += 1) to[at + i - start] = this.#bytes[i] as number;
   }
 
-  copyValue(member: number, to: Uint8Array, at: number): void {
-    const start = member * this.valueBytes;
+  copyValue(index: number, to: Uint8Array, at: number): void {
+    const start = index * this.valueBytes;
     for (let i = 0; i < this.valueBytes; i += 1) to[at + i] = this.#values[start + i] as number;
   }
 
@@ -90,7 +90,7 @@ export class ElementBatch {
   }
 
   /** Returns the element indexes in insertion order, for elements that were added in tree order. */
-  asGiven(): Uint32Array {
+  insertionOrder(): Uint32Array {
     const order = new Uint32Array(this.count);
     for (let i = 0; i < order.length; i += 1) order[i] = i;
     return order;
@@ -98,7 +98,7 @@ export class ElementBatch {
 
   /** Returns the element indexes in tree order, which is bytewise by key and suffix. Uses MSD radix sort. */
   sorted(): Uint32Array {
-    const order = this.asGiven();
+    const order = this.insertionOrder();
     const spare = new Uint32Array(this.count);
     const ends = new Uint32Array(BUCKETS);
     const runs = [0, this.count, 0];
@@ -135,29 +135,29 @@ export class ElementBatch {
       next += size;
     }
     for (let i = from; i < to; i += 1) {
-      const member = order[i] as number;
-      const bucket = this.#byteAt(member, at);
+      const index = order[i] as number;
+      const bucket = this.#byteAt(index, at);
       const position = ends[bucket] as number;
-      spare[position] = member;
+      spare[position] = index;
       ends[bucket] = position + 1;
     }
     for (let i = from; i < to; i += 1) order[i] = spare[i] as number;
   }
 
   /** Returns the bucket of the element's byte at `at`: the byte plus 1, or 0 past the element's end. */
-  #byteAt(member: number, at: number): number {
-    const position = (this.#starts[member] as number) + at;
-    return position < (this.#starts[member + 1] as number) ? (this.#bytes[position] as number) + 1 : 0;
+  #byteAt(index: number, at: number): number {
+    const position = (this.#starts[index] as number) + at;
+    return position < (this.#starts[index + 1] as number) ? (this.#bytes[position] as number) + 1 : 0;
   }
 
   /** Returns the length of the common prefix of a run, whose first `known` bytes are known to be equal. */
   #differAt(order: Uint32Array, from: number, to: number, known: number): number {
     const first = order[from] as number;
-    let common = this.keyBytes + this.suffixBytesOf(first);
+    let common = this.keyBytes + this.nameBytesOf(first);
     for (let i = from + 1; i < to && common > known; i += 1) {
-      const member = order[i] as number;
+      const index = order[i] as number;
       let at = known;
-      while (at < common && this.#byteAt(member, at) === this.#byteAt(first, at)) at += 1;
+      while (at < common && this.#byteAt(index, at) === this.#byteAt(first, at)) at += 1;
       common = at;
     }
     return common;
@@ -165,17 +165,17 @@ export class ElementBatch {
 
   #sortFew(order: Uint32Array, from: number, to: number, known: number): void {
     for (let i = from + 1; i < to; i += 1) {
-      const member = order[i] as number;
+      const index = order[i] as number;
       let at = i;
-      for (; at > from && this.#isBelow(member, order[at - 1] as number, known); at -= 1)
+      for (; at > from && this.#isBelow(index, order[at - 1] as number, known); at -= 1)
         order[at] = order[at - 1] as number;
-      order[at] = member;
+      order[at] = index;
     }
   }
 
-  #isBelow(member: number, other: number, known: number): boolean {
+  #isBelow(index: number, other: number, known: number): boolean {
     for (let at = known; ; at += 1) {
-      const byte = this.#byteAt(member, at);
+      const byte = this.#byteAt(index, at);
       const difference = byte - this.#byteAt(other, at);
       if (difference !== 0) return difference < 0;
       if (byte === 0) return false;

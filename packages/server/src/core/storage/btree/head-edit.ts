@@ -7,8 +7,8 @@ import type { PageEdit } from "./page-edit.ts";
  */
 export class HeadEdit {
   /** The length of the row's payload before and after the change. */
-  before = 0;
-  after = 0;
+  lengthBefore = 0;
+  lengthAfter = 0;
   /** The offset of each changed tree in the payload. */
   readonly #starts: number[] = [];
   readonly #edits: (PageEdit | undefined)[] = [];
@@ -18,28 +18,28 @@ export class HeadEdit {
   #typeDataAt = 0;
   #typeData: Uint8Array = EMPTY_BYTES;
 
-  begin(length: number): void {
-    this.before = length;
-    this.after = length;
+  reset(length: number): void {
+    this.lengthBefore = length;
+    this.lengthAfter = length;
     this.#count = 0;
     this.#typeData = EMPTY_BYTES;
   }
 
   /** Overwrites type-specific data, which follows the trees, without changing its length. */
-  replace(at: number, bytes: Uint8Array): void {
+  replaceTypeData(at: number, bytes: Uint8Array): void {
     this.#typeDataAt = at;
     this.#typeData = bytes;
   }
 
   /** Adds `delta` to the element count of a tree whose root is a separate page. */
-  count(start: number, delta: number): void {
+  addToCount(start: number, delta: number): void {
     this.#put(start, undefined, delta);
   }
 
   /** Edits a root leaf that is stored inline in the head row. */
-  root(start: number, edit: PageEdit): void {
+  editRoot(start: number, edit: PageEdit): void {
     this.#put(start, edit, 0);
-    this.after += edit.after - edit.before;
+    this.lengthAfter += edit.lengthAfter - edit.lengthBefore;
   }
 
   #put(start: number, edit: PageEdit | undefined, delta: number): void {
@@ -50,15 +50,15 @@ export class HeadEdit {
   }
 
   /** The number of bytes written, which is charged to the command. */
-  get bytes(): number {
+  get chargedBytes(): number {
     let bytes = this.#typeData.length;
-    for (let i = 0; i < this.#count; i += 1) bytes += this.#edits[i]?.bytes ?? 4;
+    for (let i = 0; i < this.#count; i += 1) bytes += this.#edits[i]?.chargedBytes ?? 4;
     return bytes;
   }
 
   /** Applies the change in place. `buffer` must start with the payload and be large enough for the result. */
   applyInPlace(buffer: Uint8Array): void {
-    let length = this.before;
+    let length = this.lengthBefore;
     if (this.#typeData.length > 0) buffer.set(this.#typeData, this.#typeDataAt);
     // Go from last to first, so that the offsets of earlier trees stay valid.
     for (let i = this.#count - 1; i >= 0; i -= 1) {
@@ -67,7 +67,7 @@ export class HeadEdit {
       if (edit === undefined) putCount(buffer, start + 2, this.#deltas[i] as number);
       else {
         editInlineRoot(buffer, start, edit, length);
-        length += edit.after - edit.before;
+        length += edit.lengthAfter - edit.lengthBefore;
       }
     }
   }
@@ -81,12 +81,12 @@ function putCount(buffer: Uint8Array, at: number, delta: number): void {
 
 /** Edits the inline root whose length field is at `start`, in a payload of `length` bytes. */
 function editInlineRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: number): void {
-  const { before, after } = edit;
+  const { lengthBefore, lengthAfter } = edit;
   const from = start + 2;
-  const following = from + before;
-  const hasMore = following < length && before !== after;
-  if (hasMore && after > before) buffer.copyWithin(from + after, following, length);
+  const following = from + lengthBefore;
+  const hasMore = following < length && lengthBefore !== lengthAfter;
+  if (hasMore && lengthAfter > lengthBefore) buffer.copyWithin(from + lengthAfter, following, length);
   edit.applyInPlace(buffer, from);
-  if (hasMore && after < before) buffer.copyWithin(from + after, following, length);
-  putU16(buffer, start, after);
+  if (hasMore && lengthAfter < lengthBefore) buffer.copyWithin(from + lengthAfter, following, length);
+  putU16(buffer, start, lengthAfter);
 }

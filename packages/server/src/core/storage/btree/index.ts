@@ -8,7 +8,7 @@
  *   command touches.
  * - No operation's cost depends on data that it does not touch. Removed subtrees are unlinked without being read, and
  *   garbage-collected later.
- * - Nothing changes before `TreeValue.save` or `StoredValue.changePages`. Both produce the same bytes.
+ * - Nothing changes before `BufferedCollection.save` or `InPlaceCollection.applyPageEdits`. Both produce the same bytes.
  *
  * It does not: know about rows, commands, or the meaning of elements.
  */
@@ -24,19 +24,19 @@ export type { OverflowPages } from "./overflow.ts";
 export { heightOf } from "./page.ts";
 export type { PageEdit } from "./page-edit.ts";
 export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
-export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
+export { InPlaceCollection, InPlaceTree, type StoredPages } from "./stored-value.ts";
 export { Tree } from "./tree.ts";
 export {
+  BufferedCollection,
   CLAIM_PAGE,
+  type EncodedChanges,
   hasClaimPage,
   idOf,
   nextExpiryOf,
   type Root,
   rootNumber,
   rootsOf,
-  type Saved,
-  TreeValue,
-  valuePages,
+  topPagesOf,
   withId,
   withNextPage,
 } from "./tree-value.ts";
@@ -48,4 +48,11 @@ export {
   markIdUnshared,
   unsharedIdOf,
 } from "./value-id.ts";
-export { missPage, NO_STORE, PageMissing, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";
+export {
+  abortCommand,
+  CommandAborted,
+  NO_STORE,
+  type PageStore,
+  pagesBelow,
+  type UnlinkedPage,
+} from "./value-pages.ts";

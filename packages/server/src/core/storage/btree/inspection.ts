@@ -4,18 +4,18 @@ import {
   childAt,
   entriesOf,
   heightOf,
-  inlineSuffix,
+  inlineName,
+  nameLengthAt,
   overflowCountAt,
   overflowPageAt,
   slotAt,
   subtreeCountAt,
-  suffixLengthAt,
 } from "./page.ts";
 
 /** An entry's key and the inline part of its suffix. */
 export interface EntrySortKey {
   readonly key: Uint8Array;
-  readonly suffix: Uint8Array;
+  readonly name: Uint8Array;
   /** True if the suffix continues in an overflow page. */
   readonly isTruncated: boolean;
 }
@@ -48,12 +48,12 @@ export function inspectPage(page: Uint8Array): PageContent {
     ),
     sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);
-      const suffix = inlineSuffix(page, body);
+      const name = inlineName(page, body);
       const slot = slotAt(page, at);
       return {
         key: page.subarray(slot, slot + keyBytes),
-        suffix,
-        isTruncated: suffix.length < suffixLengthAt(page, body),
+        name,
+        isTruncated: name.length < nameLengthAt(page, body),
       };
     }),
   };
@@ -66,8 +66,8 @@ export function inspectPage(page: Uint8Array): PageContent {
 export function mayFollow(one: EntrySortKey, before: EntrySortKey): boolean {
   const byKey = compareBytes(one.key, before.key);
   if (byKey !== 0) return byKey > 0;
-  const bySuffix = compareBytes(one.suffix, before.suffix);
-  return bySuffix !== 0
-    ? bySuffix > 0
-    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.suffix.length === 0);
+  const byName = compareBytes(one.name, before.name);
+  return byName !== 0
+    ? byName > 0
+    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.name.length === 0);
 }

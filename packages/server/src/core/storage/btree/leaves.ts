@@ -1,11 +1,11 @@
-import { type OverflowPages, suffixAt, valueAt } from "./overflow.ts";
+import { nameAt, type OverflowPages, valueAt } from "./overflow.ts";
 import { childAt, entriesOf, keyBytesOf, overflowBytesAt, overflowCountAt, overflowPageAt, slotAt } from "./page.ts";
 
 /* Access to single pages, for programs that walk a stored tree themselves because they load its pages in bulk. */
 
 export interface Element {
   readonly key: Uint8Array;
-  readonly suffix: Uint8Array;
+  readonly name: Uint8Array;
   readonly value: Uint8Array;
 }
 
@@ -27,5 +27,5 @@ export function overflowOf(page: Uint8Array, entry: number): { pages: number[]; 
 export function elementAt(leaf: Uint8Array, entry: number, overflow: OverflowPages): Element {
   const slot = slotAt(leaf, entry);
   const key = leaf.subarray(slot, slot + keyBytesOf(leaf));
-  return { key, suffix: suffixAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
+  return { key, name: nameAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
 }

@@ -2,14 +2,14 @@ import { EMPTY_BYTES } from "../../base/index.ts";
 import {
   bodyAt,
   heightOf,
-  inlineSuffix,
+  inlineName,
   inlineValue,
   keyBytesOf,
+  nameLengthAt,
   overflowBytesAt,
   overflowPageAt,
+  overflowPageBytesAt,
   slotAt,
-  splitBytesAt,
-  suffixLengthAt,
   valueLengthAt,
 } from "./page.ts";
 
@@ -22,17 +22,17 @@ import {
 export interface OverflowPages {
   /** True if the page is in memory. Otherwise the page is queued for fetching. */
   has(number: number): boolean;
-  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
+  /** Throws `CommandAborted`, which aborts the command, if the page is not in memory. */
   read(number: number): Uint8Array;
-  /** Charges the command for copying. Throws `PageMissing` if that exceeds its limits. */
+  /** Charges the command for copying. Throws `CommandAborted` if that exceeds its limits. */
   chargeCopy(bytes: number): void;
 }
 
 /** Returns the complete suffix, reading overflow pages if necessary. */
-export function suffixAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
+export function nameAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
   const body = bodyAt(page, entry);
-  const here = inlineSuffix(page, body);
-  const length = suffixLengthAt(page, body);
+  const here = inlineName(page, body);
+  const length = nameLengthAt(page, body);
   return here.length === length ? here : joined(here, page, entry, pages, 0, length - here.length);
 }
 
@@ -40,7 +40,7 @@ export function valueAt(page: Uint8Array, entry: number, pages: OverflowPages): 
   const first = overflowPageAt(page, entry);
   if (first === 0) return inlineValue(page, entry);
   const length = valueLengthAt(page, entry);
-  if (splitBytesAt(page, entry) === 0) {
+  if (overflowPageBytesAt(page, entry) === 0) {
     const bytes = pages.read(first);
     return bytes.subarray(bytes.length - length);
   }
@@ -58,7 +58,7 @@ function joined(
   to: number,
 ): Uint8Array {
   const first = overflowPageAt(page, entry);
-  const pageBytes = splitBytesAt(page, entry);
+  const pageBytes = overflowPageBytesAt(page, entry);
   const parts: Uint8Array[] = [];
   if (pageBytes === 0) parts.push(pages.read(first).subarray(from, to));
   else {
@@ -87,18 +87,18 @@ export function separatorAt(
   page: Uint8Array,
   entry: number,
   pages: OverflowPages,
-): { key: Uint8Array; suffix: Uint8Array } {
+): { key: Uint8Array; name: Uint8Array } {
   const keyBytes = keyBytesOf(page);
   const before = slotAt(page, entry - 1);
   const slot = slotAt(page, entry);
   const key = page.slice(slot, slot + keyBytes);
   let isSame = true;
   for (let i = 0; i < keyBytes && isSame; i += 1) isSame = page[before + i] === key[i];
-  if (heightOf(page) === 0 && !isSame) return { key, suffix: EMPTY_BYTES };
-  const suffix = suffixAt(page, entry, pages);
-  if (heightOf(page) > 0 || suffix.length === 0) return { key, suffix };
-  const other = suffixAt(page, entry - 1, pages);
+  if (heightOf(page) === 0 && !isSame) return { key, name: EMPTY_BYTES };
+  const name = nameAt(page, entry, pages);
+  if (heightOf(page) > 0 || name.length === 0) return { key, name };
+  const other = nameAt(page, entry - 1, pages);
   let length = 0;
-  while (length < other.length && other[length] === suffix[length]) length += 1;
-  return { key, suffix: suffix.subarray(0, length + 1) };
+  while (length < other.length && other[length] === name[length]) length += 1;
+  return { key, name: name.subarray(0, length + 1) };
 }

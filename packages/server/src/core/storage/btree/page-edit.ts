@@ -19,10 +19,10 @@ export class PageEdit {
   /** The page as the command read it. */
   readonly page: Uint8Array;
   /** The length of the page before and after the edit. */
-  readonly before: number;
-  readonly after: number;
+  readonly lengthBefore: number;
+  readonly lengthAfter: number;
   /** The number of bytes written, which is charged to the command. */
-  readonly bytes: number;
+  readonly chargedBytes: number;
   /**
    * For an inner page: pairs of an entry index, as of before the edit, and the change to that entry's element count.
    */
@@ -34,7 +34,7 @@ export class PageEdit {
   #to = 0;
   /** The entry's new contents. An edit that replaces the value sets only `value`. */
   key: Uint8Array = EMPTY_BYTES;
-  suffix: Uint8Array = EMPTY_BYTES;
+  name: Uint8Array = EMPTY_BYTES;
   value: Uint8Array = EMPTY_BYTES;
   /** The entry to insert into an inner page. */
   child: NewEntry | undefined = undefined;
@@ -43,9 +43,9 @@ export class PageEdit {
   private constructor(kind: Kind, number: number, page: Uint8Array, at: number, growth: number, written: number) {
     this.number = number;
     this.page = page;
-    this.before = page.length;
-    this.after = page.length + growth;
-    this.bytes = EDIT_BYTES + written;
+    this.lengthBefore = page.length;
+    this.lengthAfter = page.length + growth;
+    this.chargedBytes = EDIT_BYTES + written;
     this.#kind = kind;
     this.at = at;
   }
@@ -56,13 +56,13 @@ export class PageEdit {
     page: Uint8Array,
     entry: number,
     key: Uint8Array,
-    suffix: Uint8Array,
+    name: Uint8Array,
     value: Uint8Array,
   ): PageEdit {
-    const written = key.length + 2 + suffix.length + value.length;
+    const written = key.length + 2 + name.length + value.length;
     const edit = new PageEdit("insert", number, page, entry, written + 2, written);
     edit.key = key;
-    edit.suffix = suffix;
+    edit.name = name;
     edit.value = value;
     return edit;
   }
@@ -79,12 +79,12 @@ export class PageEdit {
     entry: number,
     to: number,
     key: Uint8Array,
-    suffix: Uint8Array,
+    name: Uint8Array,
   ): PageEdit {
-    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + suffix.length);
+    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + name.length);
     edit.#to = to > entry ? to - 1 : to;
     edit.key = key;
-    edit.suffix = suffix;
+    edit.name = name;
     return edit;
   }
 
@@ -119,9 +119,9 @@ export class PageEdit {
   }
 
   /** Copies the key, suffix and value, so that the caller may reuse its buffers before the edit is applied. */
-  keep(): void {
+  copyContents(): void {
     if (this.key.length > 0) this.key = copyOf(this.key);
-    if (this.suffix.length > 0) this.suffix = copyOf(this.suffix);
+    if (this.name.length > 0) this.name = copyOf(this.name);
     if (this.value.length > 0) this.value = copyOf(this.value);
   }
 
@@ -130,41 +130,41 @@ export class PageEdit {
    * be large enough for the result.
    */
   applyInPlace(buffer: Uint8Array, start = 0): void {
-    const { before, at, counts } = this;
+    const { lengthBefore, at, counts } = this;
     switch (this.#kind) {
       case "bytes":
-        if (at > before) buffer.fill(0, before, at);
+        if (at > lengthBefore) buffer.fill(0, lengthBefore, at);
         return buffer.set(this.value, at);
       case "value":
-        return replaceValueIn(buffer, start, before, at, this.value);
+        return replaceValueIn(buffer, start, lengthBefore, at, this.value);
       case "insert":
-        return insertIn(buffer, start, before, at, this.key, this.suffix, this.value);
+        return insertIn(buffer, start, lengthBefore, at, this.key, this.name, this.value);
       case "remove":
-        removeIn(buffer, start, before, at);
+        removeIn(buffer, start, lengthBefore, at);
         return;
       case "move":
         return insertIn(
           buffer,
           start,
-          removeIn(buffer, start, before, at),
+          removeIn(buffer, start, lengthBefore, at),
           this.#to,
           this.key,
-          this.suffix,
+          this.name,
           EMPTY_BYTES,
         );
       case "inner":
         addCounts(buffer, counts as number[]);
-        if (this.child !== undefined) insertChildIn(buffer, before, at, this.child);
+        if (this.child !== undefined) insertChildIn(buffer, lengthBefore, at, this.child);
     }
   }
 
   /** Returns a copy of the page with the edit applied. */
   applyToCopy(page: Uint8Array): Uint8Array {
-    const { after } = this;
-    const out = allocatePage(Math.max(page.length, after));
+    const { lengthAfter } = this;
+    const out = allocatePage(Math.max(page.length, lengthAfter));
     out.set(page);
     this.applyInPlace(out);
-    return out.length === after ? out : out.subarray(0, after);
+    return out.length === lengthAfter ? out : out.subarray(0, lengthAfter);
   }
 }
 

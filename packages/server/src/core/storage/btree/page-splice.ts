@@ -1,5 +1,5 @@
 import { u16At } from "../../base/index.ts";
-import { CHILD_BYTES, HEADER_BYTES, type NewEntry, putU16, putU32, shiftStarts } from "./page.ts";
+import { CHILD_BYTES, HEADER_BYTES, type NewEntry, putU16, putU32, shiftBodyOffsets } from "./page.ts";
 
 /**
  * The functions in this file change one entry of a page in place. The page occupies `length` bytes from offset `start`
@@ -16,13 +16,13 @@ export function insertIn(
   length: number,
   at: number,
   key: Uint8Array,
-  suffix: Uint8Array,
+  name: Uint8Array,
   value: Uint8Array,
 ): void {
-  const body = openGap(buffer, start, length, at, key, 2 + suffix.length + value.length);
-  putU16(buffer, body, suffix.length);
-  if (suffix.length > 0) buffer.set(suffix, body + 2);
-  if (value.length > 0) buffer.set(value, body + 2 + suffix.length);
+  const body = openGap(buffer, start, length, at, key, 2 + name.length + value.length);
+  putU16(buffer, body, name.length);
+  if (name.length > 0) buffer.set(name, body + 2);
+  if (value.length > 0) buffer.set(value, body + 2 + name.length);
 }
 
 /** Inserts an entry into an inner page, which must be at offset 0 of the buffer. */
@@ -59,7 +59,7 @@ function openGap(
   putU16(buffer, start + 2, entries + 1);
   for (let i = 0; i < keyBytes; i += 1) buffer[slot + i] = key[i] as number;
   putU16(buffer, slot + keyBytes, body - bodies);
-  shiftStarts(buffer, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
+  shiftBodyOffsets(buffer, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
   return body + slotBytes;
 }
 
@@ -76,7 +76,7 @@ export function removeIn(buffer: Uint8Array, start: number, length: number, at: 
   buffer.copyWithin(slot, slot + slotBytes, body);
   if (following < end) buffer.copyWithin(body - slotBytes, following, end);
   putU16(buffer, start + 2, entries - 1);
-  shiftStarts(buffer, slot + keyBytes, bodies - slotBytes, slotBytes, body - following);
+  shiftBodyOffsets(buffer, slot + keyBytes, bodies - slotBytes, slotBytes, body - following);
   return length - slotBytes - (following - body);
 }
 
@@ -94,7 +94,7 @@ export function replaceValueIn(buffer: Uint8Array, start: number, length: number
   const by = value.length - (to - from);
   if (by !== 0) {
     if (to < end) buffer.copyWithin(to + by, to, end);
-    shiftStarts(buffer, position + slotBytes, bodies, slotBytes, by);
+    shiftBodyOffsets(buffer, position + slotBytes, bodies, slotBytes, by);
   }
   buffer.set(value, from);
 }

@@ -1,4 +1,4 @@
-import { mark, u16At, u32At } from "../../base/index.ts";
+import { coverageProbe, u16At, u32At } from "../../base/index.ts";
 import { allocatePage } from "./page-allocator.ts";
 
 /**
@@ -27,7 +27,7 @@ const LONG = 0x8000;
 const INLINE = 0xff;
 const LONG_HEADER_BYTES = 14;
 /** The length of the inline prefix of a long suffix. It is nearly always enough to decide a comparison. */
-export const LONG_SUFFIX_BYTES = 64;
+export const INLINE_NAME_BYTES_MAX = 64;
 /** An entry gets an overflow page if it is larger than 1 / OVERFLOW_DIVISOR of the maximum page size. */
 const OVERFLOW_DIVISOR = 4;
 
@@ -93,7 +93,7 @@ export function elementCountOf(page: Uint8Array): number {
 }
 
 /** Returns the number of elements in the subtrees before this entry of an inner page. */
-export function membersBefore(page: Uint8Array, entry: number): number {
+export function elementsBefore(page: Uint8Array, entry: number): number {
   const slotBytes = slotBytesOf(page);
   const first = HEADER_BYTES + keyBytesOf(page) + 6;
   let elementCount = 0;
@@ -157,11 +157,11 @@ export function splice(page: Uint8Array, at: number, removed: number, entry: New
 
 function shiftBodies(page: Uint8Array, from: number, to: number, by: number): void {
   if (by === 0) return;
-  shiftStarts(page, slotAt(page, from) + keyBytesOf(page), slotAt(page, to), slotBytesOf(page), by);
+  shiftBodyOffsets(page, slotAt(page, from) + keyBytesOf(page), slotAt(page, to), slotBytesOf(page), by);
 }
 
 /** Adds `by` to the body offsets of consecutive slots. `from` is the position of the first slot's offset field. */
-export function shiftStarts(buffer: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
+export function shiftBodyOffsets(buffer: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
   for (let at = from; at < to; at += slotBytes) putU16(buffer, at, u16At(buffer, at) + by);
 }
 
@@ -183,7 +183,7 @@ export function pageOfEntries(
 }
 
 /** Returns a copy of the page without the given entries, whose indexes must be ascending. */
-export function without(page: Uint8Array, removed: readonly number[]): Uint8Array {
+export function withoutEntries(page: Uint8Array, removed: readonly number[]): Uint8Array {
   const slotBytes = slotBytesOf(page);
   const entries = entriesOf(page) - removed.length;
   let length = page.length - removed.length * slotBytes;
@@ -213,7 +213,7 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
 }
 
 /** Returns a new page with the entries from `first` up to, but excluding, `end`. */
-export function part(page: Uint8Array, first: number, end: number): Uint8Array {
+export function slicePage(page: Uint8Array, first: number, end: number): Uint8Array {
   const from = bodyAt(page, first);
   const to = bodyAt(page, end);
   const slots = (end - first) * slotBytesOf(page);
@@ -228,7 +228,7 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
 }
 
 /** Returns a new page with the entries of both pages. */
-export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
+export function joinPages(left: Uint8Array, right: Uint8Array): Uint8Array {
   const first = entriesOf(left);
   const entries = first + entriesOf(right);
   const out = allocatePage(left.length + right.length - HEADER_BYTES);
@@ -252,28 +252,28 @@ export interface EntryShape {
   /** The length of the fixed-size key by which elements are ordered first. If 0, elements are ordered by position. */
   readonly keyBytes: number;
   /** The number of leading bytes of each value that are readable without its overflow page. Defaults to 0. */
-  readonly firstBytes?: number;
+  readonly inlineValueBytes?: number;
 }
 
 /** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
 export const needsOverflowPage = (
   { keyBytes }: EntryShape,
-  suffixBytes: number,
+  nameBytes: number,
   valueBytes: number,
   limit: number,
-): boolean => keyBytes + suffixBytes + valueBytes > limit / OVERFLOW_DIVISOR;
+): boolean => keyBytes + nameBytes + valueBytes > limit / OVERFLOW_DIVISOR;
 
 /** The length of an entry's body in a page of at most `limit` bytes. */
-export const bodyBytes = (shape: EntryShape, suffixBytes: number, valueBytes: number, limit: number): number =>
-  needsOverflowPage(shape, suffixBytes, valueBytes, limit)
-    ? LONG_HEADER_BYTES + Math.min(suffixBytes, LONG_SUFFIX_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
-    : 2 + suffixBytes + valueBytes;
+export const bodyBytes = (shape: EntryShape, nameBytes: number, valueBytes: number, limit: number): number =>
+  needsOverflowPage(shape, nameBytes, valueBytes, limit)
+    ? LONG_HEADER_BYTES + Math.min(nameBytes, INLINE_NAME_BYTES_MAX) + Math.min(valueBytes, shape.inlineValueBytes ?? 0)
+    : 2 + nameBytes + valueBytes;
 
-export function shortBody(suffix: Uint8Array, value: Uint8Array): Uint8Array {
-  const body = allocatePage(2 + suffix.length + value.length);
-  putU16(body, 0, suffix.length);
-  body.set(suffix, 2);
-  body.set(value, 2 + suffix.length);
+export function inlineBody(name: Uint8Array, value: Uint8Array): Uint8Array {
+  const body = allocatePage(2 + name.length + value.length);
+  putU16(body, 0, name.length);
+  body.set(name, 2);
+  body.set(value, 2 + name.length);
   return body;
 }
 
@@ -291,32 +291,32 @@ export interface OverflowWriter {
  */
 export function bodyOf(
   shape: EntryShape,
-  suffix: Uint8Array,
+  name: Uint8Array,
   value: Uint8Array,
   limit: number,
   writer: OverflowWriter,
 ): Uint8Array {
-  if (!needsOverflowPage(shape, suffix.length, value.length, limit)) return shortBody(suffix, value);
-  const here = Math.min(suffix.length, LONG_SUFFIX_BYTES);
-  const first = value.subarray(0, shape.firstBytes ?? 0);
+  if (!needsOverflowPage(shape, name.length, value.length, limit)) return inlineBody(name, value);
+  const here = Math.min(name.length, INLINE_NAME_BYTES_MAX);
+  const first = value.subarray(0, shape.inlineValueBytes ?? 0);
   const body = new Uint8Array(LONG_HEADER_BYTES + here + first.length);
   putU16(body, 0, here | LONG);
-  putU32(body, 2, suffix.length);
+  putU32(body, 2, name.length);
   putU32(body, 6, value.length);
-  body.set(suffix.subarray(0, here), LONG_HEADER_BYTES);
+  body.set(name.subarray(0, here), LONG_HEADER_BYTES);
   body.set(first, LONG_HEADER_BYTES + here);
-  const bytes = suffix.length - here + value.length;
+  const bytes = name.length - here + value.length;
   const pageBytes = Math.min(bytes, writer.overflowPageBytes);
   if (pageBytes < bytes) {
-    mark("btree: element gets several overflow pages");
+    coverageProbe("btree: element gets several overflow pages");
     putU16(body, 0, here | LONG | (Math.log2(pageBytes) << 8));
   }
   for (let from = 0; from < bytes; from += pageBytes) {
     const overflow = new Uint8Array(Math.min(pageBytes, bytes - from));
-    const ofSuffix = suffix.subarray(here + from, here + from + overflow.length);
-    const valueFrom = Math.max(0, here + from - suffix.length);
-    overflow.set(ofSuffix);
-    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofSuffix.length), ofSuffix.length);
+    const ofName = name.subarray(here + from, here + from + overflow.length);
+    const valueFrom = Math.max(0, here + from - name.length);
+    overflow.set(ofName);
+    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofName.length), ofName.length);
     const number = writer.addOverflowPage(overflow);
     if (from === 0) putU32(body, 10, number);
   }
@@ -340,13 +340,13 @@ export function overflowBytesOf(page: Uint8Array): number {
 export function overflowBytesAt(page: Uint8Array, entry: number): number {
   if (overflowPageAt(page, entry) === 0) return 0;
   const body = bodyAt(page, entry);
-  return suffixLengthAt(page, body) - inlineSuffix(page, body).length + valueLengthAt(page, entry);
+  return nameLengthAt(page, body) - inlineName(page, body).length + valueLengthAt(page, entry);
 }
 
 /**
  * If the entry has several overflow pages, returns their size. Only the last one may be smaller. Otherwise returns 0.
  */
-export function splitBytesAt(page: Uint8Array, entry: number): number {
+export function overflowPageBytesAt(page: Uint8Array, entry: number): number {
   const shift = (u16At(page, bodyAt(page, entry)) & ~LONG) >>> 8;
   return shift === 0 ? 0 : 2 ** shift;
 }
@@ -354,29 +354,29 @@ export function splitBytesAt(page: Uint8Array, entry: number): number {
 /** Returns how many overflow pages the entry has. Their numbers are consecutive. */
 export function overflowCountAt(page: Uint8Array, entry: number): number {
   if (overflowPageAt(page, entry) === 0) return 0;
-  const pageBytes = splitBytesAt(page, entry);
+  const pageBytes = overflowPageBytesAt(page, entry);
   return pageBytes === 0 ? 1 : Math.ceil(overflowBytesAt(page, entry) / pageBytes);
 }
 
 /** True if a part of the entry's suffix is in its overflow page. */
-export const hasOverflowSuffix = (page: Uint8Array, entry: number): boolean =>
-  overflowPageAt(page, entry) !== 0 && suffixLengthAt(page, bodyAt(page, entry)) > LONG_SUFFIX_BYTES;
+export const hasOverflowName = (page: Uint8Array, entry: number): boolean =>
+  overflowPageAt(page, entry) !== 0 && nameLengthAt(page, bodyAt(page, entry)) > INLINE_NAME_BYTES_MAX;
 
 /** Returns the length of the suffix, including any part in the overflow page. */
-export function suffixLengthAt(page: Uint8Array, body: number): number {
+export function nameLengthAt(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : u32At(page, body + 2);
 }
 
 /** Returns the inline part of the suffix. */
-export function inlineSuffix(page: Uint8Array, body: number): Uint8Array {
+export function inlineName(page: Uint8Array, body: number): Uint8Array {
   const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
   return page.subarray(body + LONG_HEADER_BYTES, body + LONG_HEADER_BYTES + (length & INLINE));
 }
 
 /** Returns the length of the suffix, or -1 if the entry has an overflow page. */
-export function inlineSuffixBytes(page: Uint8Array, body: number): number {
+export function inlineNameBytes(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : -1;
 }
@@ -392,8 +392,8 @@ export function valueLengthAt(page: Uint8Array, entry: number): number {
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);
-  const suffix = (length & LONG) === 0 ? 2 + length : LONG_HEADER_BYTES + (length & INLINE);
-  return page.subarray(body + suffix, bodyAt(page, entry + 1));
+  const name = (length & LONG) === 0 ? 2 + length : LONG_HEADER_BYTES + (length & INLINE);
+  return page.subarray(body + name, bodyAt(page, entry + 1));
 }
 
 /** Returns the value of an entry that has no overflow page. */
@@ -406,16 +406,16 @@ export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
  * Compares the inline part of an entry's suffix with `suffix`, and returns a negative number, 0 or a positive number.
  * Returns undefined if the result depends on the overflow page.
  */
-export function compareInline(page: Uint8Array, body: number, suffix: Uint8Array): number | undefined {
+export function compareInline(page: Uint8Array, body: number, name: Uint8Array): number | undefined {
   const length = u16At(page, body);
   const needsOverflowPage = (length & LONG) !== 0;
   const here = needsOverflowPage ? length & INLINE : length;
   const at = body + (needsOverflowPage ? LONG_HEADER_BYTES : 2);
-  const common = here < suffix.length ? here : suffix.length;
+  const common = here < name.length ? here : name.length;
   for (let i = 0; i < common; i += 1) {
-    const difference = (page[at + i] as number) - (suffix[i] as number);
+    const difference = (page[at + i] as number) - (name[i] as number);
     if (difference !== 0) return difference;
   }
-  if (here >= suffix.length) return needsOverflowPage ? u32At(page, body + 2) - suffix.length : here - suffix.length;
-  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - suffix.length;
+  if (here >= name.length) return needsOverflowPage ? u32At(page, body + 2) - name.length : here - name.length;
+  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - name.length;
 }

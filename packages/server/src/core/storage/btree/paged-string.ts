@@ -2,7 +2,7 @@ import { ByteWriter, EMPTY_BYTES, u32At } from "../../base/index.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { byteWithBit, emptyPageMap, hasBit, mappedPages, offsetOfBit } from "./page-map.ts";
-import { HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf, type Saved } from "./tree-value.ts";
+import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./tree-value.ts";
 
 /*
  * A large string is stored like a sparse file with two levels of indirect blocks (docs/formats/values.md). The number
@@ -141,7 +141,7 @@ export class PagedString {
   }
 
   /** Encodes the new state. Unless `copiesArguments` is set, new pages may be views of the arguments of `write`. */
-  save(copiesArguments: boolean): Saved {
+  encodeChanges(copiesArguments: boolean): EncodedChanges {
     const pages = new Map<number, Uint8Array>();
     const edits: PageEdit[] = [];
     for (const [number, page] of this.#open) {

@@ -2,11 +2,11 @@ import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
 import {
   childAt,
   entriesOf,
-  hasOverflowSuffix,
+  hasOverflowName,
   heightOf,
   overflowBytesAt,
   overflowPageAt,
-  splitBytesAt,
+  overflowPageBytesAt,
   subtreeCountAt,
 } from "./page.ts";
 import type { Pages, PagesAhead } from "./value-pages.ts";
@@ -34,13 +34,13 @@ type Visit = (leaf: Uint8Array, entry: number) => void;
 
 /** Returns the size of the overflow page that a read of this part needs, or 0 if it needs none. */
 const neededBytes = (leaf: Uint8Array, entry: number, part: ElementPart): number =>
-  part === "value" || hasOverflowSuffix(leaf, entry) ? overflowBytesAt(leaf, entry) : 0;
+  part === "value" || hasOverflowName(leaf, entry) ? overflowBytesAt(leaf, entry) : 0;
 
 /** Queues the overflow page of one element, if a read of this part needs it. */
 export function prefetchOverflow(pages: PagesAhead, leaf: Uint8Array, entry: number, part: ElementPart): void {
   const bytes = neededBytes(leaf, entry, part);
   if (bytes === 0) return;
-  const pageBytes = splitBytesAt(leaf, entry) || bytes;
+  const pageBytes = overflowPageBytesAt(leaf, entry) || bytes;
   for (let at = 0; at * pageBytes < bytes; at += 1) pages.peek(overflowPageAt(leaf, entry) + at, pageBytes);
 }
 

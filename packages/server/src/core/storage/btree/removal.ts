@@ -7,18 +7,18 @@ import {
   emptyPage,
   entriesOf,
   heightOf,
-  join,
+  joinPages,
   setSubtreeCount,
   slotAt,
   splice,
   subtreeCountAt,
-  without,
+  withoutEntries,
 } from "./page.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { prefetchSiblings } from "./read-ahead.ts";
-import { removing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
-import { PageMissing, type ValuePages } from "./value-pages.ts";
+import { planRemove, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
+import { type BufferedPages, CommandAborted } from "./value-pages.ts";
 
 /**
  * Beyond this number of pending edits, pages are copied instead, because searching the edits for each page is
@@ -30,13 +30,13 @@ const EDITS_MAX = 8;
 type Left = "nothing" | "little" | "enough";
 
 /** The removal operations of a B+tree: one element, a range, or a batch. */
-export abstract class TreeWithRemoval extends Cursor<ValuePages> {
+export abstract class TreeWithRemoval extends Cursor<BufferedPages> {
   /** True if this command created the current root page, and so may modify it in place. */
   #ownsRoot = false;
   /** After `editLeavesInPlace`: the leaves that were copied for editing, each with a buffer that it can grow into. */
   #drafts: Map<number, { page: Uint8Array; readonly buffer: Uint8Array }> | undefined = undefined;
 
-  constructor(pages: ValuePages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
+  constructor(pages: BufferedPages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
     super(pages, shape, rootNumber, root ?? emptyPage(0, shape.keyBytes), count);
   }
 
@@ -61,12 +61,12 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     return heightOf(page) === 0 ? this.shape.leafBytes : INNER_BYTES;
   }
 
-  protected isOwn(number: number): boolean {
-    return number === this.rootNumber ? this.#ownsRoot : this.pages.isOwn(number);
+  protected isBuffered(number: number): boolean {
+    return number === this.rootNumber ? this.#ownsRoot : this.pages.isBuffered(number);
   }
 
   protected changeSubtreeCount(number: number, page: Uint8Array, entry: number, delta: number): void {
-    if (this.isOwn(number)) return addSubtreeCount(this.pageOf(number), entry, delta);
+    if (this.isBuffered(number)) return addSubtreeCount(this.pageOf(number), entry, delta);
     for (const { number: other, counts } of this.pages.edits) {
       if (other !== number || counts === undefined) continue;
       counts.push(entry, delta);
@@ -83,7 +83,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   protected override pageOf(number: number): Uint8Array {
     if (number !== this.rootNumber) return this.pages.read(number);
-    const edited = this.pages.edits.length > 0 ? this.pages.edited(number, this.root) : undefined;
+    const edited = this.pages.edits.length > 0 ? this.pages.editedCopy(number, this.root) : undefined;
     if (edited !== undefined) this.put(number, edited);
     return this.root;
   }
@@ -94,9 +94,9 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     this.edit(edit);
   }
 
-  protected override searched(number: number): Uint8Array {
+  protected override pageForSearch(number: number): Uint8Array {
     if (this.pages.hasNewEntries) return this.pageOf(number);
-    return number === this.rootNumber ? this.root : this.pages.readEntries(number);
+    return number === this.rootNumber ? this.root : this.pages.readForSearch(number);
   }
 
   protected override pageAt(depth: number): Uint8Array {
@@ -110,7 +110,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     const page = this.path[depth] as Uint8Array;
     const entry = this.at[depth] as number;
     const number = this.numbers[depth] as number;
-    const edit = removing(this.shape, number, page, entry, depth === 0);
+    const edit = planRemove(this.shape, number, page, entry, depth === 0);
     if (edit === undefined) {
       const index = this.rank();
       return this.removeRange(index, index + 1);
@@ -122,8 +122,8 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   protected editLeaf(edit: PageEdit): void {
     const { number } = edit;
-    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, this.#edited(edit));
-    edit.keep();
+    if (number === this.rootNumber || this.pages.isBuffered(number)) return this.put(number, this.#edited(edit));
+    edit.copyContents();
     this.edit(edit);
   }
 
@@ -136,17 +136,17 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   }
 
   #edited(edit: PageEdit): Uint8Array {
-    const { number, page, after } = edit;
+    const { number, page, lengthAfter } = edit;
     if (this.#drafts === undefined) return edit.applyToCopy(page);
     let draft = this.#drafts.get(number);
-    if (draft?.page !== page || after > draft.buffer.length) {
-      const buffer = allocatePage(Math.max(page.length, after, this.shape.leafBytes));
+    if (draft?.page !== page || lengthAfter > draft.buffer.length) {
+      const buffer = allocatePage(Math.max(page.length, lengthAfter, this.shape.leafBytes));
       buffer.set(page);
       draft = { page: buffer, buffer };
       this.#drafts.set(number, draft);
     }
     edit.applyInPlace(draft.buffer);
-    if (draft.page.length !== after) draft.page = draft.buffer.subarray(0, after);
+    if (draft.page.length !== lengthAfter) draft.page = draft.buffer.subarray(0, lengthAfter);
     return draft.page;
   }
 
@@ -203,13 +203,13 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     const entries: number[] = [];
     for (let i = 0, entry = 0; i < order.length; i += 1, entry += 1) {
       const member = order[i] as number;
-      const [key, suffix] = [elements.keyOf(member), elements.suffixOf(member)];
-      while (this.compare(page, entry, key, suffix) < 0) entry += 1;
+      const [key, name] = [elements.keyOf(member), elements.nameOf(member)];
+      while (this.compare(page, entry, key, name) < 0) entry += 1;
       entries.push(entry);
     }
     for (const entry of entries) this.pages.deleteOverflowPages(page, entry, entry + 1);
     if (entries.length === entriesOf(page)) return "nothing";
-    const left = without(page, entries);
+    const left = withoutEntries(page, entries);
     this.put(number, left);
     return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR ? "little" : "enough";
   }
@@ -227,7 +227,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
         left[entry] = this.#removeBelow(number, elements, order.subarray(from, to));
       } catch (error) {
         // Continue with the other children, so that all missing pages are fetched together.
-        if (!(error instanceof PageMissing)) throw error;
+        if (!(error instanceof CommandAborted)) throw error;
         missing = error;
       }
       if (left[entry] === "nothing") this.pages.delete(number);
@@ -238,14 +238,14 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     const emptied = [...left.keys()].filter((entry) => left[entry] === "nothing");
     for (const entry of emptied) this.pages.deleteOverflowPages(page, entry, entry + 1);
     if (emptied.length === entries) return "nothing";
-    this.put(number, emptied.length === 0 ? changed : without(changed, emptied));
+    this.put(number, emptied.length === 0 ? changed : withoutEntries(changed, emptied));
     const stay = left.filter((one) => one !== "nothing");
     try {
       for (let entry = stay.length - 2; entry >= 0; entry -= 1) {
         if (stay[entry] === "little" || stay[entry + 1] === "little") this.#merge(number, entry);
       }
     } catch (error) {
-      if (error instanceof PageMissing)
+      if (error instanceof CommandAborted)
         for (const [entry, one] of left.entries()) if (one === "little") prefetchSiblings(this.pages, page, entry);
       throw error;
     }
@@ -254,8 +254,8 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   /** Returns the entry of an inner page whose subtree contains the element. */
   #childWith(page: Uint8Array, elements: ElementBatch, member: number): number {
-    const entry = this.lower(page, elements.keyOf(member), elements.suffixOf(member));
-    return this.found || entry === 0 ? entry : entry - 1;
+    const entry = this.lowerBound(page, elements.keyOf(member), elements.nameOf(member));
+    return this.isExactMatch || entry === 0 ? entry : entry - 1;
   }
 
   /** Returns the first position in `order`, starting at `from`, whose element is not less than the entry. */
@@ -265,7 +265,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const member = order[middle] as number;
-      if (this.compare(page, entry, elements.keyOf(member), elements.suffixOf(member)) > 0) low = middle + 1;
+      if (this.compare(page, entry, elements.keyOf(member), elements.nameOf(member)) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -345,7 +345,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     try {
       return this.pageOf(number);
     } catch (error) {
-      if (error instanceof PageMissing) this.hasMissedSibling = true;
+      if (error instanceof CommandAborted) this.hasMissedSibling = true;
       throw error;
     }
   }
@@ -369,7 +369,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
       moved = 1;
     }
     const elementCount = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
-    this.put(left, join(first, second));
+    this.put(left, joinPages(first, second));
     this.pages.delete(right);
     if (moved === 0) this.pages.deleteOverflowPages(page, entry + 1, entry + 2);
     const changed = splice(page, entry + 1, 1, undefined);

@@ -1,5 +1,5 @@
 import type { Shape } from "./cursor.ts";
-import { bodyAt, entriesOf, inlineSuffixBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
+import { bodyAt, entriesOf, inlineNameBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 
 /** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
@@ -16,35 +16,35 @@ export const shouldMerge = (first: number, second: number, limit: number): boole
  * They return undefined if the change needs an overflow page, a split or a merge.
  */
 
-export function replacing(
+export function planReplace(
   shape: Shape,
   number: number,
   page: Uint8Array,
   entry: number,
   value: Uint8Array,
 ): PageEdit | undefined {
-  const suffixBytes = inlineSuffixBytes(page, bodyAt(page, entry));
-  if (suffixBytes < 0 || needsOverflowPage(shape, suffixBytes, value.length, shape.leafBytes)) return undefined;
+  const nameBytes = inlineNameBytes(page, bodyAt(page, entry));
+  if (nameBytes < 0 || needsOverflowPage(shape, nameBytes, value.length, shape.leafBytes)) return undefined;
   const edit = PageEdit.ofValue(number, page, entry, value);
-  return edit.after > shape.leafBytes && edit.after > edit.before ? undefined : edit;
+  return edit.lengthAfter > shape.leafBytes && edit.lengthAfter > edit.lengthBefore ? undefined : edit;
 }
 
-export function inserting(
+export function planInsert(
   shape: Shape,
   number: number,
   page: Uint8Array,
   entry: number,
   key: Uint8Array,
-  suffix: Uint8Array,
+  name: Uint8Array,
   value: Uint8Array,
 ): PageEdit | undefined {
-  if (needsOverflowPage(shape, suffix.length, value.length, shape.leafBytes)) return undefined;
-  const edit = PageEdit.ofInsertion(number, page, entry, key, suffix, value);
-  return edit.after > shape.leafBytes ? undefined : edit;
+  if (needsOverflowPage(shape, name.length, value.length, shape.leafBytes)) return undefined;
+  const edit = PageEdit.ofInsertion(number, page, entry, key, name, value);
+  return edit.lengthAfter > shape.leafBytes ? undefined : edit;
 }
 
 /** With `isRoot`, the leaf has no siblings, so it may become underfull, but not empty. */
-export function removing(
+export function planRemove(
   shape: Shape,
   number: number,
   page: Uint8Array,
@@ -53,6 +53,6 @@ export function removing(
 ): PageEdit | undefined {
   if (overflowPageAt(page, entry) !== 0) return undefined;
   const edit = PageEdit.ofRemoval(number, page, entry);
-  const mayStay = isRoot ? entriesOf(page) > 1 : edit.after >= shape.leafBytes / UNDERFULL_DIVISOR;
+  const mayStay = isRoot ? entriesOf(page) > 1 : edit.lengthAfter >= shape.leafBytes / UNDERFULL_DIVISOR;
   return mayStay ? edit : undefined;
 }

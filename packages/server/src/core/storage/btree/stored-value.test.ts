@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { latin1, slot } from "../../base/index.ts";
 import {
+  BufferedCollection,
+  CommandAborted,
+  InPlaceCollection,
+  type InPlaceTree,
   NO_STORE,
   type PageEdit,
-  PageMissing,
   type StoredPages,
-  type StoredTree,
-  StoredValue,
   type Tree,
-  TreeValue,
 } from "./index.ts";
 
 const NONE = new Uint8Array(0);
@@ -28,7 +28,7 @@ function valueWith(members: number): {
   readonly head: Uint8Array;
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
 } {
-  const value = new TreeValue(SHAPES, undefined, { ...NO_STORE, allocateValueId: () => 5 }, SLOT);
+  const value = new BufferedCollection(SHAPES, undefined, { ...NO_STORE, allocateValueId: () => 5 }, SLOT);
   const [tree, other] = value.trees as [Tree, Tree];
   for (let at = 0; at < members; at += 1) {
     tree.seekAt(at);
@@ -37,7 +37,7 @@ function valueWith(members: number): {
   other.seekAt(0);
   other.insert(NONE, NONE, Uint8Array.of(1, 2, 3));
   value.typeData = Uint8Array.of(9);
-  const { payload, pages } = value.save();
+  const { payload, pages } = value.encodeChanges();
   return { head: payload.slice(), pages };
 }
 
@@ -49,19 +49,19 @@ test.each([1, 7, 3_000])("a read-only tree finds all %i elements", (members) => 
     read.push(number);
     return pages.get(number) as Uint8Array;
   };
-  const stored = new StoredValue(SHAPES);
+  const stored = new InPlaceCollection(SHAPES);
   // The instance was used for another collection before.
   stored.open(valueWith(20).head, NO_PAGES, SLOT);
   stored.open(head, { ...NO_PAGES, page }, SLOT);
-  const [tree, other] = stored.trees as [StoredTree, StoredTree];
-  expect([tree.count, other.count, other.isLeaf, head[stored.addedAt]]).toEqual([members, 1, true, 9]);
+  const [tree, other] = stored.trees as [InPlaceTree, InPlaceTree];
+  expect([tree.count, other.count, other.isLeaf, head[stored.typeDataAt]]).toEqual([members, 1, true, 9]);
   expect(read, "a count takes no page").toEqual([]);
   for (let at = 0; at < members; at += members > 100 ? 7 : 1) {
     expect(tree.seekAt(at)).toBe(true);
     expect([tree.rank(), tree.key, tree.value[0]]).toEqual([at, keyOf(2 * at), at & 0xff]);
     expect(tree.compareKey(keyOf(2 * at + 1))).toBeLessThan(0);
     const isHere = tree.locate();
-    if (isHere) expect(tree.page.subarray(tree.valueFrom, tree.end)).toEqual(tree.value);
+    if (isHere) expect(tree.page.subarray(tree.valueFrom, tree.valueEnd)).toEqual(tree.value);
     expect(isHere).toBe(at % 10 > 0);
     expect(tree.seekLast(keyOf(2 * at + 1), NONE) && tree.rank()).toBe(at);
     expect(tree.seek(keyOf(2 * at), Uint8Array.of(at))).toBe(true);
@@ -72,16 +72,16 @@ test.each([1, 7, 3_000])("a read-only tree finds all %i elements", (members) => 
 });
 
 test("a page that is not in memory aborts the command", () => {
-  const stored = new StoredValue(SHAPES);
+  const stored = new InPlaceCollection(SHAPES);
   stored.open(valueWith(3_000).head, NO_PAGES, SLOT);
-  expect(() => stored.trees[0]?.seekAt(0)).toThrow(PageMissing);
+  expect(() => stored.trees[0]?.seekAt(0)).toThrow(CommandAborted);
 });
 
 /** A collection with its pages, which can be changed through either code path. */
 class Kept {
   head: Uint8Array;
   readonly pages: Map<number, Uint8Array | null>;
-  readonly #stored = new StoredValue(SHAPES);
+  readonly #stored = new InPlaceCollection(SHAPES);
   small = 0;
 
   constructor(members: number) {
@@ -110,11 +110,11 @@ class Kept {
       page: (_: unknown, __: number, number: number) => this.page(number),
       allocateValueId: () => 5,
     };
-    const value = new TreeValue(SHAPES, this.head, store, SLOT);
+    const value = new BufferedCollection(SHAPES, this.head, store, SLOT);
     const tree = value.tree(0);
     tree.seekAt(at);
     tree.remove();
-    const { payload, pages, edits } = value.save();
+    const { payload, pages, edits } = value.encodeChanges();
     for (const [number, page] of pages) this.pages.set(number, page?.slice() ?? null);
     for (const edit of edits) this.edit(edit);
     this.head = payload.slice();
@@ -129,19 +129,19 @@ class Kept {
       editPage: (_, __, edit) => this.edit(edit),
     };
     stored.open(this.head, pages, SLOT);
-    stored.beginChange();
-    const tree = stored.trees[0] as StoredTree;
+    stored.resetEdits();
+    const tree = stored.trees[0] as InPlaceTree;
     tree.seekAt(at);
-    const edit = tree.removing();
+    const edit = tree.planRemove();
     if (edit === undefined) return this.removeLong(at);
     this.small += 1;
     stored.recordEdit(0, edit, -1);
-    stored.changePages();
+    stored.applyPageEdits();
     const { headEdit } = stored;
-    const buffer = new Uint8Array(Math.max(headEdit.before, headEdit.after));
+    const buffer = new Uint8Array(Math.max(headEdit.lengthBefore, headEdit.lengthAfter));
     buffer.set(this.head);
     headEdit.applyInPlace(buffer);
-    this.head = buffer.slice(0, headEdit.after);
+    this.head = buffer.slice(0, headEdit.lengthAfter);
   }
 }
 

@@ -3,9 +3,9 @@ import { Cursor, INNER_BYTES, type Shape } from "./cursor.ts";
 import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import { inserting, removing, replacing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
+import { planInsert, planRemove, planReplace, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
 import { HAS_EXPIRIES, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
-import { missPage, type Pages } from "./value-pages.ts";
+import { abortCommand, type Pages } from "./value-pages.ts";
 
 /** Returns the count changes of the pending edit of an inner page, if the page has one. */
 function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefined {
@@ -32,7 +32,7 @@ export interface StoredPages {
  * A tree for reads and small in-place edits. A root page is read lazily, because many commands need only the element
  * count.
  */
-export class StoredTree extends Cursor {
+export class InPlaceTree extends Cursor {
   #isUnread = false;
   readonly #empty: Uint8Array;
 
@@ -44,7 +44,7 @@ export class StoredTree extends Cursor {
 
   /** `root` is undefined if the root is a separate page. */
   open(root: Uint8Array | undefined, count: number): void {
-    this.begin(root ?? EMPTY_BYTES, count);
+    this.reset(root ?? EMPTY_BYTES, count);
     this.#isUnread = root === undefined;
   }
 
@@ -57,11 +57,11 @@ export class StoredTree extends Cursor {
     return !this.#isUnread && (this.root[0] as number) === 0;
   }
 
-  // --- edits at the cursor (see `small-edits.ts`), which take effect only with `StoredValue.changePages`
+  // --- edits at the cursor (see `small-edits.ts`), which take effect only with `InPlaceCollection.applyPageEdits`
 
-  replacing(value: Uint8Array): PageEdit | undefined {
+  planReplace(value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
-    return replacing(
+    return planReplace(
       this.shape,
       this.numbers[depth] as number,
       this.path[depth] as Uint8Array,
@@ -71,24 +71,24 @@ export class StoredTree extends Cursor {
   }
 
   /** Builds an edit that inserts before the current position. */
-  inserting(key: Uint8Array, suffix: Uint8Array, value: Uint8Array): PageEdit | undefined {
+  planInsert(key: Uint8Array, name: Uint8Array, value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
-    return inserting(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, suffix, value);
+    return planInsert(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, name, value);
   }
 
   /** Builds an edit that removes the current element. Also returns undefined for the last element of a leaf. */
-  removing(): PageEdit | undefined {
+  planRemove(): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
     const number = this.numbers[depth] as number;
     const entry = this.at[depth] as number;
-    const edit = removing(this.shape, number, page, entry, depth === 0);
+    const edit = planRemove(this.shape, number, page, entry, depth === 0);
     if (edit !== undefined || depth === 0) return edit;
     // Popping from a list keeps making its end leaf underfull next to a full one. No merge follows, so an edit is
     // enough.
-    const small = removing(this.shape, number, page, entry, true);
-    return small !== undefined && this.#avoidsMerge(small.after) ? small : undefined;
+    const small = planRemove(this.shape, number, page, entry, true);
+    return small !== undefined && this.#avoidsMerge(small.lengthAfter) ? small : undefined;
   }
 
   /** True if shrinking the leaf to `bytes` causes no merge. Checks the same siblings as the general removal code. */
@@ -109,8 +109,8 @@ export class StoredTree extends Cursor {
    * Builds an edit that gives the current element a new key and moves it before entry `to` of its leaf. The element
    * must be removable in place and have no value.
    */
-  moving(to: number, key: Uint8Array, suffix: Uint8Array): PageEdit {
-    return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, suffix);
+  planMove(to: number, key: Uint8Array, name: Uint8Array): PageEdit {
+    return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, name);
   }
 
   /**
@@ -150,15 +150,15 @@ export class StoredTree extends Cursor {
 
 /**
  * A collection opened for reads and small in-place edits. One instance is reused for all collections of a type, so that
- * such commands need not allocate one. Larger changes use `TreeValue`.
+ * such commands need not allocate one. Larger changes use `BufferedCollection`.
  */
-export class StoredValue implements Pages {
-  readonly trees: readonly StoredTree[];
+export class InPlaceCollection implements Pages {
+  readonly trees: readonly InPlaceTree[];
   head: Uint8Array = EMPTY_BYTES;
   /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
   nextExpiryMs = 0;
   /** The offset of the type-specific data in `head`. */
-  addedAt = 0;
+  typeDataAt = 0;
   /** The pending change to the head row. */
   readonly headEdit: HeadEdit = new HeadEdit();
   /** The pending changes to pages. */
@@ -170,7 +170,7 @@ export class StoredValue implements Pages {
   #pages: StoredPages | undefined;
 
   constructor(shapes: readonly Shape[]) {
-    this.trees = shapes.map((shape, number) => new StoredTree(this, shape, number));
+    this.trees = shapes.map((shape, number) => new InPlaceTree(this, shape, number));
   }
 
   open(head: Uint8Array, pages: StoredPages, slot: Slot): void {
@@ -191,7 +191,7 @@ export class StoredValue implements Pages {
     assert(stored <= trees.length, "a value has as many trees as its type");
     at += 1;
     for (let i = 0; i < trees.length; i += 1) {
-      const tree = trees[i] as StoredTree;
+      const tree = trees[i] as InPlaceTree;
       if (i >= stored) {
         tree.openEmpty();
         continue;
@@ -206,34 +206,34 @@ export class StoredValue implements Pages {
       }
       at += length === 0 ? 4 : length;
     }
-    this.addedAt = at;
+    this.typeDataAt = at;
   }
 
   /** Starts a change by discarding all pending edits. */
-  beginChange(): void {
-    this.headEdit.begin(this.head.length);
+  resetEdits(): void {
+    this.headEdit.reset(this.head.length);
     // Setting the array's length would call from compiled code into V8's runtime.
     while (this.#edits.length > 0) this.#edits.pop();
   }
 
   /** Records an edit at the cursor of tree `number`. `delta` is the change in that tree's element count. */
   recordEdit(number: number, edit: PageEdit, delta: number): void {
-    const tree = this.trees[number] as StoredTree;
+    const tree = this.trees[number] as InPlaceTree;
     const start = this.#starts[number] as number;
-    if (tree.isLeaf) return this.headEdit.root(start, edit);
+    if (tree.isLeaf) return this.headEdit.editRoot(start, edit);
     tree.collectEdits(edit, delta, this.#edits);
-    if (delta !== 0) this.headEdit.count(start, delta);
+    if (delta !== 0) this.headEdit.addToCount(start, delta);
   }
 
   /** The number of bytes that the pending edits write, which is charged to the command. */
   get changedBytes(): number {
-    let { bytes } = this.headEdit;
-    for (let i = 0; i < this.#edits.length; i += 1) bytes += (this.#edits[i] as PageEdit).bytes;
-    return bytes;
+    let { chargedBytes } = this.headEdit;
+    for (let i = 0; i < this.#edits.length; i += 1) chargedBytes += (this.#edits[i] as PageEdit).chargedBytes;
+    return chargedBytes;
   }
 
   /** Applies the pending page edits. The caller must apply `headEdit`. */
-  changePages(): void {
+  applyPageEdits(): void {
     const pages = this.#pages as StoredPages;
     for (let i = 0; i < this.#edits.length; i += 1)
       pages.editPage(this.#slot as Slot, this.#id, this.#edits[i] as PageEdit);
@@ -244,7 +244,7 @@ export class StoredValue implements Pages {
   }
 
   read(number: number): Uint8Array {
-    return this.#pages?.page(this.#slot as Slot, this.#id, number) ?? missPage();
+    return this.#pages?.page(this.#slot as Slot, this.#id, number) ?? abortCommand();
   }
 
   peek(number: number, bytes: number): Uint8Array | undefined {
@@ -252,10 +252,10 @@ export class StoredValue implements Pages {
   }
 
   chargeCopy(bytes: number): void {
-    if (this.#pages?.charge(bytes) === false) missPage();
+    if (this.#pages?.charge(bytes) === false) abortCommand();
   }
 
   missing(): never {
-    return missPage();
+    return abortCommand();
   }
 }

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "../../base/index.ts";
 import { INNER_BYTES, type Shape } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
 import { bodyBytes, type EntryShape, needsOverflowPage, pageOfEntries } from "./page.ts";
-import type { ValuePages } from "./value-pages.ts";
+import type { BufferedPages } from "./value-pages.ts";
 
 /** The fill factor of new pages, which leaves space for later inserts. */
 const FILL_FACTOR = 0.8;
@@ -23,7 +23,7 @@ class OpenPage {
   elementCount = 0;
   /** The lower bound of the elements in the page's subtree. */
   boundKey: Uint8Array;
-  boundSuffix: Uint8Array = EMPTY_BYTES;
+  boundName: Uint8Array = EMPTY_BYTES;
 
   constructor(height: number, shape: EntryShape, limit: number) {
     const { keyBytes } = shape;
@@ -42,19 +42,19 @@ class OpenPage {
     return (this.entries + 1) * this.#slotBytes + this.#bodyBytes + bytes <= this.#bytesMax;
   }
 
-  addMember(list: ElementBatch, member: number, pages: ValuePages, limit: number): void {
-    const suffixBytes = list.suffixBytesOf(member);
+  addMember(list: ElementBatch, member: number, pages: BufferedPages, limit: number): void {
+    const nameBytes = list.nameBytesOf(member);
     list.copyKey(member, this.#slots, this.#beginEntry());
     this.elementCount += 1;
-    if (needsOverflowPage(this.#shape, suffixBytes, list.valueBytes, limit))
-      return this.#addBody(pages.bodyOf(this.#shape, list.suffixOf(member), list.valueOf(member), limit));
+    if (needsOverflowPage(this.#shape, nameBytes, list.valueBytes, limit))
+      return this.#addBody(pages.bodyOf(this.#shape, list.nameOf(member), list.valueOf(member), limit));
     const bodies = this.#bodies;
     const at = this.#bodyBytes;
-    bodies[at] = suffixBytes;
-    bodies[at + 1] = suffixBytes >>> 8;
-    list.copySuffix(member, bodies, at + U16_BYTES);
-    list.copyValue(member, bodies, at + U16_BYTES + suffixBytes);
-    this.#bodyBytes += U16_BYTES + suffixBytes + list.valueBytes;
+    bodies[at] = nameBytes;
+    bodies[at + 1] = nameBytes >>> 8;
+    list.copyName(member, bodies, at + U16_BYTES);
+    list.copyValue(member, bodies, at + U16_BYTES + nameBytes);
+    this.#bodyBytes += U16_BYTES + nameBytes + list.valueBytes;
   }
 
   addChild(key: Uint8Array, body: Uint8Array, child: number, elementCount: number): void {
@@ -89,9 +89,9 @@ class OpenPage {
     return pageOfEntries(this.#height, this.#keyBytes, this.entries, slots, this.#bodies.subarray(0, this.#bodyBytes));
   }
 
-  begin(boundKey: Uint8Array, boundSuffix: Uint8Array): void {
+  begin(boundKey: Uint8Array, boundName: Uint8Array): void {
     this.boundKey = boundKey;
-    this.boundSuffix = boundSuffix;
+    this.boundName = boundName;
     this.entries = 0;
     this.#bodyBytes = 0;
     this.elementCount = 0;
@@ -100,12 +100,12 @@ class OpenPage {
 
 /** Bulk-loads a B+tree from sorted elements, writing each page once, from left to right. */
 export class TreeBuilder {
-  readonly #pages: ValuePages;
+  readonly #pages: BufferedPages;
   readonly #shape: Shape;
   /** The page being filled at each height, starting with the leaf. */
   readonly #open: OpenPage[];
 
-  constructor(pages: ValuePages, shape: Shape) {
+  constructor(pages: BufferedPages, shape: Shape) {
     this.#pages = pages;
     this.#shape = shape;
     this.#open = [new OpenPage(0, shape, shape.leafBytes)];
@@ -117,11 +117,11 @@ export class TreeBuilder {
     const [leaf] = this.#open as [OpenPage];
     for (let i = 0; i < order.length; i += 1) {
       const member = order[i] as number;
-      if (!leaf.fits(bodyBytes(this.#shape, list.suffixBytesOf(member), list.valueBytes, leafBytes))) {
+      if (!leaf.fits(bodyBytes(this.#shape, list.nameBytesOf(member), list.valueBytes, leafBytes))) {
         this.#close(leaf);
         // The separator is the shortest prefix that distinguishes the element from its predecessor.
         const length = list.commonBytes(member, order[i - 1] as number) + 1 - keyBytes;
-        leaf.begin(list.keyOf(member), length > 0 ? list.suffixOf(member).subarray(0, length) : EMPTY_BYTES);
+        leaf.begin(list.keyOf(member), length > 0 ? list.nameOf(member).subarray(0, length) : EMPTY_BYTES);
       }
       leaf.addMember(list, member, this.#pages, leafBytes);
     }
@@ -131,7 +131,7 @@ export class TreeBuilder {
 
   /** Stores a finished page and adds it to its parent. */
   #close(open: OpenPage): void {
-    const { boundKey, boundSuffix, elementCount } = open;
+    const { boundKey, boundName, elementCount } = open;
     const child = this.#pages.add(open.page());
     const height = this.#open.indexOf(open) + 1;
     let parent = this.#open[height];
@@ -139,12 +139,12 @@ export class TreeBuilder {
       parent = new OpenPage(height, this.#shape, INNER_BYTES);
       this.#open.push(parent);
     }
-    if (!parent.fits(bodyBytes(this.#shape, boundSuffix.length, 0, INNER_BYTES))) {
+    if (!parent.fits(bodyBytes(this.#shape, boundName.length, 0, INNER_BYTES))) {
       this.#close(parent);
-      parent.begin(boundKey, boundSuffix);
+      parent.begin(boundKey, boundName);
     }
     // The first entry of a page needs no separator, because the parent holds that bound.
-    const suffix = parent.entries === 0 ? EMPTY_BYTES : boundSuffix;
-    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, suffix, EMPTY_BYTES, INNER_BYTES), child, elementCount);
+    const name = parent.entries === 0 ? EMPTY_BYTES : boundName;
+    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, name, EMPTY_BYTES, INNER_BYTES), child, elementCount);
   }
 }

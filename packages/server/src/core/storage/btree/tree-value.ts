@@ -3,7 +3,7 @@ import type { Shape } from "./cursor.ts";
 import { entriesOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import { Tree } from "./tree.ts";
-import { type PageStore, pagesBelow, type UnlinkedPage, ValuePages } from "./value-pages.ts";
+import { BufferedPages, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";
 
 /**
  * The layout of a collection's head row (docs/formats/values.md):
@@ -18,12 +18,12 @@ export const HAS_PAGES = 1;
 const HAS_OVERFLOW_PAGES = 2;
 export const HAS_EXPIRIES = 4;
 /**
- * No other collection in the slot has pages under this id. `TreeValue.save` does not write this flag: see
+ * No other collection in the slot has pages under this id. `BufferedCollection.save` does not write this flag: see
  * `value-id.ts`.
  */
 export const HAS_UNSHARED_ID = 8;
 /**
- * The collection has stored the marker page CLAIM_PAGE (see `value-id.ts`). `TreeValue.save` does not write this flag
+ * The collection has stored the marker page CLAIM_PAGE (see `value-id.ts`). `BufferedCollection.save` does not write this flag
  * either.
  */
 export const HAS_CLAIM_PAGE = 16;
@@ -34,7 +34,7 @@ export const ID_BYTES = 12;
 const FIRST_PAGE = 16;
 
 /** The result of saving a collection: its head row and the changes to its pages. */
-export interface Saved {
+export interface EncodedChanges {
   /** The head row. Valid until the next collection is saved. */
   readonly payload: Uint8Array;
   /** The collection's id, or 0 if it has no pages. */
@@ -50,10 +50,10 @@ export const rootNumber = (tree: number): number => tree + 1;
 const out = new ByteWriter(4096);
 
 /** A collection that a command is modifying. Changes take effect only when the caller stores the result of `save`. */
-export class TreeValue {
+export class BufferedCollection {
   /** The collection's id, or 0 if it has no pages. */
   readonly id: number;
-  readonly pages: ValuePages;
+  readonly pages: BufferedPages;
   /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
   nextExpiryMs = 0;
   /** The type-specific data. */
@@ -63,7 +63,7 @@ export class TreeValue {
   readonly #payload: Uint8Array;
   /** The offset of each tree in the head row, followed by the end offset of the last one. */
   readonly #starts: number[] = [0, 0, 0];
-  readonly #stored: number;
+  readonly #storedTreeCount: number;
   /** The trees that have been opened. */
   readonly #trees: (Tree | undefined)[] = [undefined, undefined];
 
@@ -86,16 +86,16 @@ export class TreeValue {
       this.nextExpiryMs = u64At(this.#payload, at);
       at += 8;
     }
-    this.pages = new ValuePages(store, slot, this.id, next, (flags & HAS_OVERFLOW_PAGES) !== 0);
-    this.#stored = payload === undefined ? 0 : (payload[at] as number);
-    assert(this.#stored <= shapes.length, "a value has as many trees as its type");
+    this.pages = new BufferedPages(store, slot, this.id, next, (flags & HAS_OVERFLOW_PAGES) !== 0);
+    this.#storedTreeCount = payload === undefined ? 0 : (payload[at] as number);
+    assert(this.#storedTreeCount <= shapes.length, "a value has as many trees as its type");
     if (payload === undefined) return;
     at += 1;
-    for (let i = 0; i < this.#stored; i += 1) {
+    for (let i = 0; i < this.#storedTreeCount; i += 1) {
       this.#starts[i] = at;
       at += 2 + (u16At(payload, at) || 4);
     }
-    this.#starts[this.#stored] = at;
+    this.#starts[this.#storedTreeCount] = at;
     if (at < payload.length) this.typeData = payload.subarray(at);
   }
 
@@ -115,7 +115,7 @@ export class TreeValue {
   #open(number: number): Tree {
     const shape = this.#shapes[number] as Shape;
     const payload = this.#payload;
-    if (number >= this.#stored) return new Tree(this.pages, shape, rootNumber(number), undefined, 0);
+    if (number >= this.#storedTreeCount) return new Tree(this.pages, shape, rootNumber(number), undefined, 0);
     const at = this.#starts[number] as number;
     const length = u16At(payload, at);
     if (length === 0)
@@ -134,17 +134,17 @@ export class TreeValue {
   countOf(number: number): number {
     const tree = this.#trees[number];
     if (tree !== undefined) return tree.count;
-    if (number >= this.#stored) return 0;
+    if (number >= this.#storedTreeCount) return 0;
     const at = this.#starts[number] as number;
     return u16At(this.#payload, at) === 0 ? u32At(this.#payload, at + 2) : this.tree(number).count;
   }
 
   #wasPage(number: number): boolean {
-    return number < this.#stored && u16At(this.#payload, this.#starts[number] as number) === 0;
+    return number < this.#storedTreeCount && u16At(this.#payload, this.#starts[number] as number) === 0;
   }
 
   /** Encodes the collection's new state. */
-  save(): Saved {
+  encodeChanges(): EncodedChanges {
     const { pages } = this;
     for (let i = 0; i < this.#shapes.length; i += 1) {
       const tree = this.#trees[i];
@@ -163,7 +163,7 @@ export class TreeValue {
     );
     if (id !== 0) {
       out.u64(id);
-      out.u32(pages.next);
+      out.u32(pages.nextNumber);
     }
     if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
     out.u8(trees);
@@ -177,7 +177,7 @@ export class TreeValue {
 
   #writeTree(number: number): void {
     const tree = this.#trees[number];
-    if (tree === undefined && number < this.#stored) {
+    if (tree === undefined && number < this.#storedTreeCount) {
       out.bytes(this.#payload.subarray(this.#starts[number], this.#starts[number + 1]));
       return;
     }
@@ -241,16 +241,17 @@ export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
 export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as number) & HAS_CLAIM_PAGE) !== 0;
 
 /** Returns the pages that a head row references directly. All other pages of the collection are reachable from them. */
-export function valuePages(payload: Uint8Array): UnlinkedPage[] {
+export function topPagesOf(payload: Uint8Array): UnlinkedPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_PAGES) === 0) return [];
   // Garbage collection deletes the first page of this list last, so the id stays claimed until all other pages are
   // gone.
   const pages: UnlinkedPage[] = hasClaimPage(payload)
-    ? [{ page: CLAIM_PAGE, hasMore: false, hasOverflowPages: false }]
+    ? [{ page: CLAIM_PAGE, mayHaveLinks: false, hasOverflowPages: false }]
     : [];
   for (const { page, leaf } of rootsOf(payload)) {
-    if (leaf === undefined) pages.push({ page, hasMore: true, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+    if (leaf === undefined)
+      pages.push({ page, mayHaveLinks: true, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
     else pages.push(...pagesBelow(leaf, false));
   }
   return pages;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { bytesEqual, latin1, latin1Bytes, slot } from "../../base/index.ts";
 import {
+  BufferedCollection,
   ElementBatch,
   forEachMerged,
   hashMember,
@@ -9,8 +10,7 @@ import {
   pagesBelow,
   type Shape,
   Tree,
-  TreeValue,
-  valuePages,
+  topPagesOf,
 } from "./index.ts";
 
 /** A collection in a map of pages, saved after each change as a command would save it. */
@@ -31,8 +31,8 @@ class Stored {
     allocateValueId: () => 1,
   };
 
-  change<T>(run: (tree: Tree, value: TreeValue) => T): T {
-    const value = new TreeValue(this.#shapes, this.#payload, this.#store, slot(0));
+  change<T>(run: (tree: Tree, value: BufferedCollection) => T): T {
+    const value = new BufferedCollection(this.#shapes, this.#payload, this.#store, slot(0));
     // Checking all pages every time would take too long.
     this.#changes += 1;
     const before =
@@ -40,7 +40,7 @@ class Stored {
     const result = run(value.tree(0), value);
     const isSame = before.every(([page, copy]) => bytesEqual(page, copy));
     expect(isSame, "pages that others have seen stay as they are").toBe(true);
-    const { payload, pages, edits, unlinked: cut } = value.save();
+    const { payload, pages, edits, unlinked: cut } = value.encodeChanges();
     this.#payload = payload.slice();
     for (const [number, page] of pages) {
       if (page === null) this.pages.delete(number);
@@ -49,20 +49,20 @@ class Stored {
     for (const edit of edits) {
       const page = this.pages.get(edit.number) as Uint8Array;
       // Apply the edit in place, between other bytes.
-      const buffer = new Uint8Array(Math.max(edit.before, edit.after) + 7).fill(0xee);
+      const buffer = new Uint8Array(Math.max(edit.lengthBefore, edit.lengthAfter) + 7).fill(0xee);
       buffer.set(page);
       edit.applyInPlace(buffer);
       const made = edit.applyToCopy(page);
-      expect([made.length, bytesEqual(buffer.subarray(0, edit.after), made)]).toEqual([edit.after, true]);
+      expect([made.length, bytesEqual(buffer.subarray(0, edit.lengthAfter), made)]).toEqual([edit.lengthAfter, true]);
       this.pages.set(edit.number, made);
     }
     this.#clear(cut);
     return result;
   }
 
-  #clear(cut: readonly { page: number; hasMore: boolean; hasOverflowPages: boolean }[]): void {
-    for (const { page, hasMore, hasOverflowPages } of cut) {
-      if (hasMore) this.#clear(pagesBelow(this.pages.get(page) as Uint8Array, hasOverflowPages));
+  #clear(cut: readonly { page: number; mayHaveLinks: boolean; hasOverflowPages: boolean }[]): void {
+    for (const { page, mayHaveLinks, hasOverflowPages } of cut) {
+      if (mayHaveLinks) this.#clear(pagesBelow(this.pages.get(page) as Uint8Array, hasOverflowPages));
       expect(this.pages.delete(page), "a page is cleared once").toBe(true);
     }
   }
@@ -73,7 +73,7 @@ class Stored {
   }
 
   drop(): void {
-    this.#clear(valuePages(this.#payload as Uint8Array));
+    this.#clear(topPagesOf(this.#payload as Uint8Array));
   }
 }
 
@@ -148,16 +148,16 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
   const memberFrom = (): string => String.fromCharCode(int(4)) + prefix + "m".repeat(int(3)) + int(400);
   for (let step = 0; step < 1_200; step += 1) {
     const member = memberFrom();
-    const [key, suffix] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
+    const [key, name] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
     const value = valueFrom(int, 200);
     stored.change((tree) => {
-      expect(tree.seek(key, suffix)).toBe(model.has(member));
+      expect(tree.seek(key, name)).toBe(model.has(member));
       if (step % 600 > 400 && int(3) > 0) {
-        if (tree.found) tree.remove();
+        if (tree.isExactMatch) tree.remove();
         model.delete(member);
       } else {
-        if (tree.found) tree.replace(latin1Bytes(value));
-        else tree.insert(key, suffix, latin1Bytes(value));
+        if (tree.isExactMatch) tree.replace(latin1Bytes(value));
+        else tree.insert(key, name, latin1Bytes(value));
         model.set(member, value);
       }
     });
@@ -167,7 +167,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
       expect(listOf(tree)).toEqual(members.map((one) => model.get(one)));
       const found = members.map((one) => {
         tree.seek(latin1Bytes(one.slice(0, 1)), latin1Bytes(one.slice(1)));
-        return [tree.found, tree.rank(), latin1(tree.suffix)];
+        return [tree.isExactMatch, tree.rank(), latin1(tree.name)];
       });
       expect(found).toEqual(members.map((one, index) => [true, index, one.slice(1)]));
     });
@@ -199,7 +199,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
   const list = listedFrom(members, model);
   const order = list.sorted();
   expect(Array.from(order, (at) => members[at])).toEqual(members.toSorted());
-  stored.change((tree) => tree.fill(list, order));
+  stored.change((tree) => tree.bulkLoad(list, order));
   while (model.size > 0) {
     const share = [1, 3, 20, 1_000][int(4)] as number;
     const from = int(model.size);
@@ -217,10 +217,10 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
       // Insert other elements in between.
       for (let i = int(10); i > 0 && model.size > 20; i -= 1) {
         const member = `${String.fromCharCode(int(4))}${prefix}new${int(1_000)}`;
-        const [key, suffix] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
-        expect(tree.seek(key, suffix)).toBe(model.has(member));
-        if (tree.found) tree.replace(latin1Bytes("x"));
-        else tree.insert(key, suffix, latin1Bytes("x"));
+        const [key, name] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
+        expect(tree.seek(key, name)).toBe(model.has(member));
+        if (tree.isExactMatch) tree.replace(latin1Bytes("x"));
+        else tree.insert(key, name, latin1Bytes("x"));
         model.set(member, "x");
       }
     });
@@ -228,17 +228,17 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
     const others = [...model.keys()].filter(() => int(3) === 0).concat("\x02x", "\x01");
     const otherList = listedFrom(others);
     const other = new Stored([{ keyBytes: 1, leafBytes }]);
-    other.change((tree) => tree.fill(otherList, otherList.sorted()));
+    other.change((tree) => tree.bulkLoad(otherList, otherList.sorted()));
     other.change((otherTree) =>
       stored.change((tree) => {
         const found: string[] = [];
         for (let hasElement = otherTree.seekAt(0); hasElement; hasElement = otherTree.next())
-          if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.suffix));
+          if (tree.advanceTo(otherTree)) found.push(latin1(tree.key) + latin1(tree.name));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];
         forEachMerged([tree, otherTree], (having) => {
           const at = [tree, otherTree][having[0] as number] as Tree;
-          all.push(`${having.length}${latin1(at.key)}${latin1(at.suffix)}`);
+          all.push(`${having.length}${latin1(at.key)}${latin1(at.name)}`);
         });
         const names = new Set([...model.keys(), ...others]);
         expect(all).toEqual([...names].sort().map((one) => (model.has(one) && others.includes(one) ? 2 : 1) + one));
@@ -268,8 +268,8 @@ test.each([1, 2, 3])("editing leaves in place gives the same bytes as copying th
     }));
     const apply = (tree: Tree): void => {
       for (const { member, value } of changes) {
-        const [key, suffix] = [Uint8Array.of(member % 7), latin1Bytes(String(member))];
-        if (!tree.seek(key, suffix)) tree.insert(key, suffix, value ?? NO_KEY);
+        const [key, name] = [Uint8Array.of(member % 7), latin1Bytes(String(member))];
+        if (!tree.seek(key, name)) tree.insert(key, name, value ?? NO_KEY);
         else if (value === undefined) tree.remove();
         else tree.replace(value);
       }

@@ -8,16 +8,16 @@ import {
   emptyPage,
   entriesOf,
   heightOf,
+  inlineBody,
   type NewEntry,
-  part,
   setSubtreeCount,
-  shortBody,
+  slicePage,
   slotAt,
   splice,
 } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { TreeWithRemoval } from "./removal.ts";
-import { inserting, replacing } from "./small-edits.ts";
+import { planInsert, planReplace } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
 /**
@@ -35,47 +35,47 @@ export class Tree extends TreeWithRemoval {
     const page = this.path[depth] as Uint8Array;
     const entry = this.at[depth] as number;
     const { shape } = this;
-    const edit = replacing(shape, this.numbers[depth] as number, page, entry, value);
+    const edit = planReplace(shape, this.numbers[depth] as number, page, entry, value);
     if (edit !== undefined) return this.editLeaf(edit);
-    const body = this.pages.bodyOf(shape, this.suffix, value, shape.leafBytes);
+    const body = this.pages.bodyOf(shape, this.name, value, shape.leafBytes);
     this.pages.deleteOverflowPages(page, entry, entry + 1);
     const changed = splice(page, entry, 1, { key: this.key, body, child: 0, subtreeCount: 0 });
-    this.#commit(depth, page, changed, 0);
+    this.#storeAndSplit(depth, page, changed, 0);
   }
 
   /** Inserts an element at the current position. */
-  insert(key: Uint8Array, suffix: Uint8Array, value: Uint8Array): void {
+  insert(key: Uint8Array, name: Uint8Array, value: Uint8Array): void {
     const depth = this.depth;
     const page = this.path[depth] as Uint8Array;
     const entry = this.at[depth] as number;
     const { shape } = this;
     this.count += 1;
-    const edit = inserting(shape, this.numbers[depth] as number, page, entry, key, suffix, value);
+    const edit = planInsert(shape, this.numbers[depth] as number, page, entry, key, name, value);
     if (edit !== undefined) {
       this.editLeaf(edit);
       return this.#recountAbove(depth, 1);
     }
-    const body = this.pages.bodyOf(shape, suffix, value, shape.leafBytes);
-    this.#commit(depth, page, splice(page, entry, 0, { key, body, child: 0, subtreeCount: 0 }), 1);
+    const body = this.pages.bodyOf(shape, name, value, shape.leafBytes);
+    this.#storeAndSplit(depth, page, splice(page, entry, 0, { key, body, child: 0, subtreeCount: 0 }), 1);
   }
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
-  fill(elements: ElementBatch, order: Uint32Array): void {
+  bulkLoad(elements: ElementBatch, order: Uint32Array): void {
     assert(this.count === 0, "only an empty tree is filled");
     this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(elements, order));
     this.count = elements.count;
   }
 
   /** Stores a changed page of the path, splits it and its ancestors as needed, and updates the counts above it. */
-  #commit(from: number, before: Uint8Array, changed: Uint8Array, delta: number): void {
+  #storeAndSplit(from: number, before: Uint8Array, changed: Uint8Array, delta: number): void {
     let depth = from;
     let old = before;
     let page = changed;
     // A long separator can leave a page above the limit, so split only a page that has grown.
     while (page.length > this.limit(page) && page.length > old.length) {
-      const middle = this.#middle(page, depth);
-      const left = part(page, 0, middle);
-      const right = part(page, middle, entriesOf(page));
+      const middle = this.#splitPoint(page, depth);
+      const left = slicePage(page, 0, middle);
+      const right = slicePage(page, middle, entriesOf(page));
       const separator = this.#separator(page, middle);
       const other = this.pages.add(right);
       if (depth === 0) return this.#growRoot(left, other, right, separator);
@@ -85,8 +85,8 @@ export class Tree extends TreeWithRemoval {
       const number = this.numbers[depth] as number;
       const at = this.at[depth] as number;
       const added = entryFor(separator, other, right);
-      const edit = this.isOwn(number) ? undefined : PageEdit.ofSplit(number, old, at, added, elementCountOf(left));
-      if (edit !== undefined && edit.after <= INNER_BYTES) {
+      const edit = this.isBuffered(number) ? undefined : PageEdit.ofSplit(number, old, at, added, elementCountOf(left));
+      if (edit !== undefined && edit.lengthAfter <= INNER_BYTES) {
         this.editEntries(edit);
         return this.#recountAbove(depth, delta);
       }
@@ -105,7 +105,7 @@ export class Tree extends TreeWithRemoval {
   /** Splits the root: its two halves become the children of a new root. */
   #growRoot(left: Uint8Array, other: number, right: Uint8Array, separator: Separator): void {
     const id = this.pages.add(left);
-    const first = { key: new Uint8Array(this.shape.keyBytes), body: shortBody(EMPTY_BYTES, EMPTY_BYTES) };
+    const first = { key: new Uint8Array(this.shape.keyBytes), body: inlineBody(EMPTY_BYTES, EMPTY_BYTES) };
     const empty = emptyPage(heightOf(left) + 1, this.shape.keyBytes);
     const one = splice(empty, 0, 0, entryFor(first, id, left));
     this.put(this.rootNumber, splice(one, 1, 0, entryFor(separator, other, right)));
@@ -115,7 +115,7 @@ export class Tree extends TreeWithRemoval {
    * Chooses the split point: the middle by bytes, except that an insert at either end of the tree leaves the old page
    * full.
    */
-  #middle(page: Uint8Array, depth: number): number {
+  #splitPoint(page: Uint8Array, depth: number): number {
     const entries = entriesOf(page);
     const at = this.at[depth] as number;
     const added = heightOf(page) === 0 ? at : at + 1;
@@ -136,8 +136,8 @@ export class Tree extends TreeWithRemoval {
   }
 
   #separator(page: Uint8Array, entry: number): Separator {
-    const { key, suffix } = separatorAt(page, entry, this.pages);
-    return { key, body: this.pages.bodyOf(this.shape, suffix, EMPTY_BYTES, INNER_BYTES) };
+    const { key, name } = separatorAt(page, entry, this.pages);
+    return { key, body: this.pages.bodyOf(this.shape, name, EMPTY_BYTES, INNER_BYTES) };
   }
 }
 

@@ -46,14 +46,14 @@ export const NO_STORE: PageStore = {
  * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
  * fetched.
  */
-export class PageMissing extends Error {
-  override readonly name = "PageMissing";
+export class CommandAborted extends Error {
+  override readonly name = "CommandAborted";
 }
 
 /**
  * A single instance is reused, because capturing a stack trace would cost more than the lookup and would not be useful.
  */
-const MISSING = new PageMissing("a page is not in memory");
+const MISSING = new CommandAborted("a page is not in memory");
 
 /**
  * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
@@ -61,12 +61,12 @@ const MISSING = new PageMissing("a page is not in memory");
 export interface UnlinkedPage {
   readonly page: number;
   /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
-  readonly hasMore: boolean;
+  readonly mayHaveLinks: boolean;
   /** True if leaves of the subtree may have overflow pages. */
   readonly hasOverflowPages: boolean;
 }
 
-export function missPage(): never {
+export function abortCommand(): never {
   throw MISSING;
 }
 
@@ -77,13 +77,13 @@ const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
  * A command's view of a collection's pages: its own changes, overlaid on the store. Nothing takes effect until the
  * caller stores `changes` and `edits`.
  */
-export class ValuePages {
+export class BufferedPages {
   readonly #store: PageStore;
   readonly #slot: Slot;
   /** The collection's id. */
   readonly #id: number;
   /** The number of the next new page. */
-  next: number;
+  nextNumber: number;
   /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
   hasOverflowPages: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
@@ -95,11 +95,11 @@ export class ValuePages {
   /** True if a pending edit adds an entry to an inner page. */
   hasNewEntries = false;
 
-  constructor(store: PageStore, slot: Slot, id: number, next: number, hasOverflowPages: boolean) {
+  constructor(store: PageStore, slot: Slot, id: number, nextNumber: number, hasOverflowPages: boolean) {
     this.#store = store;
     this.#slot = slot;
     this.#id = id;
-    this.next = next;
+    this.nextNumber = nextNumber;
     this.hasOverflowPages = hasOverflowPages;
   }
 
@@ -112,12 +112,12 @@ export class ValuePages {
    * True if the page is in memory. Otherwise the page is queued, so that several missing pages are fetched together.
    */
   has(number: number): boolean {
-    return this.isOwn(number) || this.#stored(number) !== undefined;
+    return this.isBuffered(number) || this.#stored(number) !== undefined;
   }
 
   /** See `PagesAhead.peek`. Pending edits are not applied. */
   peek(number: number, bytes: number): Uint8Array | undefined {
-    if (this.isOwn(number)) return this.changes.get(number) ?? undefined;
+    if (this.isBuffered(number)) return this.changes.get(number) ?? undefined;
     return this.#store.peekPage(this.#slot, this.#id, number, bytes);
   }
 
@@ -127,17 +127,17 @@ export class ValuePages {
 
   read(number: number): Uint8Array {
     const page = this.#read(number);
-    return this.edits.length === 0 ? page : this.#whole(number, page);
+    return this.edits.length === 0 ? page : this.#applyEdits(number, page);
   }
 
   /** Like `read`, for searches by key: the element counts of an inner page may be out of date. */
-  readEntries(number: number): Uint8Array {
+  readForSearch(number: number): Uint8Array {
     const page = this.#read(number);
-    return heightOf(page) > 0 || this.edits.length === 0 ? page : this.#whole(number, page);
+    return heightOf(page) > 0 || this.edits.length === 0 ? page : this.#applyEdits(number, page);
   }
 
-  #whole(number: number, page: Uint8Array): Uint8Array {
-    const edited = this.edited(number, page);
+  #applyEdits(number: number, page: Uint8Array): Uint8Array {
+    const edited = this.editedCopy(number, page);
     if (edited === undefined) return page;
     this.put(number, edited);
     return edited;
@@ -154,30 +154,30 @@ export class ValuePages {
   }
 
   /** Returns a copy of the page with its pending edits applied, or undefined if it has none. */
-  edited(number: number, page: Uint8Array): Uint8Array | undefined {
+  editedCopy(number: number, page: Uint8Array): Uint8Array | undefined {
     let changed: Uint8Array | undefined;
     for (const edit of this.edits) if (edit.number === number) changed = edit.applyToCopy(changed ?? page);
     return changed;
   }
 
   missing(): never {
-    return missPage();
+    return abortCommand();
   }
 
   /** True if this command wrote the page, so that nothing else references it. */
-  isOwn(number: number): boolean {
+  isBuffered(number: number): boolean {
     return this.#changes !== undefined && this.#changes.has(number);
   }
 
   add(page: Uint8Array): number {
-    const number = this.next;
-    this.next += 1;
+    const number = this.nextNumber;
+    this.nextNumber += 1;
     this.put(number, page);
     return number;
   }
 
   chargeCopy(bytes: number): void {
-    if (!this.#store.charge(bytes)) missPage();
+    if (!this.#store.charge(bytes)) abortCommand();
   }
 
   get overflowPageBytes(): number {
@@ -190,8 +190,8 @@ export class ValuePages {
   }
 
   /** Encodes an entry's body for a page of at most `limit` bytes, and adds an overflow page if the entry needs one. */
-  bodyOf(shape: EntryShape, suffix: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
-    return bodyOf(shape, suffix, value, limit, this);
+  bodyOf(shape: EntryShape, name: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
+    return bodyOf(shape, name, value, limit, this);
   }
 
   put(number: number, page: Uint8Array): void {
@@ -218,7 +218,11 @@ export class ValuePages {
   unlink(number: number, height: number): void {
     const { hasOverflowPages } = this;
     if (this.unlinked === NO_PAGES) this.unlinked = [];
-    (this.unlinked as UnlinkedPage[]).push({ page: number, hasMore: height > 0 || hasOverflowPages, hasOverflowPages });
+    (this.unlinked as UnlinkedPage[]).push({
+      page: number,
+      mayHaveLinks: height > 0 || hasOverflowPages,
+      hasOverflowPages,
+    });
   }
 
   /** Deletes the overflow pages of a range of entries that are being removed. */
@@ -233,13 +237,18 @@ export class ValuePages {
 /** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
 export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
   if (isPageMap(page))
-    return mappedPages(page).map((number) => ({ page: number, hasMore: listsMaps(page), hasOverflowPages: false }));
+    return mappedPages(page).map((number) => ({
+      page: number,
+      mayHaveLinks: listsMaps(page),
+      hasOverflowPages: false,
+    }));
   const height = heightOf(page);
   const below: UnlinkedPage[] = [];
   for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
     for (let at = 0, count = overflowCountAt(page, i); at < count; at += 1)
-      below.push({ page: overflowPageAt(page, i) + at, hasMore: false, hasOverflowPages: false });
-    if (height > 0) below.push({ page: childAt(page, i), hasMore: height > 1 || hasOverflowPages, hasOverflowPages });
+      below.push({ page: overflowPageAt(page, i) + at, mayHaveLinks: false, hasOverflowPages: false });
+    if (height > 0)
+      below.push({ page: childAt(page, i), mayHaveLinks: height > 1 || hasOverflowPages, hasOverflowPages });
   }
   return below;
 }

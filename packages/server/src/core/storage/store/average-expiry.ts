@@ -1,12 +1,12 @@
 import { expiryAt } from "./rows/row-layout.ts";
-import type { Rows } from "./rows/rows.ts";
+import type { MemoryRows } from "./rows/rows.ts";
 import { NEVER_MS } from "./types.ts";
 
 /** The approximate number of rows that are sampled. */
 const EXPIRY_SAMPLES_MAX = 1_000;
 
 /** The average expiry of a sample of the rows in memory, or undefined if none of them has a TTL. */
-export function averageExpiryOf(rows: Rows): number | undefined {
+export function averageExpiryOf(rows: MemoryRows): number | undefined {
   let count = 0;
   let sumMs = 0;
   rows.sample(EXPIRY_SAMPLES_MAX, (_keyIndex, block, at) => {

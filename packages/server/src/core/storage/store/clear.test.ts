@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { FLUSH_EXPIRED_AGE_MS, index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../../base/index.ts";
-import type { KeyCursor, KeyPage, KeyRange, Keyspace, SnapshotReader, Stage } from "./index.ts";
+import { FLUSH_EXPIRED_AGE_MS, index, latin1, latin1Bytes, SCAN_STEP_KEYS_MAX, slot } from "../../base/index.ts";
+import type { IncomingSnapshot, KeyCursor, KeyRange, Keyspace, ScannedKeys, SnapshotReader } from "./index.ts";
 import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./keyspace-gc.ts";
-import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
+import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import { EVICT_STEPS_PER_ITERATION } from "./store.ts";
 import {
   chunksOf,
@@ -38,8 +38,8 @@ function filled(keys = 3): { world: World; keyspace: Keyspace } {
   return { world, keyspace };
 }
 
-function pageOf(world: World, keyspace: Keyspace, range: KeyRange): KeyPage {
-  const page = world.get<KeyPage | undefined>((done) => world.store?.keys(databaseZero(keyspace), range, done));
+function pageOf(world: World, keyspace: Keyspace, range: KeyRange): ScannedKeys {
+  const page = world.get<ScannedKeys | undefined>((done) => world.store?.scanKeys(databaseZero(keyspace), range, done));
   if (page === undefined) throw new Error("the space went");
   return page;
 }
@@ -84,7 +84,7 @@ test("a crash before the flush finds all rows; a crash after it finds none, and 
   expect(read(again, found, "k0", "k1")).toEqual([null, "new"]);
   expect(latin1(found.system("sessions") as Uint8Array)).toBe("kept");
   again.elapse(200);
-  expect(numbersWithRows(again)).toEqual([found.id]);
+  expect(numbersWithRows(again)).toEqual([found.prefix]);
 });
 
 test("rows that are cleared during their flush are written under the old id, where a restart finds them", () => {
@@ -92,7 +92,7 @@ test("rows that are cleared during their flush are written under the old id, whe
   const keyspace = makeKeyspace(world);
   const keys = FLUSH_ROWS_PER_ITERATION + 1;
   put(keyspace, 1, Object.fromEntries(Array.from({ length: keys }, (_, n) => [`k${n}`, "old"])));
-  const number = keyspace.id;
+  const number = keyspace.prefix;
   let flushed = false;
   world.store?.flush(() => {
     flushed = true;
@@ -104,26 +104,26 @@ test("rows that are cleared during their flush are written under the old id, whe
   while (!flushed) world.step();
   const between = new World(undefined, world.engine.crash());
   const found = keyspaceOf(between);
-  expect([found.id, found.appliedIndex]).toEqual([number, 1]);
+  expect([found.prefix, found.appliedIndex]).toEqual([number, 1]);
   expect(read(between, found, "k0", `k${keys - 1}`)).toEqual(["old", "old"]);
 });
 
 test("several clears between two flushes use one new id, and leave none of the rows in between", () => {
   const { world, keyspace } = filled();
-  const first = keyspace.id;
+  const first = keyspace.prefix;
   clear(keyspace, 2, { between: "x" });
-  const second = keyspace.id;
+  const second = keyspace.prefix;
   clear(keyspace, 3);
-  expect([first === second, keyspace.id]).toEqual([false, second]);
+  expect([first === second, keyspace.prefix]).toEqual([false, second]);
   flush(world);
   clear(keyspace, 4, { last: "y" });
-  expect(keyspace.id).not.toBe(second);
+  expect(keyspace.prefix).not.toBe(second);
   flush(world);
   const again = world.crash();
   const found = keyspaceOf(again);
   expect(read(again, found, "between", "k0", "last")).toEqual([null, null, "y"]);
   again.elapse(200);
-  expect(numbersWithRows(again)).toEqual([found.id]);
+  expect(numbersWithRows(again)).toEqual([found.prefix]);
 });
 
 test("a row that was requested before a clear does not come back", () => {
@@ -232,7 +232,7 @@ test("a snapshot keeps its rows if the keyspace is cleared while it is opened or
 
   const other = new World();
   const old = makeKeyspace(other);
-  const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
+  const stage = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
   expect(read(other, stage.keyspace, "k0", "late", "after")).toEqual(["v0", "yes", null]);
@@ -243,7 +243,7 @@ test("a snapshot replaces a keyspace that was cleared meanwhile, and no other ge
     const { world: sender, keyspace: source } = filled();
     const chunks = chunksOf(sender, source);
     const { world, keyspace } = filled(1);
-    const stage = world.get<Stage>((done) => world.store?.stage(keyspace, "snapshot", done));
+    const stage = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(keyspace, "snapshot", done));
     for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
     clear(keyspace, 2, { only: "here" });
     if (flushed) flush(world);
@@ -253,7 +253,7 @@ test("a snapshot replaces a keyspace that was cleared meanwhile, and no other ge
     expect(again.store?.keyspaces).toHaveLength(1);
     expect(read(again, found, "k2", "only")).toEqual(["v2", null]);
     again.elapse(300);
-    expect(numbersWithRows(again)).toEqual([found.id]);
+    expect(numbersWithRows(again)).toEqual([found.prefix]);
   }
 });
 
@@ -264,7 +264,7 @@ test("key pages follow slot order and include expiries; a full scan sees each ke
   const keyspace = makeKeyspace(world);
   for (let n = 0; n < 40; n += 1)
     keyspace.put(slotOf(`${n}`), latin1Bytes(`${n}`), row("v", 1, n % 2 === 0 ? 0 : 1_000 + n));
-  keyspace.applied(index(1));
+  keyspace.setAppliedIndex(index(1));
   flush(world);
   put(keyspace, 2, { "7": null, extra: "x" });
   const seen: string[] = [];
@@ -284,23 +284,23 @@ test("the size of a key page does not grow with the number of keys in memory", (
   const keyspace = makeKeyspace(world);
   const keys = Array.from({ length: 5_000 }, (_, n) => `a${String(n).padStart(5, "0")}`);
   put(keyspace, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
-  const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: KEY_PAGE_KEYS_MAX, withExpiries: true };
+  const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: SCAN_STEP_KEYS_MAX, withExpiries: true };
   const page = pageOf(world, keyspace, range);
-  expect(page.keys.map(({ key }) => key)).toEqual(keys.slice(0, KEY_PAGE_KEYS_MAX));
-  expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[KEY_PAGE_KEYS_MAX - 1] } });
+  expect(page.keys.map(({ key }) => key)).toEqual(keys.slice(0, SCAN_STEP_KEYS_MAX));
+  expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[SCAN_STEP_KEYS_MAX - 1] } });
 });
 
 test("concurrent key pages are read a few at a time, each as of its start, and not after the keyspace is dropped", () => {
   for (const goes of [false, true]) {
     const { world, keyspace } = filled();
     const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: 10, withExpiries: false };
-    const pages: (KeyPage | undefined)[] = [];
+    const pages: (ScannedKeys | undefined)[] = [];
     let open = 0;
     const { engine } = world;
     const snapshot = engine.snapshot.bind(engine);
     engine.snapshot = () => {
       open += 1;
-      expect(open).toBeLessThanOrEqual(KEY_PAGES_AT_ONCE_MAX);
+      expect(open).toBeLessThanOrEqual(KEY_SCANS_IN_FLIGHT_MAX);
       const taken = snapshot();
       const close = taken.close.bind(taken);
       taken.close = () => {
@@ -309,15 +309,15 @@ test("concurrent key pages are read a few at a time, each as of its start, and n
       };
       return taken;
     };
-    for (let n = 0; n < 5 * KEY_PAGES_AT_ONCE_MAX; n += 1) {
-      world.store?.keys(databaseZero(keyspace), range, (page) => pages.push(page));
+    for (let n = 0; n < 5 * KEY_SCANS_IN_FLIGHT_MAX; n += 1) {
+      world.store?.scanKeys(databaseZero(keyspace), range, (page) => pages.push(page));
     }
     if (goes) world.store?.dropKeyspace(keyspace, () => undefined);
     else put(keyspace, 2, { k1: null, late: "v" });
     world.settle();
     const shown = pages.map((page) => page?.keys.map(({ key }) => key).toSorted());
-    const first = Array.from({ length: KEY_PAGES_AT_ONCE_MAX }, () => ["k0", "k1", "k2"]);
-    const later = Array.from({ length: 4 * KEY_PAGES_AT_ONCE_MAX }, () => ["k0", "k2", "late"]);
+    const first = Array.from({ length: KEY_SCANS_IN_FLIGHT_MAX }, () => ["k0", "k1", "k2"]);
+    const later = Array.from({ length: 4 * KEY_SCANS_IN_FLIGHT_MAX }, () => ["k0", "k2", "late"]);
     // The queued reads that will never start complete before the last reads in flight.
     if (goes) expect(shown.filter((keys) => keys !== undefined)).toEqual(first);
     else expect(shown).toEqual([...first, ...later]);
@@ -338,7 +338,7 @@ test("a corrupt row in a key page stops the replica instead of hiding a key", ()
   const keyspace = keyspaceOf(again, GROUP);
   const owner = new Owner();
   keyspace.setOwner(owner);
-  again.store?.keys(
+  again.store?.scanKeys(
     databaseZero(keyspace),
     { after: FIRST_SLOT, toSlot: slot(3), keysMax: 10, withExpiries: true },
     () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes } from "../../base/index.ts";
 import type { Keyspace } from "./index.ts";
 import { RowClass, rowKey } from "./layout.ts";
-import { FLUSH_MARKERS_KEPT } from "./limits.ts";
+import { BATCH_MARKERS_KEPT } from "./limits.ts";
 import { fatalOf, flush, keyspaceOf, makeKeyspace, Owner, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
@@ -34,7 +34,7 @@ describe("corruption", () => {
     put(keyspace, 1, { victim: "some value", fine: "1" });
     put(other, 1, { victim: "other" });
     flush(world);
-    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.id && key.endsWith("victim"), flipped);
+    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.prefix && key.endsWith("victim"), flipped);
     const owner = new Owner();
     const again = keyspaceOf(after);
     again.setOwner(owner);
@@ -114,7 +114,7 @@ describe("corruption", () => {
     put(keyspace, 1, { a: "1" });
     put(other, 1, { b: "2" });
     flush(world);
-    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.id && key.charCodeAt(6) === rowClass, harm);
+    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.prefix && key.charCodeAt(6) === rowClass, harm);
     after.open();
     const [lost, sound] = [7, 8].map(
       (group) => after.store?.keyspaces.find((each) => each.group === group) as Keyspace,
@@ -125,8 +125,8 @@ describe("corruption", () => {
   });
 
   /** Makes the whole keyspace unreadable, so that a compaction pauses on it. */
-  function loseRowsOf(world: World, { id }: Keyspace): void {
-    world.engine.damage(String.fromCharCode(0, 0, 0, id), String.fromCharCode(0, 0, 0, id + 1));
+  function loseRowsOf(world: World, { prefix }: Keyspace): void {
+    world.engine.damage(String.fromCharCode(0, 0, 0, prefix), String.fromCharCode(0, 0, 0, prefix + 1));
     world.settle();
   }
 
@@ -173,7 +173,7 @@ describe("corruption", () => {
       loseRowsOf(world, keyspace);
       world.store?.tick();
       world.settle();
-      keyspace.applied(index(at));
+      keyspace.setAppliedIndex(index(at));
       keyspace.putSystem("state", latin1Bytes(`${at}`));
       flush(world);
     }
@@ -229,7 +229,7 @@ describe("corruption", () => {
     put(keyspace, 1, { bad: "1", good: "2" });
     flush(world);
     const again = world.crash();
-    const name = latin1(rowKey(keyspace.id, slotOf("bad"), RowClass.primary, "bad"));
+    const name = latin1(rowKey(keyspace.prefix, slotOf("bad"), RowClass.primary, "bad"));
     again.engine.damage(name, `${name}\0`);
     again.settle();
     const only = keyspaceOf(again);
@@ -264,18 +264,18 @@ describe("corruption", () => {
     ).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining("000001.ldb at 0") });
   });
 
-  test("batch markers wrap around after FLUSH_MARKERS_KEPT batches without a gap", () => {
+  test("batch markers wrap around after BATCH_MARKERS_KEPT batches without a gap", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
-    for (let at = 1; at <= FLUSH_MARKERS_KEPT + 10; at += 1) {
+    for (let at = 1; at <= BATCH_MARKERS_KEPT + 10; at += 1) {
       put(keyspace, at, { a: `${at}` });
       flush(world);
     }
     const after = world.crash();
-    expect(keyspaceOf(after).appliedIndex).toBe(FLUSH_MARKERS_KEPT + 10);
+    expect(keyspaceOf(after).appliedIndex).toBe(BATCH_MARKERS_KEPT + 10);
     const { rows } = after.engine.crash();
     const markers = [...rows.keys()].filter((key) => key.charCodeAt(6) === 0x53);
-    expect(markers).toHaveLength(FLUSH_MARKERS_KEPT);
+    expect(markers).toHaveLength(BATCH_MARKERS_KEPT);
     const holed = new Map(rows);
     holed.delete(markers[100] as string);
     expect(fatalOf(() => new World(undefined, { rows: holed }).open()).code).toBe("SHERD_STORE_DAMAGED");

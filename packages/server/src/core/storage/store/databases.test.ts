@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { compareBytes, inDatabase, index, latin1Bytes } from "../../base/index.ts";
-import type { Keyspace, SnapshotReader, Stage } from "./index.ts";
-import { keyspaceStart } from "./layout.ts";
+import { compareBytes, index, latin1Bytes, withDatabaseNumber } from "../../base/index.ts";
+import type { IncomingSnapshot, Keyspace, SnapshotReader } from "./index.ts";
+import { prefixStart } from "./layout.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
 import { OTHER_DATABASE, row, slotOf, World } from "./testing/world.ts";
 
@@ -21,7 +21,7 @@ function keyspacesLeft(world: World): number {
   world.elapse(1_000);
   const { rows } = world.get<{ rows: readonly (readonly [Uint8Array, Uint8Array])[] }>((done) =>
     world.engine.range(
-      { from: keyspaceStart(1), to: keyspaceStart(1_000), rowsMax: 1_000, bytesMax: 1 << 20, values: false },
+      { from: prefixStart(1), to: prefixStart(1_000), rowsMax: 1_000, bytesMax: 1 << 20, values: false },
       done,
     ),
   );
@@ -78,13 +78,13 @@ test("a snapshot includes and replaces all databases, and leaves nothing when it
   old.setOwner(new Owner());
   put(old, 1, { "@c": "old" });
   flush(receiver);
-  const given = receiver.get<Stage>((done) => receiver.store?.stage(old, "snapshot", done));
+  const given = receiver.get<IncomingSnapshot>((done) => receiver.store?.receiveSnapshot(old, "snapshot", done));
   for (const chunk of chunks.slice(0, -1)) receiver.get<boolean>((done) => given.add(chunk, done));
   given.drop();
   expect(keyspacesLeft(receiver)).toBe(2);
   expect(read(receiver, old, "@c")).toEqual(["old"]);
 
-  const stage = receiver.get<Stage>((done) => receiver.store?.stage(old, "snapshot", done));
+  const stage = receiver.get<IncomingSnapshot>((done) => receiver.store?.receiveSnapshot(old, "snapshot", done));
   for (const chunk of chunks) expect(receiver.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   receiver.done((done) => stage.commit(done));
   stage.keyspace.setOwner(new Owner());
@@ -109,16 +109,17 @@ test("replicas with the same rows produce the same snapshot, regardless of flush
   const [steady, restless] = [new World(), new World()];
   const keyspaces = [steady, restless].map((world) => makeKeyspace(world));
   const putIn = (database: number): void => {
-    for (const keyspace of keyspaces) keyspace.put(inDatabase(database, slotOf("a")), latin1Bytes("a"), row("same"));
+    for (const keyspace of keyspaces)
+      keyspace.put(withDatabaseNumber(database, slotOf("a")), latin1Bytes("a"), row("same"));
   };
   const applied = (at: number): void => {
-    for (const keyspace of keyspaces) keyspace.applied(index(at));
+    for (const keyspace of keyspaces) keyspace.setAppliedIndex(index(at));
   };
   for (const keyspace of keyspaces) keyspace.setOwner(new Owner());
   putIn(5);
   putIn(2);
   // This flush is inside an entry, as when a replica waits for the rows of its next command.
-  keyspaces[1]?.applied(index(0));
+  keyspaces[1]?.setAppliedIndex(index(0));
   flush(restless);
   applied(1);
   for (const keyspace of keyspaces) keyspace.clear(5);

@@ -1,4 +1,4 @@
-import { databaseOf, type KeyspaceId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { databaseOf, type PrefixId, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import { type DatabaseDependencies, MemoryDatabase, type StoredState } from "./memory-database.ts";
 
 /**
@@ -10,9 +10,9 @@ export class Databases {
   readonly #others: Map<number, MemoryDatabase> = new Map();
   readonly #dependencies: DatabaseDependencies;
 
-  constructor(dependencies: DatabaseDependencies, id: KeyspaceId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, prefix: PrefixId, stored: StoredState) {
     this.#dependencies = dependencies;
-    this.zero = new MemoryDatabase(dependencies, 0, id, stored);
+    this.zero = new MemoryDatabase(dependencies, 0, prefix, stored);
   }
 
   /** Database 0, then the others in the order of their creation. */
@@ -25,7 +25,7 @@ export class Databases {
   }
 
   getOrCreate(number: number): MemoryDatabase {
-    return this.get(number) ?? this.add(number, this.#dependencies.newId(), "none");
+    return this.get(number) ?? this.add(number, this.#dependencies.newPrefix(), "none");
   }
 
   /** Returns the database that the upper bits of `slot` name, or undefined if that database was never written. */
@@ -38,8 +38,8 @@ export class Databases {
     return slot < SLOT_COUNT ? this.zero : this.getOrCreate(databaseOf(slot));
   }
 
-  add(number: number, id: KeyspaceId, stored: StoredState): MemoryDatabase {
-    const database = new MemoryDatabase(this.#dependencies, number, id, stored);
+  add(number: number, prefix: PrefixId, stored: StoredState): MemoryDatabase {
+    const database = new MemoryDatabase(this.#dependencies, number, prefix, stored);
     this.#others.set(number, database);
     return database;
   }

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, latin1Bytes } from "../../base/index.ts";
-import type { Expiry, Keyspace, Stage } from "./index.ts";
-import { expiryName, RowClass, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import type { Expiry, IncomingSnapshot, Keyspace } from "./index.ts";
+import { expiryName, NO_SLOT, RowClass, readExpiry, rowKey } from "./layout.ts";
 import { chunksOf, flush, GROUP, keyspaceOf, makeKeyspace, Owner, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
@@ -23,7 +23,7 @@ function put(keyspace: Keyspace, at: number, ends: Record<string, number | null>
     if (expiresAtMs === null) keyspace.delete(slotOf(key), latin1Bytes(key));
     else keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, expiresAtMs));
   }
-  keyspace.applied(index(at));
+  keyspace.setAppliedIndex(index(at));
 }
 
 test("exactly the expired keys are found, in time order, page by page", () => {
@@ -59,7 +59,7 @@ test("hashes are found by their earliest field expiry, also before the flush", (
   const change = (at: number, key: string, beforeMs: number, afterMs: number): void => {
     keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, 0));
     keyspace.setFieldExpiry(slotOf(key), latin1Bytes(key), beforeMs, afterMs);
-    keyspace.applied(index(at));
+    keyspace.setAppliedIndex(index(at));
   };
   const found = (from: number | Expiry = 0, keysMax = 9): readonly Expiry[] =>
     world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, keysMax, done));
@@ -86,7 +86,7 @@ test("each of many hashes with unflushed expired fields is found once, page by p
   // The keys are written in neither ascending nor descending order, and several share an expiry.
   const ends = new Map(Array.from({ length: 1_000 }, (_, n) => [`k${n}`, 1 + (((n * 617) % 1_000) >> 2)]));
   for (const [key, expiresAtMs] of ends) keyspace.setFieldExpiry(slotOf(key), latin1Bytes(key), 0, expiresAtMs);
-  keyspace.applied(index(1));
+  keyspace.setAppliedIndex(index(1));
   const found: Expiry[] = [];
   for (let page: readonly Expiry[] = [], from: number | Expiry = 0; found.length === 0 || page.length === 30; ) {
     page = world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, 30, done));
@@ -117,7 +117,7 @@ test("a snapshot includes the expiry index", () => {
   const chunks = chunksOf(world, keyspace);
   const other = new World();
   const old = makeKeyspace(other);
-  const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
+  const stage = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
   expect(shown(ended(other, stage.keyspace, 100))).toEqual(["a@100"]);
@@ -130,7 +130,7 @@ test("a corrupt index row stops its replica", () => {
   flush(world);
   const image = world.engine.crash();
   const name = expiryName(100, slotOf("a"), "a");
-  const key = String.fromCharCode(...rowKey(keyspace.id, SYSTEM_SLOT, RowClass.expiry, name));
+  const key = String.fromCharCode(...rowKey(keyspace.prefix, NO_SLOT, RowClass.expiry, name));
   const value = image.rows.get(key) as Uint8Array;
   value[0] = (value[0] as number) ^ 1;
   const after = new World(undefined, image);
@@ -193,8 +193,8 @@ test("an index row decodes to what was encoded", () => {
       (expiresAtMs, at, bytes) => {
         const key = String.fromCharCode(...bytes);
         const made = rowKey(
-          makeKeyspace(new World()).id,
-          SYSTEM_SLOT,
+          makeKeyspace(new World()).prefix,
+          NO_SLOT,
           RowClass.expiry,
           expiryName(expiresAtMs, at, key),
         );

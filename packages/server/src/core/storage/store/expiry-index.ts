@@ -1,7 +1,7 @@
-import { databaseOf, hashSlotOf, inDatabase, KEY_BYTES_MAX } from "../../base/index.ts";
+import { databaseOf, hashSlotOf, KEY_BYTES_MAX, withDatabaseNumber } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { expiryName, RowClass, type RowCodec, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { expiryName, NO_SLOT, RowClass, type RowCodec, readExpiry, rowKey } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
@@ -55,7 +55,7 @@ export class ExpiryIndex {
     done: (expiries: readonly Expiry[]) => void,
   ): void {
     const rowClass = what === "keys" ? RowClass.expiry : RowClass.fieldExpiry;
-    const rowOf = (name: string): Uint8Array => rowKey(database.id, SYSTEM_SLOT, rowClass, name);
+    const rowOf = (name: string): Uint8Array => rowKey(database.prefix, NO_SLOT, rowClass, name);
     const begin =
       typeof from === "number"
         ? rowOf(expiryName(from, 0, ""))
@@ -74,7 +74,7 @@ export class ExpiryIndex {
         expiries.push({
           expiresAtMs: expiry.expiresAtMs,
           key: expiry.key,
-          slot: inDatabase(database.number, expiry.slot),
+          slot: withDatabaseNumber(database.number, expiry.slot),
         });
       }
       if (damage !== undefined) return this.#reportCorruption(lifecycle, database, done, damage);
@@ -85,11 +85,11 @@ export class ExpiryIndex {
   /** Reports corruption. `where` is given if the engine itself cannot read the bytes. */
   #reportCorruption(
     lifecycle: Lifecycle,
-    { group, id }: MemoryDatabase,
+    { group, prefix }: MemoryDatabase,
     done: (expiries: readonly Expiry[]) => void,
     where?: string,
   ): void {
-    const what = `The expiry index of group ${group} (keyspace ${id}) cannot be read`;
+    const what = `The expiry index of group ${group} (keyspace ${prefix}) cannot be read`;
     lifecycle.reportCorruption(this.#env, corruptionError(what, where));
     if (lifecycle.state === "live") done([]);
   }
@@ -115,7 +115,7 @@ function withChanges(
   let last: Expiry | undefined;
   for (const [key, { slot, expiresAtMs }] of changedFieldExpiries) {
     if (expiresAtMs === 0 || expiresAtMs > (last?.expiresAtMs ?? untilMs)) continue;
-    const expiry = { slot: inDatabase(number, slot), key, expiresAtMs };
+    const expiry = { slot: withDatabaseNumber(number, slot), key, expiresAtMs };
     if (typeof from === "number" ? expiresAtMs < from : inOrder(from, expiry) >= 0) continue;
     if (last !== undefined && inOrder(last, expiry) < 0) continue;
     first.push(expiry);

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { HEAD_VALUE_BYTES_MAX, index, latin1Bytes } from "../../base/index.ts";
-import { FETCH_KEYS_PER_BATCH_MAX } from "./fetches.ts";
-import type { FetchUrgency, Keyspace, Pins, RowNeed, StoreOptions } from "./index.ts";
+import { index, latin1Bytes, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
+import { FETCH_KEYS_PER_READ_MAX } from "./fetches.ts";
+import type { FetchPriority, Keyspace, Pins, RowToFetch, StoreOptions } from "./index.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
 import { flush, makeKeyspace, peek, put } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 const MIB = 1 << 20;
-const LARGE = "x".repeat(HEAD_VALUE_BYTES_MAX + 1);
-const SMALL = "y".repeat(HEAD_VALUE_BYTES_MAX);
+const LARGE = "x".repeat(SMALL_VALUE_BYTES_MAX + 1);
+const SMALL = "y".repeat(SMALL_VALUE_BYTES_MAX);
 
-const need = (key: string, more: Partial<RowNeed> = {}): RowNeed => ({ slot: slotOf(key), key, ...more });
+const need = (key: string, more: Partial<RowToFetch> = {}): RowToFetch => ({ slot: slotOf(key), key, ...more });
 const head = (keyspace: Keyspace, key: string): number | null | undefined => {
   const found = keyspace.metadata(slotOf(key), latin1Bytes(key));
   return found === null || found === undefined ? found : found.payload.length;
@@ -34,7 +34,7 @@ class Cold {
       const payload = typeof value === "string" ? latin1Bytes(value) : value;
       keyspace.put(slotOf(key), latin1Bytes(key), { ...row(""), payload });
     }
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     flush(before);
     this.world = before.crash();
     this.world.open(options.cacheBytesMax, this.world.engine, options);
@@ -61,7 +61,7 @@ class Cold {
     };
   }
 
-  fetch(...needs: RowNeed[]): Pins {
+  fetch(...needs: RowToFetch[]): Pins {
     return this.world.get<Pins>((done) => this.keyspace.fetch(needs, done));
   }
 
@@ -160,7 +160,7 @@ describe("an engine read stops at its byte limit", () => {
     while (asked < open) ask();
     cold.world.settle();
     expect(answered).toBe(count);
-    expect(longestWait).toBeLessThan(open + 2 * FETCH_KEYS_PER_BATCH_MAX);
+    expect(longestWait).toBeLessThan(open + 2 * FETCH_KEYS_PER_READ_MAX);
   });
 
   test("and a key that has become urgent meanwhile is read although memory is short", () => {
@@ -178,14 +178,14 @@ describe("an engine read stops at its byte limit", () => {
 test("small rows are read many at a time", () => {
   const cold = new Cold(many(200, "1"));
   cold.fetch(...Object.keys(many(200, "")).map((key) => need(key))).release();
-  expect(cold.reads.map(({ keys }) => keys)).toEqual([FETCH_KEYS_PER_BATCH_MAX, 200 - FETCH_KEYS_PER_BATCH_MAX]);
+  expect(cold.reads.map(({ keys }) => keys)).toEqual([FETCH_KEYS_PER_READ_MAX, 200 - FETCH_KEYS_PER_READ_MAX]);
 });
 
 describe("a background fetch", () => {
   const keys = Object.keys(many(400, ""));
 
   /** The order in which fetches complete. */
-  function order(...asks: readonly (readonly [urgency: FetchUrgency, from: number, to: number])[]): string {
+  function order(...asks: readonly (readonly [urgency: FetchPriority, from: number, to: number])[]): string {
     const cold = new Cold(many(400, "1"));
     const ended: string[] = [];
     for (const [urgency, from, to] of asks) {
@@ -237,7 +237,7 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
       super(many(30, value), { cacheBytesMax: 0, fetchedBytesMax: 100_000 });
     }
 
-    ask(name: string, urgency: FetchUrgency, from: number, to: number): void {
+    ask(name: string, urgency: FetchPriority, from: number, to: number): void {
       const needs = Object.keys(many(30, ""))
         .slice(from, to)
         .map((key) => need(key));

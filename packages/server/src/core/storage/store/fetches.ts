@@ -1,22 +1,22 @@
-import { assert, hashSlotOf, latin1, mapKeyOf, mark, type Slot } from "../../base/index.ts";
+import { assert, coverageProbe, hashSlotOf, latin1, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
-import { fillStoredKey, KEY_PREFIX_BYTES, type RowCodec } from "./layout.ts";
+import { fillStoredKey, KEY_HEADER_BYTES, type RowCodec } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { Block } from "./rows/arena.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import { ABSENT, type Rows } from "./rows/rows.ts";
-import type { FetchBudget, FetchUrgency, Pins, RowNeed, RowWait } from "./types.ts";
+import { ABSENT, type MemoryRows } from "./rows/rows.ts";
+import type { BlockingReadPolicy, FetchBudget, FetchPriority, Pins, RowToFetch } from "./types.ts";
 
 /**
  * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
  * iteration.
  */
-export const FETCH_KEYS_PER_BATCH_MAX = 128;
+export const FETCH_KEYS_PER_READ_MAX = 128;
 /** The maximum number of engine reads in flight for fetches. */
-const FETCH_BATCHES_INFLIGHT_MAX = 2;
+const FETCH_READS_IN_FLIGHT_MAX = 2;
 
 /** The parts of a keyspace that a fetch needs. */
 interface FetchSource {
@@ -47,7 +47,7 @@ class Fetch implements Pins {
   release(): void {
     assert(!this.#released, "pins are released once");
     this.#released = true;
-    this.#fetches.released(this.blocks);
+    this.#fetches.unpin(this.blocks);
   }
 }
 
@@ -65,7 +65,7 @@ class RowRequest {
   /** True if a fetch needs the value, and not only the head. */
   withValue = false;
   /** The highest urgency among the fetches. The request is in that queue, and may still be in less urgent ones. */
-  urgency: FetchUrgency;
+  priority: FetchPriority;
   /** True once the request was sent to the engine, or turned out to be unnecessary. */
   started = false;
 
@@ -76,7 +76,7 @@ class RowRequest {
     slot: Slot,
     key: string,
     name: string,
-    urgency: FetchUrgency,
+    priority: FetchPriority,
   ) {
     this.number = number;
     this.database = database;
@@ -84,13 +84,13 @@ class RowRequest {
     this.slot = slot;
     this.key = key;
     this.name = name;
-    this.urgency = urgency;
+    this.priority = priority;
   }
 }
 
-const URGENCIES: readonly FetchUrgency[] = ["background", "ahead", "now"];
-const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
-  URGENCIES.indexOf(one) > URGENCIES.indexOf(other);
+const PRIORITIES: readonly FetchPriority[] = ["background", "ahead", "now"];
+const isHigherPriority = (one: FetchPriority, other: FetchPriority): boolean =>
+  PRIORITIES.indexOf(one) > PRIORITIES.indexOf(other);
 
 /** A FIFO queue of row requests. */
 class RequestQueue {
@@ -150,12 +150,12 @@ export class Fetches {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
-  readonly #rows: Rows;
+  readonly #rows: MemoryRows;
   /** The present limit of the row cache. */
   cacheBytesMax: number;
   readonly #bytesOverMax: number;
   readonly #readBytes: number;
-  readonly #queues: Record<FetchUrgency, RequestQueue> = {
+  readonly #queues: Record<FetchPriority, RequestQueue> = {
     now: new RequestQueue(),
     ahead: new RequestQueue(),
     background: new RequestQueue(),
@@ -166,7 +166,7 @@ export class Fetches {
   #ready: Fetch[] = [];
   /** The engine reads in flight, oldest first. */
   #reads: EngineRead[] = [];
-  #fetches = 0;
+  #fetchCount = 0;
   #requestCount = 0;
   /** The number of pins that fetches hold on arena blocks. */
   pinnedBlocks = 0;
@@ -176,7 +176,7 @@ export class Fetches {
     env: Env,
     engine: Engine,
     codec: RowCodec,
-    rows: Rows,
+    rows: MemoryRows,
     limits: { readonly cacheBytesMax: number; readonly bytesOverMax: number; readonly readBytes: number },
   ) {
     this.#env = env;
@@ -190,13 +190,13 @@ export class Fetches {
 
   add(
     keyspace: FetchSource,
-    needs: readonly RowNeed[],
+    needs: readonly RowToFetch[],
     done: (pins: Pins) => void,
-    urgency: FetchUrgency,
+    priority: FetchPriority,
     budget?: FetchBudget,
   ): void {
-    this.#fetches += 1;
-    const fetch = new Fetch(this, this.#fetches, keyspace.lifecycle, done);
+    this.#fetchCount += 1;
+    const fetch = new Fetch(this, this.#fetchCount, keyspace.lifecycle, done);
     fetch.budget = budget;
     for (const need of needs) {
       const database = keyspace.databases.forRead(need.slot);
@@ -205,7 +205,7 @@ export class Fetches {
       const slot = hashSlotOf(need.slot);
       const local = slot === need.slot ? need : { ...need, slot };
       if (!this.#pinIfCached(fetch, keyIndexFor(database, local), local))
-        this.#request(fetch, database, local, urgency);
+        this.#request(fetch, database, local, priority);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
     this.#env.requestIteration();
@@ -216,16 +216,22 @@ export class Fetches {
    * then fetches the row, which reports the corruption between commands. No flush or eviction can happen during the
    * read.
    */
-  loadNow(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean, wait: RowWait): boolean {
+  loadBlocking(
+    keyIndex: KeyIndex,
+    slot: Slot,
+    name: Uint8Array,
+    withValue: boolean,
+    wait: BlockingReadPolicy,
+  ): boolean {
     if (!wait.mayWait()) return false;
-    const key = new Uint8Array(KEY_PREFIX_BYTES + name.length);
+    const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
     fillStoredKey(key, 0, keyIndex, slot, latin1(name));
     const value = this.#engine.getNow(key, () => wait.mayWait());
     if (value === "unread") return false;
     const row = value === "absent" ? null : this.#codec.readRow(key, value);
     if (row === undefined) return false;
     this.misses += 1;
-    this.#rows.key.read(name);
+    this.#rows.currentKey.set(name);
     this.#rows.load(keyIndex, slot, row, withValue);
     return true;
   }
@@ -234,10 +240,10 @@ export class Fetches {
   #pinIfCached(
     fetch: Fetch,
     keyIndex: KeyIndex,
-    { slot, key, metadataOnly }: Pick<RowNeed, "slot" | "key" | "metadataOnly">,
+    { slot, key, metadataOnly }: Pick<RowToFetch, "slot" | "key" | "metadataOnly">,
   ): boolean {
     const rows = this.#rows;
-    rows.key.readText(key);
+    rows.currentKey.setText(key);
     const address = rows.find(keyIndex, slot);
     if (address === ABSENT) return true;
     if (address < 0 || (metadataOnly !== true && rows.row(address) === undefined)) return false;
@@ -246,7 +252,7 @@ export class Fetches {
     return true;
   }
 
-  #request(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
+  #request(fetch: Fetch, database: MemoryDatabase, need: RowToFetch, priority: FetchPriority): void {
     const { slot, key, metadataOnly } = need;
     const keyIndex = keyIndexFor(database, need);
     let requests = this.#requests.get(keyIndex);
@@ -259,20 +265,20 @@ export class Fetches {
     // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
     if (request === undefined || (request.started && metadataOnly !== true && !request.withValue)) {
       this.#requestCount += 1;
-      request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, urgency);
+      request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, priority);
       requests.set(name, request);
-      this.#queues[urgency].push(request);
-    } else if (isMoreUrgent(urgency, request.urgency)) {
+      this.#queues[priority].push(request);
+    } else if (isHigherPriority(priority, request.priority)) {
       // Raise the urgency of a started request too, because it may be put back into the queue.
-      request.urgency = urgency;
-      if (!request.started) this.#queues[urgency].push(request);
+      request.priority = priority;
+      if (!request.started) this.#queues[priority].push(request);
     }
     if (metadataOnly !== true) request.withValue = true;
     request.fetches.push(fetch);
     fetch.waiting += 1;
   }
 
-  released(blocks: readonly Block[]): void {
+  unpin(blocks: readonly Block[]): void {
     for (const block of blocks) this.#rows.unpin(block);
     this.pinnedBlocks -= blocks.length;
     const { now, ahead, background } = this.#queues;
@@ -283,24 +289,24 @@ export class Fetches {
   /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
   runIteration(evicting: boolean): void {
     const overLimit = this.#rows.arena.cacheBytes > this.cacheBytesMax + this.#bytesOverMax;
-    if (overLimit) mark("store: fetches wait for memory");
-    const readsMax = overLimit ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
+    if (overLimit) coverageProbe("store: fetches wait for memory");
+    const readsMax = overLimit ? 1 : FETCH_READS_IN_FLIGHT_MAX;
     while (this.#reads.length < readsMax && !(overLimit && evicting)) {
-      const requests = this.#next(overLimit);
+      const requests = this.#takeRequests(overLimit);
       if (requests.length === 0) break;
-      this.#start(requests);
+      this.#startEngineRead(requests);
     }
     const ready = this.#ready;
     if (ready.length === 0) return;
     this.#ready = [];
-    for (const fetch of ready) notify(fetch);
+    for (const fetch of ready) completeFetch(fetch);
   }
 
   /** Takes the requests for the next engine read. With `oneFetch`, it takes only those of the oldest urgent fetch. */
-  #next(oneFetch: boolean): RowRequest[] {
+  #takeRequests(oneFetch: boolean): RowRequest[] {
     const requests: RowRequest[] = [];
-    while (requests.length < FETCH_KEYS_PER_BATCH_MAX) {
-      const queue = this.#queue(oneFetch, requests.length);
+    while (requests.length < FETCH_KEYS_PER_READ_MAX) {
+      const queue = this.#chooseQueue(oneFetch, requests.length);
       const request = queue.first;
       if (request === undefined) break;
       if (!request.started && oneFetch && requests.length > 0 && request.fetches[0] !== requests[0]?.fetches[0]) break;
@@ -318,7 +324,7 @@ export class Fetches {
    * Chooses the queue to take from. Prefetches normally go first, because a stalled entry delays all later entries,
    * while a stalled read delays only itself.
    */
-  #queue(oneFetch: boolean, requests: number): RequestQueue {
+  #chooseQueue(oneFetch: boolean, requests: number): RequestQueue {
     const { now, ahead, background } = this.#queues;
     if (oneFetch) return now;
     if (ahead.length > 0) return ahead;
@@ -328,15 +334,15 @@ export class Fetches {
 
   #isCached({ keyIndex, slot, key, withValue }: RowRequest): boolean {
     const rows = this.#rows;
-    rows.key.readText(key);
+    rows.currentKey.setText(key);
     const address = rows.find(keyIndex, slot);
     return address === ABSENT || (address > 0 && (!withValue || rows.row(address) !== undefined));
   }
 
-  #start(requests: readonly RowRequest[]): void {
+  #startEngineRead(requests: readonly RowRequest[]): void {
     const read: EngineRead = { flushNumber: this.#rows.arena.beginEngineRead() };
     this.#reads.push(read);
-    const keys = primaryKeys(requests);
+    const keys = engineKeysOf(requests);
     const take = (values: readonly (Uint8Array | null | undefined)[], damage?: string): void => {
       const complete: Fetch[] = [];
       this.misses += values.length;
@@ -348,7 +354,7 @@ export class Fetches {
       this.#reads = this.#reads.filter((other) => other !== read);
       this.#rows.arena.endEngineRead(this.#reads[0]?.flushNumber);
       complete.sort((one, other) => one.number - other.number);
-      for (const fetch of complete) notify(fetch);
+      for (const fetch of complete) completeFetch(fetch);
       // The next read can start, and this read may have filled the cache beyond its limit.
       this.#env.requestIteration();
     };
@@ -357,10 +363,10 @@ export class Fetches {
 
   /** Puts back the requests that an engine read skipped because it had reached its byte limit. */
   #requeue(requests: readonly RowRequest[]): void {
-    mark("store: engine read reaches its byte limit");
+    coverageProbe("store: engine read reaches its byte limit");
     for (const request of requests) request.started = false;
-    for (const urgency of URGENCIES)
-      this.#queues[urgency].putBack(requests.filter((request) => request.urgency === urgency));
+    for (const priority of PRIORITIES)
+      this.#queues[priority].putBack(requests.filter((request) => request.priority === priority));
   }
 
   /** Finishes a request whose row, or absence, is now in memory, and pins the row for every waiting fetch. */
@@ -382,38 +388,39 @@ export class Fetches {
     for (const { budget } of request.fetches) if (budget !== undefined) budget.bytesLeft -= value?.length ?? 0;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.id})`;
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.prefix})`;
       // All fetches that wait for one row belong to the same keyspace.
       const { lifecycle } = request.fetches[0] as Fetch;
       return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));
     }
-    this.#rows.key.readText(request.key);
+    this.#rows.currentKey.setText(request.key);
     // If the row changed during the read, the row in memory is newer than the engine's.
-    if (!this.#rows.load(keyIndex, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
+    if (!this.#rows.load(keyIndex, slot, row ?? null, withValue))
+      coverageProbe("store: row changed while it was fetched");
   }
 }
 
 const hasUsedBudget = ({ budget }: Fetch): boolean => budget !== undefined && budget.bytesLeft <= 0;
 
-const keyIndexFor = (database: MemoryDatabase, { isPage }: RowNeed): KeyIndex =>
+const keyIndexFor = (database: MemoryDatabase, { isPage }: RowToFetch): KeyIndex =>
   isPage === true ? database.pageIndex : database.keyIndex;
 
 /** Completes a fetch. The caller of a fetch on a corrupt keyspace is never called back, so release its pins here. */
-function notify(fetch: Fetch): void {
+function completeFetch(fetch: Fetch): void {
   if (fetch.lifecycle.state === "corrupt") fetch.release();
   else fetch.done(fetch);
 }
 
 /** Builds the engine keys of the requests in one buffer, because every cache miss takes this path. */
-function primaryKeys(requests: readonly RowRequest[]): Uint8Array[] {
+function engineKeysOf(requests: readonly RowRequest[]): Uint8Array[] {
   let bytes = 0;
-  for (const { key } of requests) bytes += KEY_PREFIX_BYTES + key.length;
+  for (const { key } of requests) bytes += KEY_HEADER_BYTES + key.length;
   const memory = new Uint8Array(bytes);
   let at = 0;
   return requests.map(({ keyIndex, slot, key }) => {
     fillStoredKey(memory, at, keyIndex, slot, key);
     const start = at;
-    at += KEY_PREFIX_BYTES + key.length;
+    at += KEY_HEADER_BYTES + key.length;
     return memory.subarray(start, at);
   });
 }

@@ -1,4 +1,4 @@
-import { FLUSH_APPLIED_MS, FLUSH_EXPIRED_AGE_MS, FLUSH_REPORTED_AGE_MS } from "../../base/index.ts";
+import { FLUSH_APPLIED_MS, FLUSH_EXPIRED_AGE_MS, FLUSH_EXPIRY_EVENTS_AGE_MS } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { needsFlush } from "./freeze.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
@@ -21,7 +21,7 @@ export class FlushSchedule {
 
   /** Returns true if the caller must start a flush. */
   tick(keyspaces: readonly MemoryKeyspace[]): boolean {
-    const expiredAgeMs = this.isExpiryAwaited ? FLUSH_REPORTED_AGE_MS : FLUSH_EXPIRED_AGE_MS;
+    const expiredAgeMs = this.isExpiryAwaited ? FLUSH_EXPIRY_EVENTS_AGE_MS : FLUSH_EXPIRED_AGE_MS;
     this.isExpiryAwaited = false;
     if (!keyspaces.some(needsFlush)) {
       this.#changedSinceMs = undefined;
@@ -48,4 +48,4 @@ export class FlushSchedule {
 
 /** The old rows of a cleared database are deleted only after a flush has recorded its new id. */
 const wasCleared = ({ databases }: MemoryKeyspace): boolean =>
-  databases.all.some(({ id, durableId }) => id !== durableId);
+  databases.all.some(({ prefix, durablePrefix }) => prefix !== durablePrefix);

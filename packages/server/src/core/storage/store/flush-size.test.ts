@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import { FLUSH_BYTES, keyspaceId } from "../../base/index.ts";
+import { FLUSH_BYTES, prefixId } from "../../base/index.ts";
 import { FLUSH_ROWS, FLUSH_ROWS_REWRITTEN, isFlushSize } from "./flush-size.ts";
-import { Rows } from "./rows/rows.ts";
+import { MemoryRows } from "./rows/rows.ts";
 import { RowKind } from "./types.ts";
 
 test("the row count triggers a flush: later if rows are overwritten often, and sooner if they are large", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30 });
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30 });
+  const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const keysUntilFlush = (times: number, bytes: number): number => {
     const row = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(bytes) };
     let keys = 0;
     for (; !isFlushSize(rows.arena, FLUSH_BYTES); keys += 1) {
-      rows.key.readText(`${keys}`);
+      rows.currentKey.setText(`${keys}`);
       for (let time = 0; time < times; time += 1) rows.put(keyIndex, keys % 100, row);
       if (keys % 1_000 === 0) rows.evict(2_000, 2 ** 30);
     }

@@ -3,7 +3,7 @@ import {
   FLUSH_AGE_MS,
   FLUSH_APPLIED_MS,
   FLUSH_EXPIRED_AGE_MS,
-  FLUSH_REPORTED_AGE_MS,
+  FLUSH_EXPIRY_EVENTS_AGE_MS,
   index,
   latin1,
   latin1Bytes,
@@ -38,7 +38,7 @@ describe("flushing", () => {
     keyspace.setOwner(owner);
     const expiresAtMs = world.nowMs + 2 * FLUSH_EXPIRED_AGE_MS;
     keyspace.put(slotOf("a"), latin1Bytes("a"), row("1", 1, expiresAtMs));
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     world.elapse(2 * FLUSH_EXPIRED_AGE_MS - 100);
     expect(owner.durable).toEqual([]);
     world.elapse(200);
@@ -53,15 +53,15 @@ describe("flushing", () => {
     expect(owner.durable).toEqual([1]);
   });
 
-  test("expired keys of which clients wait to hear are flushed after FLUSH_REPORTED_AGE_MS", () => {
+  test("expired keys of which clients wait to hear are flushed after FLUSH_EXPIRY_EVENTS_AGE_MS", () => {
     const world = new World();
     const owner = new Owner();
     const keyspace = makeKeyspace(world);
     keyspace.setOwner(owner);
     keyspace.put(slotOf("a"), latin1Bytes("a"), row("1", 1, world.nowMs + 1));
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     for (const durable of [[], [1]]) {
-      world.elapse(0.6 * FLUSH_REPORTED_AGE_MS);
+      world.elapse(0.6 * FLUSH_EXPIRY_EVENTS_AGE_MS);
       world.store?.flushExpiredSoon();
       world.store?.tick();
       world.settle();
@@ -75,10 +75,10 @@ describe("flushing", () => {
     const keyspace = makeKeyspace(world);
     keyspace.setOwner(owner);
     put(keyspace, 1, { a: "1" });
-    world.store?.appliedFor(FLUSH_APPLIED_MS - 1);
+    world.store?.addApplyTime(FLUSH_APPLIED_MS - 1);
     world.elapse(100);
     expect(owner.durable).toEqual([]);
-    world.store?.appliedFor(1);
+    world.store?.addApplyTime(1);
     world.elapse(100);
     expect(owner.durable).toEqual([1]);
     put(keyspace, 2, { a: "2" });

@@ -1,10 +1,10 @@
-import { ByteWriter, type KeyspaceId, type Slot } from "../../base/index.ts";
+import { ByteWriter, type PrefixId, type Slot } from "../../base/index.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
-import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
+import { NO_SLOT, RowClass, type RowCodec } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { Block } from "./rows/arena.ts";
-import { At, DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn } from "./rows/row-layout.ts";
-import type { Frozen, Rows, StaleExpiry } from "./rows/rows.ts";
+import { DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn, Word } from "./rows/row-layout.ts";
+import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/rows.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
@@ -17,7 +17,7 @@ export interface Generations {
   /** Writes the record of the new id, and marks the previous id as garbage. */
   put(batch: BatchWriter, frozen: FrozenDatabase): void;
   /** Called when the record that marks this id as garbage is durable. */
-  replaced(keyspace: KeyspaceId): void;
+  replaced(prefix: PrefixId): void;
 }
 
 /**
@@ -30,27 +30,32 @@ export interface Generations {
  */
 export class FlushJob implements WriteJob {
   readonly #codec: RowCodec;
-  readonly #memory: Rows;
+  readonly #memory: MemoryRows;
   readonly #keyspaces: () => Iterable<MemoryKeyspace>;
   readonly #generations: Generations;
   /** True after the freeze. Later changes belong to the next flush. */
   started = false;
   /** These are called when everything that was applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
-  #frozen: Frozen = { blocks: [], staleExpiries: [] };
-  #system: FrozenDatabase[] = [];
+  #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
+  #databases: FrozenDatabase[] = [];
   /** The number of rows written so far. */
   rows = 0;
   /** The position at which `fill` resumes in the next event-loop iteration. */
   #nextStaleExpiry = 0;
   #nextBlock = 0;
   #nextWord = FIRST_WORD;
-  #nextKeyspace = 0;
-  #nextSystem = 0;
+  #nextDatabase = 0;
+  #nextSystemRow = 0;
   /** Iterates over the field expiries of the current database, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
-  constructor(codec: RowCodec, memory: Rows, keyspaces: () => Iterable<MemoryKeyspace>, generations: Generations) {
+  constructor(
+    codec: RowCodec,
+    memory: MemoryRows,
+    keyspaces: () => Iterable<MemoryKeyspace>,
+    generations: Generations,
+  ) {
     this.#codec = codec;
     this.#memory = memory;
     this.#keyspaces = keyspaces;
@@ -62,27 +67,27 @@ export class FlushJob implements WriteJob {
     for (const keyspace of this.#keyspaces()) {
       if (!needsFlush(keyspace)) continue;
       keyspace.lifecycle.owner?.onFreeze();
-      this.#system.push(...freeze(keyspace, "changed"));
+      this.#databases.push(...freeze(keyspace, "changed"));
     }
-    if (this.#system.length === 0) {
+    if (this.#databases.length === 0) {
       this.#notifyWaiters();
       return false;
     }
-    this.#frozen = this.#memory.freeze();
+    this.#frozenRows = this.#memory.freeze();
     return true;
   }
 
   fill(batch: BatchWriter): boolean {
-    return this.#fillRows(batch) && this.#fillSystem(batch);
+    return this.#fillRows(batch) && this.#fillDatabases(batch);
   }
 
   #fillRows(batch: BatchWriter): boolean {
-    const { blocks, staleExpiries } = this.#frozen;
+    const { blocks, staleExpiries } = this.#frozenRows;
     // Delete the outdated rows of the expiry index first, because the next loop may write the same index row again.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
-      this.#codec.buildExpiryKey(keyIndex.keyspaceId, slot, key, expiresAtMs);
+      this.#codec.buildExpiryKey(keyIndex.prefixId, slot, key, expiresAtMs);
       batch.delete(this.#codec.key);
     }
     for (; this.#nextBlock < blocks.length; this.#nextBlock += 1) {
@@ -105,37 +110,37 @@ export class FlushJob implements WriteJob {
     const { words } = block;
     const keyIndex = this.#memory.keyIndexOf(block, at);
     this.rows += 1;
-    codec.buildStored(keyIndex, block, at);
-    if (kindIn(words[at + At.flags] as number) === DELETED) return batch.delete(codec.key);
+    codec.buildFromArena(keyIndex, block, at);
+    if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
     const expiresAtMs = expiryAt(words, at);
-    if (expiresAtMs === 0 || ((words[at + At.flags] as number) & Flag.indexed) !== 0) return;
+    if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.indexed) !== 0) return;
     codec.buildExpiry(
-      keyIndex.keyspaceId,
-      slotIn(words[at + At.flags] as number) as Slot,
+      keyIndex.prefixId,
+      slotIn(words[at + Word.flags] as number) as Slot,
       keyAt(block, at),
       expiresAtMs,
     );
     batch.put(codec.key, codec.value);
   }
 
-  #fillSystem(batch: BatchWriter): boolean {
-    for (; this.#nextKeyspace < this.#system.length; this.#nextKeyspace += 1) {
-      const frozen = this.#system[this.#nextKeyspace] as FrozenDatabase;
-      for (; this.#nextSystem < frozen.systemRows.length; this.#nextSystem += 1) {
+  #fillDatabases(batch: BatchWriter): boolean {
+    for (; this.#nextDatabase < this.#databases.length; this.#nextDatabase += 1) {
+      const frozen = this.#databases[this.#nextDatabase] as FrozenDatabase;
+      for (; this.#nextSystemRow < frozen.systemRows.length; this.#nextSystemRow += 1) {
         if (batch.full) return false;
-        const [name, bytes] = frozen.systemRows[this.#nextSystem] as (typeof frozen.systemRows)[number];
-        putSystemRow(this.#codec, batch, frozen.id, name, bytes);
+        const [name, bytes] = frozen.systemRows[this.#nextSystemRow] as (typeof frozen.systemRows)[number];
+        putSystemRow(this.#codec, batch, frozen.prefix, name, bytes);
       }
       if (!this.#fillFieldExpiries(batch, frozen)) return false;
       putAppliedRow(this.#codec, batch, frozen);
-      if (frozen.replaces !== undefined || frozen.isNew) this.#generations.put(batch, frozen);
-      this.#nextSystem = 0;
+      if (frozen.oldPrefix !== undefined || frozen.isNew) this.#generations.put(batch, frozen);
+      this.#nextSystemRow = 0;
     }
     return true;
   }
 
-  #fillFieldExpiries(batch: BatchWriter, { id, fieldExpiries }: FrozenDatabase): boolean {
+  #fillFieldExpiries(batch: BatchWriter, { prefix, fieldExpiries }: FrozenDatabase): boolean {
     this.#fieldExpiries ??= fieldExpiries.entries();
     while (!batch.full) {
       const next = this.#fieldExpiries.next();
@@ -146,11 +151,11 @@ export class FlushJob implements WriteJob {
       const [key, { slot, writtenMs, expiresAtMs }] = next.value;
       if (writtenMs === expiresAtMs) continue;
       if (writtenMs !== 0) {
-        this.#codec.buildExpiryKey(id, slot, key, writtenMs, RowClass.fieldExpiry);
+        this.#codec.buildExpiryKey(prefix, slot, key, writtenMs, RowClass.fieldExpiry);
         batch.delete(this.#codec.key);
       }
       if (expiresAtMs !== 0) {
-        this.#codec.buildExpiry(id, slot, key, expiresAtMs, RowClass.fieldExpiry);
+        this.#codec.buildExpiry(prefix, slot, key, expiresAtMs, RowClass.fieldExpiry);
         batch.put(this.#codec.key, this.#codec.value);
       }
     }
@@ -159,10 +164,10 @@ export class FlushJob implements WriteJob {
 
   written(log: number): void {
     this.#memory.flushed();
-    for (const { keyspace, database, id, replaces, applied } of this.#system) {
-      if (replaces !== undefined) {
-        database.durableId = id;
-        this.#generations.replaced(replaces);
+    for (const { keyspace, database, prefix, oldPrefix, applied } of this.#databases) {
+      if (oldPrefix !== undefined) {
+        database.durablePrefix = prefix;
+        this.#generations.replaced(oldPrefix);
       }
       if (applied === undefined || keyspace.lifecycle.state === "dropped") continue;
       keyspace.flushState.written(applied, log);
@@ -178,30 +183,30 @@ export class FlushJob implements WriteJob {
 
 /** Writes all system rows and the applied index at once. Use this only where the system rows are few. */
 export function putFrozenSystem(codec: RowCodec, batch: BatchWriter, frozen: FrozenDatabase): void {
-  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, batch, frozen.id, name, bytes);
+  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, batch, frozen.prefix, name, bytes);
   putAppliedRow(codec, batch, frozen);
 }
 
 function putSystemRow(
   codec: RowCodec,
   batch: BatchWriter,
-  keyspace: KeyspaceId,
+  prefix: PrefixId,
   name: string,
   bytes: Uint8Array | undefined,
 ): void {
   if (bytes === undefined) {
-    codec.buildKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
+    codec.buildKey(prefix, NO_SLOT, RowClass.system, name);
     batch.delete(codec.key);
   } else {
-    codec.buildPlain(keyspace, RowClass.system, name, bytes);
+    codec.buildSlotless(prefix, RowClass.system, name, bytes);
     batch.put(codec.key, codec.value);
   }
 }
 
-function putAppliedRow(codec: RowCodec, batch: BatchWriter, { id, applied }: FrozenDatabase): void {
+function putAppliedRow(codec: RowCodec, batch: BatchWriter, { prefix, applied }: FrozenDatabase): void {
   if (applied === undefined) return;
   const bytes = new ByteWriter(8);
   bytes.u64(applied);
-  codec.buildPlain(id, RowClass.applied, "", bytes.view());
+  codec.buildSlotless(prefix, RowClass.applied, "", bytes.view());
   batch.put(codec.key, codec.value);
 }

@@ -2,12 +2,12 @@ import { readFileSync } from "node:fs";
 import { inflateRawSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes, groupId, index, keyspaceId, latin1, latin1Bytes, replicaId, slot } from "../../base/index.ts";
-import type { Keyspace, Stage } from "./index.ts";
+import { compareBytes, groupId, index, latin1, latin1Bytes, prefixId, replicaId, slot } from "../../base/index.ts";
+import type { IncomingSnapshot, Keyspace } from "./index.ts";
 import { RowClass, RowCodec, rowKey } from "./layout.ts";
 import type { Block } from "./rows/arena.ts";
 import { FIRST_WORD } from "./rows/row-layout.ts";
-import { Rows } from "./rows/rows.ts";
+import { MemoryRows } from "./rows/rows.ts";
 import { chunksOf, fatalOf, flush, read } from "./testing/steps.ts";
 import { row, World } from "./testing/world.ts";
 
@@ -33,7 +33,7 @@ function example(): { world: World; keyspace: Keyspace } {
   const keyspace = world.get<Keyspace>((done) => store.createKeyspace(groupId(7), replicaId(70), system, done));
   keyspace.put(slot(0), latin1Bytes("a"), row("one", 9));
   keyspace.put(slot(16_383), latin1Bytes("\xff\x00"), row("", 2 ** 40, 1_900_000_000_000));
-  keyspace.applied(index(12));
+  keyspace.setAppliedIndex(index(12));
   flush(world);
   return { world, keyspace };
 }
@@ -53,7 +53,7 @@ test("a store written earlier is read", () => {
   );
   const world = new World(undefined, { rows });
   const [keyspace] = world.open().keyspaces as [Keyspace];
-  expect([keyspace.id, keyspace.group, keyspace.replica, keyspace.appliedIndex]).toEqual([1, 7, 70, 12]);
+  expect([keyspace.prefix, keyspace.group, keyspace.replica, keyspace.appliedIndex]).toEqual([1, 7, 70, 12]);
   expect(latin1(keyspace.system("conf") as Uint8Array)).toBe("abc");
   const pins = world.get<{ release(): void }>((done) =>
     keyspace.fetch(
@@ -74,7 +74,7 @@ test("another format is refused, even if none of its other rows can be decoded",
   const [key] = format.split(" ") as [string];
   const world = new World();
   const codec = new RowCodec(world.env);
-  codec.buildPlain(keyspaceId(0), RowClass.format, "", Uint8Array.of(2, 0, 0, 0));
+  codec.buildSlotless(prefixId(0), RowClass.format, "", Uint8Array.of(2, 0, 0, 0));
   const rows = new Map([
     [latin1(unhex(key)), codec.value.slice()],
     [latin1(unhex(`${key}7777`)), latin1Bytes("a row of a later format")],
@@ -98,7 +98,7 @@ test("a snapshot made earlier is received", () => {
   const world = new World();
   const store = world.open();
   const old = world.get<Keyspace>((done) => store.createKeyspace(groupId(7), replicaId(71), new Map(), done));
-  const stage = world.get<Stage>((done) => store.stage(old, "snapshot", done));
+  const stage = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(old, "snapshot", done));
   const [rows, , totals] = golden("snapshot.hex") as [string, string, string];
   for (const chunk of [rows, totals]) {
     expect(world.get<boolean>((done) => stage.add(unhex(chunk), done))).toBe(true);
@@ -125,7 +125,7 @@ test("engine keys sort by keyspace, slot, class and then the bytes of the key", 
   };
   fc.assert(
     fc.property(part, part, (a, b) => {
-      const [left, right] = [a, b].map((x) => rowKey(keyspaceId(x.keyspace), slot(x.slot), x.rowClass, x.key)) as [
+      const [left, right] = [a, b].map((x) => rowKey(prefixId(x.keyspace), slot(x.slot), x.rowClass, x.key)) as [
         Uint8Array,
         Uint8Array,
       ];
@@ -148,10 +148,15 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
   const keys = fc.uint8Array({ maxLength: 40 }).map((bytes) => latin1(bytes));
   fc.assert(
     fc.property(keys, rows, fc.nat(), fc.boolean(), (key, fields, at, inKey) => {
-      const memory = new Rows({ seeds: [1, 2], headValueBytesMax: 1_000, keyIndexBytesMax: 1_000, blockWords: 1_024 });
-      memory.key.readText(key);
-      memory.put(memory.addKeyIndex(keyspaceId(3), true), 77, { kind: 1, ...fields });
-      codec.buildStored({ keyspaceId: keyspaceId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
+      const memory = new MemoryRows({
+        seeds: [1, 2],
+        smallValueBytesMax: 1_000,
+        keyIndexBytesMax: 1_000,
+        blockWords: 1_024,
+      });
+      memory.currentKey.setText(key);
+      memory.put(memory.addKeyIndex(prefixId(3), true), 77, { kind: 1, ...fields });
+      codec.buildFromArena({ prefixId: prefixId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
       const [keyBytes, value] = [codec.key.slice(), codec.value.slice()];
       expect(codec.readRow(keyBytes, value)).toEqual({ kind: 1, ...fields });
       // The checksum does not cover the keyspace id, because other nodes use other ids.

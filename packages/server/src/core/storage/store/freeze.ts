@@ -1,13 +1,13 @@
 import type { Index } from "../../base/index.ts";
-import { KeyspaceStatus } from "./keyspace-records.ts";
-import type { FrozenGeneration } from "./memory-database.ts";
+import { PrefixStatus } from "./keyspace-records.ts";
+import type { FrozenPrefix } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { SystemRowChange } from "./system-rows.ts";
 
 /** Everything that a flush writes for one database, except its rows. */
-export interface FrozenDatabase extends FrozenGeneration {
+export interface FrozenDatabase extends FrozenPrefix {
   readonly keyspace: MemoryKeyspace;
-  readonly status: KeyspaceStatus;
+  readonly status: PrefixStatus;
   /** The applied index and the system rows are stored with database 0. Other databases have neither. */
   readonly applied: Index | undefined;
   readonly systemRows: readonly SystemRowChange[];
@@ -24,13 +24,13 @@ export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace
 export function freeze(keyspace: MemoryKeyspace, which: "all" | "changed"): FrozenDatabase[] {
   const { databases } = keyspace;
   const applied = keyspace.flushState.freeze();
-  const status = keyspace.corruption === undefined ? KeyspaceStatus.live : KeyspaceStatus.corrupt;
+  const status = keyspace.corruption === undefined ? PrefixStatus.live : PrefixStatus.corrupt;
   const frozen: FrozenDatabase[] = [
     { ...databases.zero.freeze(), keyspace, status, applied, systemRows: keyspace.systemRows.freeze() },
   ];
   for (const database of databases.all) {
     if (database === databases.zero || (which === "changed" && !database.changed)) continue;
-    frozen.push({ ...database.freeze(), keyspace, status: KeyspaceStatus.live, applied: undefined, systemRows: [] });
+    frozen.push({ ...database.freeze(), keyspace, status: PrefixStatus.live, applied: undefined, systemRows: [] });
   }
   return frozen;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { groupId } from "../../base/index.ts";
-import type { Keyspace, Pins, Stage } from "./index.ts";
+import type { IncomingSnapshot, Keyspace, Pins } from "./index.ts";
 import { chunksOf, flush, makeKeyspace, peek, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
@@ -39,7 +39,7 @@ test("a snapshot does not grow the key index beyond its limit, and all of its ke
   put(from, 1, keysOf("d", 40_000));
   const world = new World();
   const store = world.open(undefined, undefined, { keyIndexBytesMax: 300_000 });
-  const stage = world.get<Stage>((done) => store.stage(makeKeyspace(world), "snapshot", done));
+  const stage = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(makeKeyspace(world), "snapshot", done));
   for (const chunk of chunksOf(source, from)) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   world.done((done) => stage.commit(done));
   expect(store.stats.keyIndexBytes).toBeLessThan(600_000);
@@ -66,7 +66,7 @@ test("the key index scan does not start before its delay", () => {
   put(makeKeyspace(before), 1, keysOf("d", 100));
   flush(before);
   const world = before.crash();
-  const [keyspace] = world.open(1, world.engine, { scanAfterMs: 5_000 }).keyspaces as [Keyspace];
+  const [keyspace] = world.open(1, world.engine, { keyIndexLoadAfterMs: 5_000 }).keyspaces as [Keyspace];
   world.elapse(4_000);
   expect(peek(keyspace, "d")).toBe(undefined);
   world.elapse(2_000);

@@ -1,14 +1,14 @@
-import { KEY_PAGE_BYTES, latin1, mark, type Slot } from "../../base/index.ts";
+import { coverageProbe, latin1, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, PAGE_SLOTS, RowClass, type RowCodec, rowKey } from "./layout.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
+import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
-import { At, compareKeyAt, DELETED, expiryAt, keyAt, keyBytesAt, kindIn, slotIn } from "./rows/row-layout.ts";
-import type { Rows } from "./rows/rows.ts";
-import type { FoundKey, KeyCursor, KeyPage, KeyRange } from "./types.ts";
+import { compareKeyAt, DELETED, expiryAt, keyAt, keyBytesAt, kindIn, slotIn, Word } from "./rows/row-layout.ts";
+import type { MemoryRows } from "./rows/rows.ts";
+import type { KeyCursor, KeyRange, ScannedKey, ScannedKeys } from "./types.ts";
 
 /** Comparing a byte of a key and converting it to text costs about as much as copying this many bytes. */
 const KEY_BYTE_WORK = 16;
@@ -26,11 +26,11 @@ interface UnflushedRow {
   readonly expiresAtMs: number | undefined;
 }
 
-interface PageRequest {
+interface ScanRequest {
   readonly lifecycle: Lifecycle;
   readonly database: MemoryDatabase;
   readonly range: KeyRange;
-  readonly done: (page: KeyPage | undefined) => void;
+  readonly done: (page: ScannedKeys | undefined) => void;
 }
 
 /**
@@ -42,29 +42,29 @@ interface PageRequest {
  *
  * A row's name is its engine key without the keyspace id, as a latin1 string, so names sort in the engine's order.
  */
-export class KeyPages {
+export class KeyScanner {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
-  readonly #memory: Rows;
-  #waiting: PageRequest[] = [];
+  readonly #rows: MemoryRows;
+  #waiting: ScanRequest[] = [];
   #reading = 0;
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, memory: Rows) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, memory: MemoryRows) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
-    this.#memory = memory;
+    this.#rows = memory;
   }
 
-  read(request: PageRequest): void {
-    if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start(request);
-    mark("store: key page read queued");
+  read(request: ScanRequest): void {
+    if (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) return this.#start(request);
+    coverageProbe("store: key page read queued");
     this.#waiting.push(request);
   }
 
-  #next(): void {
-    while (this.#reading < KEY_PAGES_AT_ONCE_MAX) {
+  #startWaiting(): void {
+    while (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) {
       const request = this.#waiting.shift();
       if (request === undefined) return;
       // A dropped keyspace has lost its unflushed rows, and the engine's rows alone are not a valid state.
@@ -73,23 +73,23 @@ export class KeyPages {
     }
   }
 
-  #start(request: PageRequest): void {
+  #start(request: ScanRequest): void {
     const { lifecycle, database, range, done } = request;
     const { after, toSlot, keysMax, withExpiries, valueBytesMax } = range;
-    const { id } = database;
+    const { prefix } = database;
     const { corruptionCount } = lifecycle;
     const [offset, rowClass] = placementOf(range);
-    const start = rowKey(id, (after.slot + offset) as Slot, rowClass, after.key ?? "");
+    const start = rowKey(prefix, (after.slot + offset) as Slot, rowClass, after.key ?? "");
     const from = after.key === undefined ? start : successor(start);
-    const end = rowKey(id, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
-    const unflushed = this.#unflushed(database, range, nameOf(from));
+    const end = rowKey(prefix, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
+    const unflushed = this.#findUnflushed(database, range, nameOf(from));
     // If the unflushed rows were truncated, the page must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
     this.#reading += 1;
     const values = withExpiries || valueBytesMax !== undefined;
-    const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? KEY_PAGE_BYTES, values };
+    const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? SCAN_STEP_BYTES, values };
     snapshot.range({ from, to, ...limits }, (result) => {
       snapshot.close();
       this.#reading -= 1;
@@ -98,17 +98,17 @@ export class KeyPages {
       if (keys === undefined) {
         // If the keyspace is still live, it was rewritten from memory without loss. Retry on the new generation.
         if (lifecycle.state === "live") this.#waiting.unshift(request);
-        return this.#next();
+        return this.#startWaiting();
       }
       const complete = result.complete && !unflushed.truncated;
       const upTo = result.complete ? last : nameOf((result.rows.at(-1) as RangeResult["rows"][number])[0]);
       done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : cursorOf(upTo) });
-      this.#next();
+      this.#startWaiting();
     });
   }
 
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
-  #unflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
+  #findUnflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
     const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
     const [offset, rowClass] = placementOf(range);
     const { keysMax, toSlot } = range;
@@ -123,14 +123,14 @@ export class KeyPages {
       last = (rows.at(-1) as UnflushedRow).name;
       endSlot = slotOf(last);
     };
-    this.#memory.eachUnflushed((owner, block, at) => {
-      const flags = block.words[at + At.flags] as number;
+    this.#rows.eachUnflushed((owner, block, at) => {
+      const flags = block.words[at + Word.flags] as number;
       const slot = slotIn(flags);
       if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
       range.meter?.add(KEY_BYTE_WORK * keyBytesAt(block.words, at));
       // Keys are compared in place, because most of them lie outside the page and they may be long.
-      if (slot === fromSlot && compareKeyAt(block, at, from, NAME_PREFIX_LENGTH) < 0) return;
-      if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_PREFIX_LENGTH) > 0) return;
+      if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
+      if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
       if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
         shorten();
@@ -141,18 +141,18 @@ export class KeyPages {
 
   /** Returns the merged keys, or undefined after reporting corruption. */
   #mergeWithUnflushed(
-    request: PageRequest,
+    request: ScanRequest,
     { rows, complete, damage }: RangeResult,
     { rows: newer }: Unflushed,
     withExpiries: boolean,
-  ): FoundKey[] | undefined {
-    const keys: FoundKey[] = [];
+  ): ScannedKey[] | undefined {
+    const keys: ScannedKey[] = [];
     let next = 0;
     const takeUpTo = (name: string | undefined): void => {
       for (; next < newer.length; next += 1) {
         const { name: own, expiresAtMs } = newer[next] as UnflushedRow;
         if (name !== undefined && own > name) return;
-        if (expiresAtMs !== undefined) keys.push(found(own, expiresAtMs));
+        if (expiresAtMs !== undefined) keys.push(scannedKeyOf(own, expiresAtMs));
       }
     };
     for (const [key, value] of rows) {
@@ -161,48 +161,48 @@ export class KeyPages {
       if (newer[next - 1]?.name === name) continue;
       const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
-      keys.push(found(name, row?.expiresAtMs ?? 0));
+      keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0));
     }
     if (damage !== undefined) return this.#reportCorruption(request, "A key range", damage);
     if (complete) takeUpTo(undefined);
     return keys;
   }
 
-  #reportCorruption({ lifecycle, database }: PageRequest, what: string, where?: string): undefined {
-    const { group, id } = database;
+  #reportCorruption({ lifecycle, database }: ScanRequest, what: string, where?: string): undefined {
+    const { group, prefix } = database;
     lifecycle.reportCorruption(
       this.#env,
-      corruptionError(`${what} of group ${group} (keyspace ${id}) cannot be used`, where),
+      corruptionError(`${what} of group ${group} (keyspace ${prefix}) cannot be used`, where),
     );
     return undefined;
   }
 }
 
-const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - KEYSPACE_PREFIX_BYTES;
+const NAME_HEADER_LENGTH = KEY_HEADER_BYTES - PREFIX_BYTES;
 
 /** What the engine's keys add to the slot, and their class. */
 const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
-  ofPages === true ? [PAGE_SLOTS, RowClass.page] : [0, RowClass.primary];
+  ofPages === true ? [PAGE_SLOT_OFFSET, RowClass.page] : [0, RowClass.primary];
 
 const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
 
-const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
+const nameOf = (key: Uint8Array): string => latin1(key.subarray(PREFIX_BYTES));
 
 /** Returns the engine key for `name` in the keyspace of the key `like`. */
 function keyOf(like: Uint8Array, name: string): Uint8Array {
-  const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + name.length);
-  key.set(like.subarray(0, KEYSPACE_PREFIX_BYTES));
-  for (let i = 0; i < name.length; i += 1) key[KEYSPACE_PREFIX_BYTES + i] = name.charCodeAt(i);
+  const key = new Uint8Array(PREFIX_BYTES + name.length);
+  key.set(like.subarray(0, PREFIX_BYTES));
+  for (let i = 0; i < name.length; i += 1) key[PREFIX_BYTES + i] = name.charCodeAt(i);
   return key;
 }
 
-const slotOf = (name: string): FoundKey["slot"] =>
-  (((name.charCodeAt(0) << 8) | name.charCodeAt(1)) % PAGE_SLOTS) as Slot;
+const slotOf = (name: string): ScannedKey["slot"] =>
+  (((name.charCodeAt(0) << 8) | name.charCodeAt(1)) % PAGE_SLOT_OFFSET) as Slot;
 
-const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
+const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_HEADER_LENGTH) });
 
-const found = (name: string, expiresAtMs: number): FoundKey => ({
+const scannedKeyOf = (name: string, expiresAtMs: number): ScannedKey => ({
   slot: slotOf(name),
-  key: name.slice(NAME_PREFIX_LENGTH),
+  key: name.slice(NAME_HEADER_LENGTH),
   expiresAtMs,
 });

@@ -1,7 +1,7 @@
-import { BatchSize, type KeyspaceId } from "../../base/index.ts";
+import { BatchSize, type PrefixId } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
-import { deleteKeyspaceRecord } from "./keyspace-records.ts";
-import { keyspaceStart, type RowCodec } from "./layout.ts";
+import { deletePrefixRecord } from "./keyspace-records.ts";
+import { prefixStart, type RowCodec } from "./layout.ts";
 import { RangeReader } from "./range-reader.ts";
 import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
@@ -21,12 +21,12 @@ export const GC_BATCH_SHORT_MS = 15;
  * and adapts the batch size to the host's load. The last batch deletes the record, so a restart continues with the
  * remaining rows.
  */
-export class KeyspaceGc {
+export class PrefixGc {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #writes: WriteQueue;
-  readonly #keyspaces: KeyspaceId[] = [];
+  readonly #prefixes: PrefixId[] = [];
   readonly #batchRows: BatchSize = new BatchSize(
     GC_ROWS_PER_BATCH_MIN,
     GC_ROWS_PER_BATCH_MAX,
@@ -44,8 +44,8 @@ export class KeyspaceGc {
     this.#writes = writes;
   }
 
-  add(keyspace: KeyspaceId): void {
-    this.#keyspaces.push(keyspace);
+  add(prefix: PrefixId): void {
+    this.#prefixes.push(prefix);
   }
 
   stop(): void {
@@ -53,29 +53,29 @@ export class KeyspaceGc {
   }
 
   tick(): void {
-    const keyspace = this.#keyspaces[0];
+    const keyspace = this.#prefixes[0];
     if (this.#busy || this.#stopped || keyspace === undefined) return;
     this.#busy = true;
     // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
     this.#reader ??= new RangeReader(this.#engine, {
-      from: keyspaceStart(keyspace),
-      to: keyspaceStart(keyspace + 1),
+      from: prefixStart(keyspace),
+      to: prefixStart(keyspace + 1),
       rowsMax: GC_ROWS_PER_READ,
       bytesMax: Number.MAX_SAFE_INTEGER,
       values: false,
     });
-    this.#gather(keyspace, this.#reader, [], this.#env.monotonicMs());
+    this.#readKeys(keyspace, this.#reader, [], this.#env.monotonicMs());
   }
 
   /** Reads keys until they fill a batch or the range ends. */
-  #gather(keyspace: KeyspaceId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
+  #readKeys(prefix: PrefixId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
     reader.next(({ rows, complete }) => {
       for (const [key] of rows) keys.push(key);
       if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
-        return this.#gather(keyspace, reader, keys, sinceMs);
+        return this.#readKeys(prefix, reader, keys, sinceMs);
       }
       // Unreadable rows cannot be listed. They stay behind under an id that is never used again.
-      const job = new GcJob(this.#codec, keys, complete ? keyspace : undefined, () =>
+      const job = new GcJob(this.#codec, keys, complete ? prefix : undefined, () =>
         this.#batchWritten(complete, sinceMs),
       );
       this.#writes.add(job);
@@ -87,7 +87,7 @@ export class KeyspaceGc {
     this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
     if (!complete) return;
     this.#reader = undefined;
-    this.#keyspaces.shift();
+    this.#prefixes.shift();
   }
 }
 
@@ -95,14 +95,14 @@ class GcJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keys: readonly Uint8Array[];
   /** The id whose record to delete, if these are its last rows. */
-  readonly #finishes: KeyspaceId | undefined;
+  readonly #finishedPrefix: PrefixId | undefined;
   readonly #done: () => void;
   #next = 0;
 
-  constructor(codec: RowCodec, keys: readonly Uint8Array[], finishes: KeyspaceId | undefined, done: () => void) {
+  constructor(codec: RowCodec, keys: readonly Uint8Array[], finishes: PrefixId | undefined, done: () => void) {
     this.#codec = codec;
     this.#keys = keys;
-    this.#finishes = finishes;
+    this.#finishedPrefix = finishes;
     this.#done = done;
   }
 
@@ -115,7 +115,7 @@ class GcJob implements WriteJob {
       if (batch.full) return false;
       batch.delete(this.#keys[this.#next] as Uint8Array);
     }
-    if (this.#finishes !== undefined) deleteKeyspaceRecord(this.#codec, batch, this.#finishes);
+    if (this.#finishedPrefix !== undefined) deletePrefixRecord(this.#codec, batch, this.#finishedPrefix);
     return true;
   }
 

@@ -1,18 +1,18 @@
-import { ByteWriter, type KeyspaceId, latin1, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
+import { ByteWriter, latin1, type PrefixId, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { newRow } from "./row.ts";
 import type { Block } from "./rows/arena.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import {
-  At,
   DELETED,
   expiryAt,
-  HEAD_WORDS,
+  HEADER_WORDS,
   keyBytesAt,
   kindIn,
   payloadOf,
   slotIn,
   versionAt,
+  Word,
 } from "./rows/row-layout.ts";
 import type { Row, RowKind } from "./types.ts";
 
@@ -23,7 +23,7 @@ import type { Row, RowKind } from "./types.ts";
 export const RowClass = {
   /** The primary row of a user's key. */
   primary: 0x01,
-  /** A B+tree page of a collection. Pages sort after all keys, at slot + PAGE_SLOTS. */
+  /** A B+tree page of a collection. Pages sort after all keys, at slot + PAGE_SLOT_OFFSET. */
   page: 0x02,
   /** A system row, which the keyspace's owner writes: applied position, sessions, key counts. */
   system: 0x40,
@@ -36,23 +36,23 @@ export const RowClass = {
   // --- the store's own rows, in keyspace 0
   format: 0x50,
   /** The next free keyspace id. */
-  nextKeyspace: 0x51,
-  keyspace: 0x52,
+  nextPrefix: 0x51,
+  prefixRecord: 0x52,
   marker: 0x53,
 } as const;
 export type RowClass = (typeof RowClass)[keyof typeof RowClass];
 export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.fieldExpiry;
 
 /** The keyspace id of the store's own rows. */
-export const STORE_KEYSPACE: KeyspaceId = 0 as KeyspaceId;
+export const STORE_PREFIX: PrefixId = 0 as PrefixId;
 /** The slot field of rows that belong to no slot. It sorts after all real slots. */
-export const SYSTEM_SLOT: Slot = 0xffff as Slot;
+export const NO_SLOT: Slot = 0xffff as Slot;
 /** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
-export const PAGE_SLOTS: number = SLOT_COUNT;
+export const PAGE_SLOT_OFFSET: number = SLOT_COUNT;
 /** The keyspace id (u32), the slot (u16) and the class (u8). */
-export const KEY_PREFIX_BYTES = 7;
+export const KEY_HEADER_BYTES = 7;
 /** The keyspace id starts the key. The row's checksum excludes it, because other nodes use other ids. */
-export const KEYSPACE_PREFIX_BYTES = 4;
+export const PREFIX_BYTES = 4;
 
 const CRC_BYTES = 4;
 const FLAG_EXPIRES = 0x01;
@@ -60,61 +60,54 @@ const FLAG_EXPIRES = 0x01;
 const ROW_HEADER_BYTES = 10;
 
 /** Builds an engine key. The prefix is big-endian, so rows sort by keyspace, slot, class and then key. */
-export function rowKey(keyspace: KeyspaceId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
-  const bytes = new Uint8Array(KEY_PREFIX_BYTES + key.length);
-  fillKey(bytes, 0, keyspace, slot, rowClass, key);
+export function rowKey(prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
+  const bytes = new Uint8Array(KEY_HEADER_BYTES + key.length);
+  fillKey(bytes, 0, prefix, slot, rowClass, key);
   return bytes;
 }
 
 /** Writes the prefix and the key into `bytes` at offset `at`. */
-function fillKey(
-  bytes: Uint8Array,
-  at: number,
-  keyspace: KeyspaceId,
-  slot: Slot,
-  rowClass: RowClass,
-  key: string,
-): void {
-  fillPrefix(bytes, at, keyspace, slot, rowClass);
-  for (let i = 0, to = at + KEY_PREFIX_BYTES; i < key.length; i += 1, to += 1) bytes[to] = key.charCodeAt(i);
+function fillKey(bytes: Uint8Array, at: number, prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): void {
+  fillKeyHeader(bytes, at, prefix, slot, rowClass);
+  for (let i = 0, to = at + KEY_HEADER_BYTES; i < key.length; i += 1, to += 1) bytes[to] = key.charCodeAt(i);
 }
 
 /** Like `fillKey`, for a row of the given index: a B+tree page or a primary row. */
 export function fillStoredKey(
   bytes: Uint8Array,
   at: number,
-  { keyspaceId, hasPages }: Pick<KeyIndex, "keyspaceId" | "hasPages">,
+  { prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">,
   slot: Slot,
   name: string,
 ): void {
-  if (hasPages) fillKey(bytes, at, keyspaceId, (slot + PAGE_SLOTS) as Slot, RowClass.page, name);
-  else fillKey(bytes, at, keyspaceId, slot, RowClass.primary, name);
+  if (hasPages) fillKey(bytes, at, prefixId, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
+  else fillKey(bytes, at, prefixId, slot, RowClass.primary, name);
 }
 
-function fillPrefix(bytes: Uint8Array, at: number, keyspace: KeyspaceId, slot: number, rowClass: RowClass): void {
-  fillKeyspace(bytes, at, keyspace);
+function fillKeyHeader(bytes: Uint8Array, at: number, prefix: PrefixId, slot: number, rowClass: RowClass): void {
+  fillPrefixId(bytes, at, prefix);
   bytes[at + 4] = slot >>> 8;
   bytes[at + 5] = slot;
   bytes[at + 6] = rowClass;
 }
 
-export function fillKeyspace(bytes: Uint8Array, at: number, keyspace: KeyspaceId): void {
-  bytes[at] = keyspace >>> 24;
-  bytes[at + 1] = keyspace >>> 16;
-  bytes[at + 2] = keyspace >>> 8;
-  bytes[at + 3] = keyspace;
+export function fillPrefixId(bytes: Uint8Array, at: number, prefix: PrefixId): void {
+  bytes[at] = prefix >>> 24;
+  bytes[at + 1] = prefix >>> 16;
+  bytes[at + 2] = prefix >>> 8;
+  bytes[at + 3] = prefix;
 }
 
 /** Returns the lower bound of a keyspace's key range. The upper bound is the start of the next id. */
-export function keyspaceStart(keyspace: number): Uint8Array {
-  const bytes = new Uint8Array(KEYSPACE_PREFIX_BYTES);
-  fillKeyspace(bytes, 0, keyspace as KeyspaceId);
+export function prefixStart(prefix: number): Uint8Array {
+  const bytes = new Uint8Array(PREFIX_BYTES);
+  fillPrefixId(bytes, 0, prefix as PrefixId);
   return bytes;
 }
 
 /** Returns the lower bound of a class of rows without a slot. The upper bound is the start of the next class. */
-export const systemStart = (keyspace: KeyspaceId, rowClass: number): Uint8Array =>
-  rowKey(keyspace, SYSTEM_SLOT, rowClass as RowClass, "");
+export const slotlessStart = (prefix: PrefixId, rowClass: number): Uint8Array =>
+  rowKey(prefix, NO_SLOT, rowClass as RowClass, "");
 
 export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
 
@@ -144,27 +137,27 @@ export class RowCodec {
     return this.#writer.view(this.#keyLength);
   }
 
-  buildKey(keyspace: KeyspaceId, slot: Slot, rowClass: RowClass, key: string): void {
+  buildKey(prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): void {
     this.#writer.reset();
-    this.#keyLength = KEY_PREFIX_BYTES + key.length;
+    this.#keyLength = KEY_HEADER_BYTES + key.length;
     this.#writer.skip(this.#keyLength);
-    fillKey(this.#writer.raw, 0, keyspace, slot, rowClass, key);
+    fillKey(this.#writer.raw, 0, prefix, slot, rowClass, key);
   }
 
   /** Encodes the row at word `at` of an arena block. For a tombstone it builds only the key. */
-  buildStored({ keyspaceId, hasPages }: Pick<KeyIndex, "keyspaceId" | "hasPages">, block: Block, at: number): void {
+  buildFromArena({ prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">, block: Block, at: number): void {
     const { words, bytes } = block;
-    const flags = words[at + At.flags] as number;
+    const flags = words[at + Word.flags] as number;
     const writer = this.#writer;
     const length = keyBytesAt(words, at);
     writer.reset();
-    this.#keyLength = KEY_PREFIX_BYTES + length;
+    this.#keyLength = KEY_HEADER_BYTES + length;
     writer.skip(this.#keyLength);
     const { raw } = writer;
-    if (hasPages) fillPrefix(raw, 0, keyspaceId, slotIn(flags) + PAGE_SLOTS, RowClass.page);
-    else fillPrefix(raw, 0, keyspaceId, slotIn(flags), RowClass.primary);
-    for (let i = 0, from = (at + HEAD_WORDS) * 4; i < length; i += 1)
-      raw[KEY_PREFIX_BYTES + i] = bytes[from + i] as number;
+    if (hasPages) fillKeyHeader(raw, 0, prefixId, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
+    else fillKeyHeader(raw, 0, prefixId, slotIn(flags), RowClass.primary);
+    for (let i = 0, from = (at + HEADER_WORDS) * 4; i < length; i += 1)
+      raw[KEY_HEADER_BYTES + i] = bytes[from + i] as number;
     const kind = kindIn(flags);
     if (kind === DELETED) return;
     const expiresAtMs = expiryAt(words, at);
@@ -173,48 +166,48 @@ export class RowCodec {
     writer.u64(versionAt(words, at));
     if (expiresAtMs !== 0) writer.u64(expiresAtMs);
     writer.bytes(payloadOf(block, at));
-    this.#finishCurrent();
+    this.#appendChecksum();
   }
 
   /** Encodes a row without a slot. Its value is `bytes` followed by the checksum. */
-  buildPlain(keyspace: KeyspaceId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
-    this.buildKey(keyspace, SYSTEM_SLOT, rowClass, name);
+  buildSlotless(prefix: PrefixId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
+    this.buildKey(prefix, NO_SLOT, rowClass, name);
     this.#writer.bytes(bytes);
-    this.#finishCurrent();
+    this.#appendChecksum();
   }
 
   /** Encodes a row of the key expiry index or the field expiry index. */
   buildExpiry(
-    keyspace: KeyspaceId,
+    prefix: PrefixId,
     slot: Slot,
     key: string,
     expiresAtMs: number,
     rowClass: ExpiryClass = RowClass.expiry,
   ): void {
-    this.buildPlain(keyspace, rowClass, expiryName(expiresAtMs, slot, key), NO_BYTES);
+    this.buildSlotless(prefix, rowClass, expiryName(expiresAtMs, slot, key), NO_BYTES);
   }
 
   buildExpiryKey(
-    keyspace: KeyspaceId,
+    prefix: PrefixId,
     slot: Slot,
     key: string,
     expiresAtMs: number,
     rowClass: ExpiryClass = RowClass.expiry,
   ): void {
-    this.buildKey(keyspace, SYSTEM_SLOT, rowClass, expiryName(expiresAtMs, slot, key));
+    this.buildKey(prefix, NO_SLOT, rowClass, expiryName(expiresAtMs, slot, key));
   }
 
-  #finishCurrent(): void {
-    const covered = this.#writer.view(KEYSPACE_PREFIX_BYTES);
+  #appendChecksum(): void {
+    const covered = this.#writer.view(PREFIX_BYTES);
     this.#writer.u32(this.#env.checksum(covered));
   }
 
   /** Returns true if the checksum matches the key and the value. */
   isValid(key: Uint8Array, value: Uint8Array): boolean {
     const end = value.length - CRC_BYTES;
-    if (end < 0 || key.length < KEY_PREFIX_BYTES) return false;
+    if (end < 0 || key.length < KEY_HEADER_BYTES) return false;
     const stored = u32At(value, end);
-    const seed = this.#env.checksum(key.subarray(KEYSPACE_PREFIX_BYTES));
+    const seed = this.#env.checksum(key.subarray(PREFIX_BYTES));
     return this.#env.checksum(value.subarray(0, end), seed) === stored;
   }
 
@@ -235,7 +228,7 @@ export class RowCodec {
   }
 
   /** Returns the bytes of a row without a slot, or undefined if the row is corrupt. */
-  readPlain(key: Uint8Array, value: Uint8Array): Uint8Array | undefined {
+  readSlotless(key: Uint8Array, value: Uint8Array): Uint8Array | undefined {
     return this.isValid(key, value) ? value.slice(0, value.length - CRC_BYTES) : undefined;
   }
 }
@@ -257,13 +250,13 @@ export function expiryName(expiresAtMs: number, slot: number, key: string): stri
 
 /** Decodes the key of an expiry index row. Returns undefined for any other key. */
 export function readExpiry(rowKey: Uint8Array): { expiresAtMs: number; slot: Slot; key: string } | undefined {
-  if (rowKey.length < KEY_PREFIX_BYTES + EXPIRY_HEADER_BYTES) return undefined;
+  if (rowKey.length < KEY_HEADER_BYTES + EXPIRY_HEADER_BYTES) return undefined;
   const rowClass = keyClass(rowKey);
   if (rowClass !== RowClass.expiry && rowClass !== RowClass.fieldExpiry) return undefined;
-  const view = new DataView(rowKey.buffer, rowKey.byteOffset + KEY_PREFIX_BYTES, EXPIRY_HEADER_BYTES);
+  const view = new DataView(rowKey.buffer, rowKey.byteOffset + KEY_HEADER_BYTES, EXPIRY_HEADER_BYTES);
   return {
     expiresAtMs: view.getUint32(0) * 2 ** 32 + view.getUint32(4),
     slot: view.getUint16(8) as Slot,
-    key: latin1(rowKey.subarray(KEY_PREFIX_BYTES + EXPIRY_HEADER_BYTES)),
+    key: latin1(rowKey.subarray(KEY_HEADER_BYTES + EXPIRY_HEADER_BYTES)),
   };
 }

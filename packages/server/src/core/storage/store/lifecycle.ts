@@ -1,4 +1,4 @@
-import { assert, mark, type SherdError } from "../../base/index.ts";
+import { assert, coverageProbe, type SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { CORRUPTION_ROW, decodeCorruption, encodeCorruption } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
@@ -56,25 +56,25 @@ export class Lifecycle {
       this.state = "corrupt";
       return this.owner.onCorruption(error);
     }
-    mark("store: corrupt keyspace rewritten from memory");
+    coverageProbe("store: corrupt keyspace rewritten from memory");
     const { group } = this.#databases.zero;
     env.log("warn", "rewriting corrupt rows from memory; no data is lost", { group, detail: error.detail });
-    this.renew();
+    this.clearAllDatabases();
   }
 
   discardRows(error: SherdError): void {
     assert(!this.#flushState.insideCommand, "rows are discarded between commands");
-    mark("store: corrupt rows discarded");
+    coverageProbe("store: corrupt rows discarded");
     this.state = "corrupt";
     this.#corruption = error;
-    this.renew();
+    this.clearAllDatabases();
     this.#systemRows.put(CORRUPTION_ROW, encodeCorruption(error));
     this.owner?.onCorruption(error);
   }
 
   /** Starts a new generation of every database, without keys but with all system rows. */
-  renew(): void {
-    for (const database of this.#databases.all) database.renew();
+  clearAllDatabases(): void {
+    for (const database of this.#databases.all) database.clear();
     this.#systemRows.rewriteAll();
   }
 

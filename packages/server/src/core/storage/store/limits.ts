@@ -7,7 +7,7 @@ const MIB = 1024 * 1024;
  * The number of key pages that a node reads concurrently. Each read holds its rows in memory and starts with a scan of
  * the memtable, which takes 10 ms if the memtable is full.
  */
-export const KEY_PAGES_AT_ONCE_MAX = 4;
+export const KEY_SCANS_IN_FLIGHT_MAX = 4;
 /** An engine read for a fetch stops once it has this many bytes, because value sizes are not known in advance. */
 export const ENGINE_READ_BYTES: number = 2 * MIB;
 export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
@@ -15,7 +15,7 @@ export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
  * The number of most recent batch markers that must be present when the store opens. An engine may lose a suffix of its
  * batches, but a gap means corruption.
  */
-export const FLUSH_MARKERS_KEPT = 4_096;
+export const BATCH_MARKERS_KEPT = 4_096;
 /**
  * The size limit of a node's key index. A key that is not in memory takes 13 to 24 bytes, so this is enough for about
  * 100 million keys. Beyond the limit, the store reads the engine for every key that the index lacks.

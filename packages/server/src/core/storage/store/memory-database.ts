@@ -1,28 +1,28 @@
-import { type GroupId, type KeyspaceId, latin1, type ReplicaId, type Slot } from "../../base/index.ts";
+import { type GroupId, latin1, type PrefixId, type ReplicaId, type Slot } from "../../base/index.ts";
 import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import { ABSENT, type Rows } from "./rows/rows.ts";
+import { ABSENT, type MemoryRows } from "./rows/rows.ts";
 import { type Database, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 /** What all databases of one keyspace share. */
 export interface DatabaseDependencies {
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  readonly rows: Rows;
+  readonly rows: MemoryRows;
   /** Allocates the id of a new generation. */
-  readonly newId: () => KeyspaceId;
+  readonly newPrefix: () => PrefixId;
 }
 
 /** Whether the engine may already hold rows under an id. */
 export type StoredState = "none" | "some";
 
 /** The generation of a database that a flush writes, captured when the flush begins. */
-export interface FrozenGeneration {
+export interface FrozenPrefix {
   readonly database: MemoryDatabase;
   /** The id under which the flush writes the rows. The database may have a newer id before the flush completes. */
-  readonly id: KeyspaceId;
+  readonly prefix: PrefixId;
   /** The id that the previous flush used, if it differs. The rows under that id become garbage. */
-  readonly replaces: KeyspaceId | undefined;
+  readonly oldPrefix: PrefixId | undefined;
   /** True if the engine has no record of this database yet. */
   readonly isNew: boolean;
   /** The changes to the index of field expiries, by key (latin1). */
@@ -40,43 +40,43 @@ export class MemoryDatabase implements Database {
   readonly number: number;
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  readonly #rows: Rows;
-  readonly #newId: () => KeyspaceId;
+  readonly #rows: MemoryRows;
+  readonly #newPrefix: () => PrefixId;
   #keyIndex: KeyIndex;
   #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
   #fieldExpiries: Map<string, FieldExpiry> = new Map();
   #changed = false;
-  #id: KeyspaceId;
+  #prefix: PrefixId;
   /** The id that the most recent flush used. That flush may still be in flight. */
-  #frozenId: KeyspaceId;
+  #frozenPrefix: PrefixId;
   /** The id under which the engine durably holds the rows. */
-  durableId: KeyspaceId;
+  durablePrefix: PrefixId;
   /** True once a write batch, durable or in flight, contains the record of this database. */
-  isRecorded: boolean;
+  hasPrefixRecord: boolean;
 
   constructor(
-    { group, replica, rows, newId }: DatabaseDependencies,
+    { group, replica, rows, newPrefix }: DatabaseDependencies,
     number: number,
-    id: KeyspaceId,
+    prefix: PrefixId,
     stored: StoredState,
   ) {
     this.number = number;
     this.group = group;
     this.replica = replica;
     this.#rows = rows;
-    this.#newId = newId;
-    this.#keyIndex = rows.addKeyIndex(id, stored === "none");
-    this.#pageIndex = rows.addKeyIndex(id, stored === "none", true);
-    this.#id = id;
-    this.#frozenId = id;
-    this.durableId = id;
+    this.#newPrefix = newPrefix;
+    this.#keyIndex = rows.addKeyIndex(prefix, stored === "none");
+    this.#pageIndex = rows.addKeyIndex(prefix, stored === "none", true);
+    this.#prefix = prefix;
+    this.#frozenPrefix = prefix;
+    this.durablePrefix = prefix;
     // The record of database 0 is written when the keyspace is created, the others with their first rows.
-    this.isRecorded = number === 0 || stored === "some";
+    this.hasPrefixRecord = number === 0 || stored === "some";
   }
 
-  get id(): KeyspaceId {
-    return this.#id;
+  get prefix(): PrefixId {
+    return this.#prefix;
   }
 
   /** The key index of the current generation. */
@@ -119,19 +119,19 @@ export class MemoryDatabase implements Database {
   /** Looks the key up and counts the access. */
   #find(slot: Slot, key: Uint8Array): number {
     const rows = this.#rows;
-    rows.key.read(key);
+    rows.currentKey.set(key);
     const address = rows.find(this.#keyIndex, slot);
     if (address > 0) rows.countAccess(this.#keyIndex, address);
     return address;
   }
 
   expiryOf(slot: Slot, key: Uint8Array): number | undefined {
-    this.#rows.key.read(key);
+    this.#rows.currentKey.set(key);
     return this.#rows.expiryOf(this.#keyIndex, slot);
   }
 
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
-    this.#rows.key.read(key);
+    this.#rows.currentKey.set(key);
     const address = this.#rows.find(this.#keyIndex, slot);
     // A tombstone has the kind 0.
     return address > 0 ? ((this.#rows.kindOf(address) || undefined) as RowKind | undefined) : undefined;
@@ -139,7 +139,7 @@ export class MemoryDatabase implements Database {
 
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const rows = this.#rows;
-    rows.key.read(name);
+    rows.currentKey.set(name);
     const address = rows.find(this.#pageIndex, slot);
     if (address <= 0) return address === ABSENT ? null : undefined;
     rows.markUsed(this.#pageIndex, address);
@@ -152,13 +152,13 @@ export class MemoryDatabase implements Database {
   /** Writes the key's row, or deletes the key if `row` is null. */
   put(slot: Slot, key: Uint8Array, row: Row | null): void {
     this.#changed = true;
-    this.#rows.key.read(key);
+    this.#rows.currentKey.set(key);
     this.#rows.put(this.#keyIndex, slot, row);
   }
 
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
     this.#changed = true;
-    this.#rows.key.read(name);
+    this.#rows.currentKey.set(name);
     this.#rows.put(this.#pageIndex, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
@@ -172,7 +172,7 @@ export class MemoryDatabase implements Database {
     const rows = this.#rows;
     this.#changed = true;
     if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version ?? 0);
-    rows.key.read(name);
+    rows.currentKey.set(name);
     return rows.editInPlace(version === undefined ? this.#pageIndex : this.#keyIndex, slot, length, version ?? 0);
   }
 
@@ -187,37 +187,37 @@ export class MemoryDatabase implements Database {
 
   /** Adds a key to the key index without caching its row. */
   addSnapshotKey(slot: Slot, key: string, hasExpiry: boolean): void {
-    this.#rows.key.readText(key);
+    this.#rows.currentKey.setText(key);
     this.#rows.addCold(this.#keyIndex, slot, hasExpiry);
   }
 
   /** Notes that the engine has pages that the page index lacks. Pages are never scanned, so a miss reads the engine. */
   addSnapshotPage(): void {
-    this.#pageIndex.knownBelow = 0;
+    this.#pageIndex.completeBelowSlot = 0;
   }
 
   // --- generations
 
   /** Captures the generation for a flush. The caller freezes the rows themselves in the same event. */
-  freeze(): FrozenGeneration {
+  freeze(): FrozenPrefix {
     const fieldExpiries = this.#fieldExpiries;
     if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();
-    const isNew = !this.isRecorded;
-    const replaces = this.#frozenId === this.#id || isNew ? undefined : this.#frozenId;
+    const isNew = !this.hasPrefixRecord;
+    const oldPrefix = this.#frozenPrefix === this.#prefix || isNew ? undefined : this.#frozenPrefix;
     this.#changed = false;
-    this.#frozenId = this.#id;
-    this.isRecorded = true;
-    return { database: this, id: this.#id, replaces, isNew, fieldExpiries };
+    this.#frozenPrefix = this.#prefix;
+    this.hasPrefixRecord = true;
+    return { database: this, prefix: this.#prefix, oldPrefix, isNew, fieldExpiries };
   }
 
   /** Starts a new, empty generation. */
-  renew(): void {
+  clear(): void {
     // The engine holds nothing under an id that no flush has used, so the new generation can keep such an id.
-    if (this.#id === this.#frozenId && this.isRecorded) this.#id = this.#newId();
+    if (this.#prefix === this.#frozenPrefix && this.hasPrefixRecord) this.#prefix = this.#newPrefix();
     this.release();
     this.#changed = true;
-    this.#keyIndex = this.#rows.addKeyIndex(this.#id, true);
-    this.#pageIndex = this.#rows.addKeyIndex(this.#id, true, true);
+    this.#keyIndex = this.#rows.addKeyIndex(this.#prefix, true);
+    this.#pageIndex = this.#rows.addKeyIndex(this.#prefix, true, true);
   }
 
   /** Frees the memory of the current generation. */

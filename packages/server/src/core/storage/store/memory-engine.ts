@@ -8,7 +8,7 @@ import type {
   RangeOptions,
   RangeResult,
 } from "../../env/index.ts";
-import { KEYSPACE_PREFIX_BYTES } from "./layout.ts";
+import { PREFIX_BYTES } from "./layout.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings, so string order equals byte order. */
@@ -77,7 +77,7 @@ export class MemoryEngine implements Engine {
     this.#compact();
   }
 
-  flushMemtable(done: () => void): void {
+  writeMemtable(done: () => void): void {
     this.#request(
       () => undefined,
       () => {
@@ -115,7 +115,7 @@ export class MemoryEngine implements Engine {
     const names = this.#sorted.filter((name) => this.#rows.has(name) && !name.startsWith(STORE_ROWS));
     const first = names[random32() % Math.max(1, names.length)];
     if (first === undefined) return false;
-    const keyspace = first.slice(0, KEYSPACE_PREFIX_BYTES);
+    const keyspace = first.slice(0, PREFIX_BYTES);
     const from = names.indexOf(first);
     const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(keyspace));
     this.damage(first, `${lost.at(-1)}\0`);

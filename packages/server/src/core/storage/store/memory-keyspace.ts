@@ -1,12 +1,12 @@
 import {
   assert,
+  coverageProbe,
   databaseOf,
   type GroupId,
   hashSlotOf,
   type Index,
   KEY_BYTES_MAX,
-  type KeyspaceId,
-  mark,
+  type PrefixId,
   type ReplicaId,
   type SherdError,
   type Slot,
@@ -17,11 +17,12 @@ import { FlushState } from "./flush-state.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase, StoredState } from "./memory-database.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import type { Rows } from "./rows/rows.ts";
+import type { MemoryRows } from "./rows/rows.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
+  type BlockingReadPolicy,
   type FetchBudget,
-  type FetchUrgency,
+  type FetchPriority,
   type Keyspace,
   type KeyspaceOwner,
   NO_ROW,
@@ -29,9 +30,8 @@ import {
   type Row,
   type RowKind,
   type RowMetadata,
-  type RowNeed,
   type RowObserver,
-  type RowWait,
+  type RowToFetch,
 } from "./types.ts";
 
 /**
@@ -46,21 +46,21 @@ export class MemoryKeyspace implements Keyspace {
   readonly systemRows: SystemRows = new SystemRows();
   readonly flushState: FlushState = new FlushState();
   readonly lifecycle: Lifecycle;
-  readonly #rows: Rows;
+  readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
-  #wait: RowWait | undefined;
+  #blockingReads: BlockingReadPolicy | undefined;
 
-  constructor(dependencies: DatabaseDependencies, fetches: Fetches, id: KeyspaceId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, fetches: Fetches, prefix: PrefixId, stored: StoredState) {
     this.group = dependencies.group;
     this.replica = dependencies.replica;
-    this.databases = new Databases(dependencies, id, stored);
+    this.databases = new Databases(dependencies, prefix, stored);
     this.lifecycle = new Lifecycle(this.databases, this.systemRows, this.flushState);
     this.#rows = dependencies.rows;
     this.#fetches = fetches;
   }
 
-  get id(): KeyspaceId {
-    return this.databases.zero.id;
+  get prefix(): PrefixId {
+    return this.databases.zero.prefix;
   }
 
   database(number: number): MemoryDatabase | undefined {
@@ -73,7 +73,7 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
     const found = database.get(hashSlotOf(slot), key, isShared);
-    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, true)) return found;
+    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, true)) return found;
     return database.get(hashSlotOf(slot), key, isShared);
   }
 
@@ -81,7 +81,7 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
     const found = database.metadata(hashSlotOf(slot), key);
-    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, false)) return found;
+    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return found;
     return database.metadata(hashSlotOf(slot), key);
   }
 
@@ -89,7 +89,7 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return NO_ROW;
     const found = database.expiryOf(hashSlotOf(slot), key);
-    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, false)) return found;
+    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return found;
     return database.expiryOf(hashSlotOf(slot), key);
   }
 
@@ -101,34 +101,34 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
     const found = database.page(hashSlotOf(slot), name, isShared);
-    if (found !== undefined || !this.#loadNow(database.pageIndex, slot, name, true)) return found;
+    if (found !== undefined || !this.#loadBlocking(database.pageIndex, slot, name, true)) return found;
     return database.page(hashSlotOf(slot), name, isShared);
   }
 
-  waitForRows(wait: RowWait | undefined): void {
-    this.#wait = wait;
+  allowBlockingReads(wait: BlockingReadPolicy | undefined): void {
+    this.#blockingReads = wait;
   }
 
-  #loadNow(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
-    const wait = this.#wait;
+  #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
+    const wait = this.#blockingReads;
     if (wait === undefined || this.lifecycle.state !== "live") return false;
-    return this.#fetches.loadNow(keyIndex, hashSlotOf(slot), name, withValue, wait);
+    return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, wait);
   }
 
   get lastAddress(): number {
-    return this.#rows.address;
+    return this.#rows.lastAddress;
   }
 
   accessCountOf(key: Uint8Array): number {
-    this.#rows.key.read(key);
-    return this.#rows.frequencies.estimate(this.#rows.key.tag);
+    this.#rows.currentKey.set(key);
+    return this.#rows.frequencies.estimate(this.#rows.currentKey.hashCode);
   }
 
   addPrefetchKey(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
     const database = this.databases.get(databaseOf(slot));
     if (database === undefined || to - from > KEY_BYTES_MAX) return;
-    this.#rows.key.read(bytes, from, to);
-    this.#rows.prefetcher.add(database.keyIndex, hashSlotOf(slot), this.#rows.key.tag);
+    this.#rows.currentKey.set(bytes, from, to);
+    this.#rows.prefetcher.add(database.keyIndex, hashSlotOf(slot), this.#rows.currentKey.hashCode);
   }
 
   prefetchKeys(): void {
@@ -136,13 +136,13 @@ export class MemoryKeyspace implements Keyspace {
   }
 
   fetch(
-    needs: readonly RowNeed[],
+    needs: readonly RowToFetch[],
     done: (pins: Pins) => void,
-    urgency: FetchUrgency = "now",
+    priority: FetchPriority = "now",
     budget?: FetchBudget,
   ): void {
     assert(this.lifecycle.state !== "dropped", "a dropped keyspace is not read");
-    this.#fetches.add(this, needs, done, urgency, budget);
+    this.#fetches.add(this, needs, done, priority, budget);
   }
 
   // --- writing
@@ -183,8 +183,8 @@ export class MemoryKeyspace implements Keyspace {
     this.#beginWrite();
     for (const database of this.databases.all) {
       if (number !== undefined && database.number !== number) continue;
-      mark("store: database cleared");
-      database.renew();
+      coverageProbe("store: database cleared");
+      database.clear();
       if (database.number === 0) this.systemRows.rewriteAll();
     }
   }
@@ -194,7 +194,7 @@ export class MemoryKeyspace implements Keyspace {
     this.flushState.beginWrite();
   }
 
-  applied(at: Index): void {
+  setAppliedIndex(at: Index): void {
     this.flushState.endCommand(at);
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes, replicaId, slot } from "../../base/index.ts";
 import {
   type Expiry,
-  type FetchUrgency,
+  type FetchPriority,
   type KeyCursor,
   type Keyspace,
   NO_ROW,
@@ -11,7 +11,7 @@ import {
   type Store,
   type StoreOptions,
 } from "./index.ts";
-import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
+import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import { databaseZero, peek, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
@@ -35,7 +35,7 @@ type Step =
       readonly do: "fetch";
       readonly group: number;
       readonly needs: readonly (readonly [key: string, metadataOnly: boolean])[];
-      readonly urgency: FetchUrgency;
+      readonly urgency: FetchPriority;
       readonly hold: boolean;
     }
   | { readonly do: "release" }
@@ -213,7 +213,7 @@ class Run {
       else keyspace.put(slotOf(key), latin1Bytes(key), row(value, model.applied + 1, expiryOf(value)));
     }
     model.states.push(state);
-    keyspace.applied(index(model.applied));
+    keyspace.setAppliedIndex(index(model.applied));
     this.check(group);
   }
 
@@ -249,9 +249,9 @@ class Run {
     const isBehind = (key: string, { slot, key: other }: KeyCursor): boolean =>
       slotOf(key) > slot || (slotOf(key) === slot && (other === undefined || key > other));
     const asked = model.applied;
-    const atOnce = this.#pagesOpen < KEY_PAGES_AT_ONCE_MAX;
+    const atOnce = this.#pagesOpen < KEY_SCANS_IN_FLIGHT_MAX;
     this.#pagesOpen += 1;
-    this.world.store?.keys(
+    this.world.store?.scanKeys(
       databaseZero(keyspace),
       { after: place, toSlot: LAST_SLOT, keysMax, withExpiries: false },
       (page) => {
@@ -346,7 +346,7 @@ test("in any order of requests, completions and crashes, reads return the newest
   const sizes = fc.record({
     cacheBytesMax: fc.constantFrom(0, 900, 100_000),
     fetchedBytesMax: fc.constantFrom(0, 1_000, 100_000),
-    headValueBytesMax: fc.constantFrom(0, 100),
+    smallValueBytesMax: fc.constantFrom(0, 100),
     // The key index has no capacity (so absences are read from the engine), too little at times, or plenty.
     keyIndexBytesMax: fc.constantFrom(0, 300_000, PLENTY),
   });

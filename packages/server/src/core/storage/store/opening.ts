@@ -1,41 +1,46 @@
-import { ByteReader, type Index, index, type KeyspaceId, keyspaceId, latin1, SherdError } from "../../base/index.ts";
+import { ByteReader, type Index, index, latin1, type PrefixId, prefixId, SherdError } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { type KeyspaceRecord, readKeyspaceRecord, STORE_FORMAT } from "./keyspace-records.ts";
+import { type PrefixRecord, readPrefixRecord, STORE_FORMAT } from "./keyspace-records.ts";
 import {
-  KEY_PREFIX_BYTES,
+  KEY_HEADER_BYTES,
   keyClass,
-  keyspaceStart,
+  prefixStart,
   RowClass,
   type RowCodec,
-  STORE_KEYSPACE,
-  systemStart,
+  STORE_PREFIX,
+  slotlessStart,
 } from "./layout.ts";
-import { FLUSH_MARKERS_KEPT } from "./limits.ts";
+import { BATCH_MARKERS_KEPT } from "./limits.ts";
 import { RangeReader } from "./range-reader.ts";
 import { markerName } from "./write-queue.ts";
 
 /** The content of the store's own rows when the store opens. */
-export interface StoreState {
+export interface StoreMetadata {
   /** False if the engine is empty and does not even have the format row. */
   readonly used: boolean;
-  readonly records: KeyspaceRecord[];
-  readonly nextKeyspace: KeyspaceId;
+  readonly records: PrefixRecord[];
+  readonly nextPrefix: PrefixId;
   readonly lastMarker: number;
 }
 
 const READ_LIMITS = { rowsMax: 1_000, bytesMax: 1 << 20, values: true };
 
 /** Reads and validates the store's own rows. Stops the node if they are corrupt or have another format. */
-export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (found: StoreState) => void): void {
-  const records: KeyspaceRecord[] = [];
+export function readStoreMetadata(
+  env: Env,
+  engine: Engine,
+  codec: RowCodec,
+  done: (found: StoreMetadata) => void,
+): void {
+  const records: PrefixRecord[] = [];
   const markers = new Map<string, number>();
   let format: number | undefined;
-  let nextKeyspace = keyspaceId(1);
+  let nextPrefix = prefixId(1);
 
   const take = (key: Uint8Array, value: Uint8Array): void => {
     const bytes = plainOrFatal(env, codec, key, value, "the store's own rows");
-    const name = key.subarray(KEY_PREFIX_BYTES);
+    const name = key.subarray(KEY_HEADER_BYTES);
     switch (keyClass(key)) {
       case RowClass.format:
         // The format row sorts first. Check it at once, because rows of another format may look corrupt.
@@ -44,11 +49,11 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
           env.fatal(new SherdError("SHERD_DATA_FORMAT", `The store has format ${format}, expected ${STORE_FORMAT}.`));
         }
         break;
-      case RowClass.nextKeyspace:
-        nextKeyspace = keyspaceId(new ByteReader(bytes).u32());
+      case RowClass.nextPrefix:
+        nextPrefix = prefixId(new ByteReader(bytes).u32());
         break;
-      case RowClass.keyspace:
-        records.push(readKeyspaceRecord(name, bytes));
+      case RowClass.prefixRecord:
+        records.push(readPrefixRecord(name, bytes));
         break;
       case RowClass.marker:
         markers.set(latin1(name), new ByteReader(bytes).u64());
@@ -62,27 +67,27 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
   const validate = (unreadable: string | undefined): void => {
     if (unreadable !== undefined) env.fatal(corruptionError("The store's own rows cannot be read", unreadable));
     if (format === undefined) return refuseForeign(env, engine, records.length + markers.size, done);
-    done({ used: true, records, nextKeyspace, lastMarker: checkMarkers(env, markers) });
+    done({ used: true, records, nextPrefix, lastMarker: checkMarkers(env, markers) });
   };
-  eachRow(engine, keyspaceStart(STORE_KEYSPACE), keyspaceStart(STORE_KEYSPACE + 1), take, validate);
+  eachRow(engine, prefixStart(STORE_PREFIX), prefixStart(STORE_PREFIX + 1), take, validate);
 }
 
 /** Checks that an engine without a format row is empty. */
-function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreState) => void): void {
-  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: keyspaceStart(0xffff_ffff), rowsMax: 1 };
+function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreMetadata) => void): void {
+  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: prefixStart(0xffff_ffff), rowsMax: 1 };
   engine.range(everything, ({ rows, damage }) => {
     if (rows.length > 0 || damage !== undefined || ownRows > 0) {
       env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store has rows, but its format row is missing."));
     }
-    done({ used: false, records: [], nextKeyspace: keyspaceId(1), lastMarker: 0 });
+    done({ used: false, records: [], nextPrefix: prefixId(1), lastMarker: 0 });
   });
 }
 
-/** Checks that the markers of the last FLUSH_MARKERS_KEPT batches have no gap. Returns the last batch number. */
+/** Checks that the markers of the last BATCH_MARKERS_KEPT batches have no gap. Returns the last batch number. */
 function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
   let last = 0;
   for (const number of markers.values()) last = Math.max(last, number);
-  for (let number = last; number > Math.max(0, last - FLUSH_MARKERS_KEPT); number -= 1) {
+  for (let number = last; number > Math.max(0, last - BATCH_MARKERS_KEPT); number -= 1) {
     if (markers.get(markerName(number)) === number) continue;
     env.fatal(new SherdError("SHERD_STORE_DAMAGED", `Batch ${number} is missing although batch ${last} is there.`));
   }
@@ -99,13 +104,13 @@ export interface LoadedSystemRows {
 export function readSystemRows(
   engine: Engine,
   codec: RowCodec,
-  { keyspace, group }: KeyspaceRecord,
+  { prefix, group }: PrefixRecord,
   done: (found: LoadedSystemRows) => void,
 ): void {
-  readSystem(engine, codec, keyspace, ({ rows, applied, unusable }) => {
+  readSystem(engine, codec, prefix, ({ rows, applied, unusable }) => {
     const reason = unusable ?? (applied === undefined ? "the applied index is missing" : undefined);
     if (reason === undefined) return done({ rows, applied: applied as Index, damage: undefined });
-    const detail = `The system rows of group ${group} (keyspace ${keyspace}) cannot be used: ${reason}.`;
+    const detail = `The system rows of group ${group} (keyspace ${prefix}) cannot be used: ${reason}.`;
     done({ rows: new Map(), applied: index(0), damage: new SherdError("SHERD_STORE_DAMAGED", detail) });
   });
 }
@@ -117,7 +122,7 @@ export function readSystemRows(
 export function readSystem(
   engine: Engine,
   codec: RowCodec,
-  keyspace: KeyspaceId,
+  prefix: PrefixId,
   done: (found: {
     readonly rows: Map<string, Uint8Array>;
     readonly applied: Index | undefined;
@@ -128,22 +133,22 @@ export function readSystem(
   let applied: Index | undefined;
   let checksumFailure: string | undefined;
   const take = (key: Uint8Array, value: Uint8Array): void => {
-    const bytes = codec.readPlain(key, value);
+    const bytes = codec.readSlotless(key, value);
     if (bytes === undefined) checksumFailure = "a row has a wrong checksum";
     else if (keyClass(key) === RowClass.applied) applied = new ByteReader(bytes).u64() as Index;
-    else rows.set(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
+    else rows.set(latin1(key.subarray(KEY_HEADER_BYTES)), bytes);
   };
   eachRow(
     engine,
-    systemStart(keyspace, RowClass.system),
-    systemStart(keyspace, RowClass.applied + 1),
+    slotlessStart(prefix, RowClass.system),
+    slotlessStart(prefix, RowClass.applied + 1),
     take,
     (unreadable) => done({ rows, applied, unusable: unreadable ?? checksumFailure }),
   );
 }
 
 function plainOrFatal(env: Env, codec: RowCodec, key: Uint8Array, value: Uint8Array, where: string): Uint8Array {
-  const bytes = codec.readPlain(key, value);
+  const bytes = codec.readSlotless(key, value);
   if (bytes !== undefined) return bytes;
   env.fatal(new SherdError("SHERD_STORE_DAMAGED", `A row among ${where} has a wrong checksum.`));
 }

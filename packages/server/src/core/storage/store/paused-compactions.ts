@@ -1,7 +1,7 @@
-import type { KeyspaceId } from "../../base/index.ts";
+import type { PrefixId } from "../../base/index.ts";
 import type { Corruption, Env } from "../../env/index.ts";
 import { corruptionError, isBefore } from "./corruption.ts";
-import { keyspaceStart, STORE_KEYSPACE } from "./layout.ts";
+import { prefixStart, STORE_PREFIX } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
 /** A compaction that has met corrupt SSTable data. `resume` lets it continue and skip the unreadable ranges. */
@@ -18,13 +18,13 @@ const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemoryKeyspace):
   owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
 /** Returns the unreadable range that overlaps the rows under this id, if there is one. */
-const corruptionIn = ({ damages }: PausedCompaction, keyspace: KeyspaceId): Corruption | undefined =>
-  damages.find(({ from, to }) => isBefore(from, keyspaceStart(keyspace + 1)) && isBefore(keyspaceStart(keyspace), to));
+const corruptionIn = ({ damages }: PausedCompaction, prefix: PrefixId): Corruption | undefined =>
+  damages.find(({ from, to }) => isBefore(from, prefixStart(prefix + 1)) && isBefore(prefixStart(prefix), to));
 
 const isAffected = (compaction: PausedCompaction, { databases }: MemoryKeyspace): boolean =>
   databases.all.some(
-    ({ id, durableId }) =>
-      corruptionIn(compaction, id) !== undefined || corruptionIn(compaction, durableId) !== undefined,
+    ({ prefix, durablePrefix }) =>
+      corruptionIn(compaction, prefix) !== undefined || corruptionIn(compaction, durablePrefix) !== undefined,
   );
 
 /**
@@ -52,13 +52,13 @@ export class PausedCompactions {
 
   /**
    * Discards the affected keyspaces where possible, and resumes a compaction once that is durable. Call this between
-   * two batches, so that each `durableId` matches the engine.
+   * two batches, so that each `durablePrefix` matches the engine.
    */
   resolve(keyspaces: readonly MemoryKeyspace[]): void {
     const paused = this.#paused;
     this.#paused = [];
     for (const compaction of paused) {
-      const own = corruptionIn(compaction, STORE_KEYSPACE);
+      const own = corruptionIn(compaction, STORE_PREFIX);
       if (own !== undefined) this.#env.fatal(corruptionError("The store's own rows cannot be read", own.where));
       const affected = keyspaces.filter((keyspace) => isAffected(compaction, keyspace));
       if (affected.length === 0) compaction.resume();
@@ -69,14 +69,14 @@ export class PausedCompactions {
 
   #discardAffected(compaction: PausedCompaction, affected: readonly MemoryKeyspace[]): void {
     for (const { group, databases, lifecycle } of affected) {
-      for (const { id } of databases.all) {
-        const damage = corruptionIn(compaction, id);
+      for (const { prefix } of databases.all) {
+        const damage = corruptionIn(compaction, prefix);
         if (damage === undefined) continue;
-        const error = corruptionError(`Rows of group ${group} (keyspace ${id}) cannot be read`, damage.where);
+        const error = corruptionError(`Rows of group ${group} (keyspace ${prefix}) cannot be read`, damage.where);
         if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
         else if (lifecycle.state === "staged") lifecycle.discardRows(error);
         // The rows are already discarded. Move the system rows to a new id, so that old versions cannot return.
-        else lifecycle.renew();
+        else lifecycle.clearAllDatabases();
       }
     }
     // Wait for SSTables, because the node's WAL could not replay the discard. A keyspace that is dropped meanwhile is

@@ -1,20 +1,20 @@
 import type { Slot } from "../../base/index.ts";
 import type { Engine, KeyBounds } from "../../env/index.ts";
-import { KEY_PREFIX_BYTES, PAGE_SLOTS, RowClass, rowKey } from "./layout.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, rowKey } from "./layout.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import { At, DELETED, keyBytesAt, kindIn, slotIn } from "./rows/row-layout.ts";
-import type { Rows } from "./rows/rows.ts";
-import type { SlotSizeEstimator, StoredSlots } from "./types.ts";
+import { DELETED, keyBytesAt, kindIn, slotIn, Word } from "./rows/row-layout.ts";
+import type { MemoryRows } from "./rows/rows.ts";
+import type { KeyspaceSlots, SlotSizeEstimator } from "./types.ts";
 
 /** The key ranges in one request to the engine, which serves no reads while it works on it. */
 const RANGES_AT_ONCE = 256;
 /** What the engine stores per row besides the key and the payload. */
-const ROW_OVERHEAD_BYTES = KEY_PREFIX_BYTES + 22;
+const ROW_OVERHEAD_BYTES = KEY_HEADER_BYTES + 22;
 
 /** One range of a request, and the bytes that have been found in it. */
-interface Measured extends StoredSlots {
+interface Measured extends KeyspaceSlots {
   bytes: number;
 }
 
@@ -24,18 +24,18 @@ interface Measured extends StoredSlots {
  */
 export class SlotSizes implements SlotSizeEstimator {
   readonly #engine: Pick<Engine, "rangeSizes">;
-  readonly #rows: Rows;
+  readonly #rows: MemoryRows;
   readonly #keyspaces: () => readonly MemoryKeyspace[];
   readonly #waiting: { readonly ranges: readonly Measured[]; readonly done: (bytes: number[]) => void }[] = [];
   #isRunning = false;
 
-  constructor(engine: Pick<Engine, "rangeSizes">, rows: Rows, keyspaces: () => readonly MemoryKeyspace[]) {
+  constructor(engine: Pick<Engine, "rangeSizes">, rows: MemoryRows, keyspaces: () => readonly MemoryKeyspace[]) {
     this.#engine = engine;
     this.#rows = rows;
     this.#keyspaces = keyspaces;
   }
 
-  measure(ranges: readonly StoredSlots[], done: (bytes: number[]) => void): void {
+  measure(ranges: readonly KeyspaceSlots[], done: (bytes: number[]) => void): void {
     this.#waiting.push({ ranges: ranges.map((range) => ({ ...range, bytes: 0 })), done });
     if (!this.#isRunning) this.#run();
   }
@@ -52,21 +52,21 @@ export class SlotSizes implements SlotSizeEstimator {
     });
   }
 
-  #databasesOf({ keyspace }: StoredSlots): readonly MemoryDatabase[] {
+  #databasesOf({ keyspace }: KeyspaceSlots): readonly MemoryDatabase[] {
     return this.#keyspaces().find((live) => live === keyspace)?.databases.all ?? [];
   }
 
   #addUnflushed(ranges: readonly Measured[]): void {
     const bySlot = new Map<KeyIndex, Map<number, number>>();
     this.#rows.eachUnflushed((keyIndex, { words }, at) => {
-      const flags = words[at + At.flags] as number;
+      const flags = words[at + Word.flags] as number;
       if (kindIn(flags) === DELETED) return;
       let slots = bySlot.get(keyIndex);
       if (slots === undefined) {
         slots = new Map();
         bySlot.set(keyIndex, slots);
       }
-      const bytes = ROW_OVERHEAD_BYTES + keyBytesAt(words, at) + (words[at + At.length] as number);
+      const bytes = ROW_OVERHEAD_BYTES + keyBytesAt(words, at) + (words[at + Word.length] as number);
       slots.set(slotIn(flags), (slots.get(slotIn(flags)) ?? 0) + bytes);
     });
     for (const range of ranges) {
@@ -84,9 +84,9 @@ export class SlotSizes implements SlotSizeEstimator {
     let next = first;
     for (; next < ranges.length && asked.length < RANGES_AT_ONCE; next += 1) {
       const range = ranges[next] as Measured;
-      for (const { id } of this.#databasesOf(range)) {
-        const start = (slot: number): Uint8Array => rowKey(id, slot as Slot, RowClass.primary, "");
-        for (const offset of [0, PAGE_SLOTS]) {
+      for (const { prefix } of this.#databasesOf(range)) {
+        const start = (slot: number): Uint8Array => rowKey(prefix, slot as Slot, RowClass.primary, "");
+        for (const offset of [0, PAGE_SLOT_OFFSET]) {
           asked.push({ range, from: start(range.from + offset), to: start(range.to + 1 + offset) });
         }
       }

@@ -1,7 +1,7 @@
-import { assert, ByteWriter, type Index, type KeyspaceId } from "../../base/index.ts";
+import { assert, ByteWriter, type Index, type PrefixId } from "../../base/index.ts";
 import type { EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEYSPACE_PREFIX_BYTES, keyspaceStart, type RowCodec } from "./layout.ts";
+import { PREFIX_BYTES, prefixStart, type RowCodec } from "./layout.ts";
 import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
@@ -22,7 +22,7 @@ interface ChunkStart {
 /** The rows of one database in the engine. A chunk never spans two sections. */
 interface Section {
   readonly database: number;
-  readonly id: KeyspaceId;
+  readonly prefix: PrefixId;
 }
 
 /** Reads a keyspace from an engine snapshot, so that writes can continue during the transfer. */
@@ -62,11 +62,11 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     this.applied = keyspace.flushState.durableApplied;
     this.#corruptionCount = keyspace.lifecycle.corruptionCount;
     this.#sections = keyspace.databases.all
-      .filter(({ isRecorded }) => isRecorded)
-      .map(({ number, durableId }) => ({ database: number, id: durableId }))
+      .filter(({ hasPrefixRecord }) => hasPrefixRecord)
+      .map(({ number, durablePrefix }) => ({ database: number, prefix: durablePrefix }))
       // Sort by number, because the order of creation does not survive a restart.
       .sort((left, right) => left.database - right.database);
-    this.#starts = [{ from: keyspaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
+    this.#starts = [{ from: prefixStart(keyspace.databases.zero.durablePrefix), section: 0, rows: 0, digest: 0 }];
   }
 
   get isLost(): boolean {
@@ -85,14 +85,14 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     this.#busy = true;
     const start = this.#starts[this.#next] as ChunkStart;
     if (this.#final === undefined || this.#next < this.#final) {
-      this.#gather(start, start.from, new ByteWriter(this.#chunkBytes), 0, done);
+      this.#fillChunk(start, start.from, new ByteWriter(this.#chunkBytes), 0, done);
     } else if (this.#next === this.#final) {
       const { rows, digest } = start;
       const body = encodeTotals({ rows, digest, applied: this.applied });
       const chunk = encodeChunk(this.#env, { ...FINAL, sequence: this.#next, body });
-      this.#later(() => this.#give(chunk, done));
+      this.#later(() => this.#deliver(chunk, done));
     } else {
-      this.#later(() => this.#give(undefined, done));
+      this.#later(() => this.#deliver(undefined, done));
     }
   }
 
@@ -103,47 +103,50 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   }
 
   /** Fills a chunk with several bounded reads, because the main thread converts the rows. */
-  #gather(
+  #fillChunk(
     start: ChunkStart,
     from: Uint8Array,
     body: ByteWriter,
     rows: number,
     done: (chunk: Uint8Array | undefined) => void,
   ): void {
-    const to = keyspaceStart((this.#sections[start.section] as Section).id + 1);
+    const to = prefixStart((this.#sections[start.section] as Section).prefix + 1);
     const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
     this.#snapshot.range({ from, to, ...limits }, (result) => {
       // Data from a corrupt keyspace must not reach another replica. The silent transfer times out.
       if (this.#closed || this.isLost) return;
-      if (!this.#take(result, body)) return;
+      if (!this.#appendRows(result, body)) return;
       const last = result.rows.at(-1);
       const next = last === undefined ? from : successor(last[0]);
       const count = rows + result.rows.length;
-      if (!result.complete && body.length < this.#chunkBytes) return this.#gather(start, next, body, count, done);
-      this.#finish(start, next, body.view(), count, result.complete, done);
+      if (!result.complete && body.length < this.#chunkBytes) return this.#fillChunk(start, next, body, count, done);
+      this.#compressChunk(start, next, body.view(), count, result.complete, done);
     });
   }
 
   /** Appends the rows to the chunk. Returns false after reporting corruption. */
-  #take(result: RangeResult, body: ByteWriter): boolean {
+  #appendRows(result: RangeResult, body: ByteWriter): boolean {
     for (const [key, value] of result.rows) {
       if (!this.#codec.isValid(key, value)) return this.#reportCorruption(`The row ${JSON.stringify([...key])}`);
-      body.u16(key.length - KEYSPACE_PREFIX_BYTES);
+      body.u16(key.length - PREFIX_BYTES);
       body.u32(value.length);
-      body.bytes(key.subarray(KEYSPACE_PREFIX_BYTES));
+      body.bytes(key.subarray(PREFIX_BYTES));
       body.bytes(value);
     }
     return result.damage === undefined || this.#reportCorruption("A key range", result.damage);
   }
 
   #reportCorruption(what: string, where?: string): false {
-    const { group, id } = this.#keyspace;
-    const error = corruptionError(`${what} cannot be read for a snapshot of group ${group} (keyspace ${id})`, where);
+    const { group, prefix } = this.#keyspace;
+    const error = corruptionError(
+      `${what} cannot be read for a snapshot of group ${group} (keyspace ${prefix})`,
+      where,
+    );
     this.#keyspace.lifecycle.reportCorruption(this.#env, error);
     return false;
   }
 
-  #finish(
+  #compressChunk(
     start: ChunkStart,
     next: Uint8Array,
     plain: Uint8Array,
@@ -155,7 +158,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     const { database } = this.#sections[start.section] as Section;
     const following = complete ? this.#sections[start.section + 1] : undefined;
     const section = following === undefined ? start.section : start.section + 1;
-    const from = following === undefined ? next : keyspaceStart(following.id);
+    const from = following === undefined ? next : prefixStart(following.prefix);
     this.#env.deflate(plain, (body) => {
       const chunk = encodeChunk(this.#env, {
         sequence,
@@ -170,11 +173,11 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
         this.#starts.push({ from, section, rows: start.rows + rows, digest });
       }
       if (complete && following === undefined) this.#final = sequence + 1;
-      this.#give(chunk, done);
+      this.#deliver(chunk, done);
     });
   }
 
-  #give(chunk: Uint8Array | undefined, done: (chunk: Uint8Array | undefined) => void): void {
+  #deliver(chunk: Uint8Array | undefined, done: (chunk: Uint8Array | undefined) => void): void {
     if (this.#closed) return;
     if (chunk !== undefined) this.#next += 1;
     this.#busy = false;

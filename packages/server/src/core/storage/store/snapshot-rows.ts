@@ -1,15 +1,15 @@
 import {
   compareBytes,
-  type KeyspaceId,
+  coverageProbe,
   latin1,
-  mark,
+  type PrefixId,
   SLOT_COUNT,
   type Slot,
   type SlotRange,
 } from "../../base/index.ts";
 import type { EngineSnapshot, Env, RangeOptions, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_PREFIX_BYTES, PAGE_SLOTS, RowClass, type RowCodec, rowKey } from "./layout.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, type RowCodec, rowKey } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
 import { successor } from "./range-reader.ts";
@@ -26,12 +26,12 @@ const PAGE_READS_MAX = 256;
 type EngineRows = RangeResult["rows"];
 
 /** Reads pinned rows from an engine snapshot. */
-export class SnapshotRows implements PinnedRows {
+export class PinnedRowsReader implements PinnedRows {
   readonly #env: Env;
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
-  readonly #ids: ReadonlyMap<number, KeyspaceId>;
+  readonly #ids: ReadonlyMap<number, PrefixId>;
   readonly #corruptionCount: number;
   #isClosed = false;
 
@@ -42,8 +42,8 @@ export class SnapshotRows implements PinnedRows {
     this.#keyspace = keyspace;
     this.#snapshot = snapshot;
     this.#corruptionCount = corruptionCount;
-    const recorded = keyspace.databases.all.filter(({ isRecorded }) => isRecorded);
-    this.#ids = new Map(recorded.map(({ number, durableId }) => [number, durableId]));
+    const recorded = keyspace.databases.all.filter(({ hasPrefixRecord }) => hasPrefixRecord);
+    this.#ids = new Map(recorded.map(({ number, durablePrefix }) => [number, durablePrefix]));
   }
 
   get #isLost(): boolean {
@@ -76,7 +76,9 @@ export class SnapshotRows implements PinnedRows {
   ): void {
     const id = this.#ids.get(database);
     if (id === undefined || names.length === 0) return done(this.#isLost ? undefined : names.map(() => null));
-    const keys = names.map(({ slot, name }) => rowKey(id, (slot + PAGE_SLOTS) as Slot, RowClass.page, latin1(name)));
+    const keys = names.map(({ slot, name }) =>
+      rowKey(id, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, latin1(name)),
+    );
     const to = successor(keys.at(-1) as Uint8Array);
     const pages: (Uint8Array | null)[] = [];
     let [bytes, reads] = [0, 0];
@@ -88,7 +90,7 @@ export class SnapshotRows implements PinnedRows {
         for (const [, value] of result.rows) bytes += value.length;
         reads += 1;
         if (pages.length === keys.length || bytes >= READ_BYTES_MAX || reads >= PAGE_READS_MAX) return done(pages);
-        mark("store: search for pinned pages goes on");
+        coverageProbe("store: search for pinned pages goes on");
         step(Math.min(READ_ROWS_MAX, SKIP_SCAN_FACTOR * (pages.length - before)));
       });
     step(Math.min(names.length, SKIP_SCAN_FACTOR ** 2));
@@ -120,7 +122,7 @@ export class SnapshotRows implements PinnedRows {
       const row = this.#rowOf(key, value);
       if (row === undefined) return undefined;
       const slot = ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot;
-      rows.push({ slot, key: key.subarray(KEY_PREFIX_BYTES), row });
+      rows.push({ slot, key: key.subarray(KEY_HEADER_BYTES), row });
     }
     return rows;
   }
@@ -140,8 +142,8 @@ export class SnapshotRows implements PinnedRows {
   }
 
   #reportCorruption(what: string, where?: string): void {
-    const { group, id, lifecycle } = this.#keyspace;
-    const error = corruptionError(`${what} cannot be read for an export of group ${group} (keyspace ${id})`, where);
+    const { group, prefix, lifecycle } = this.#keyspace;
+    const error = corruptionError(`${what} cannot be read for an export of group ${group} (keyspace ${prefix})`, where);
     lifecycle.reportCorruption(this.#env, error);
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { crc32, index, latin1, latin1Bytes, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
-import type { Keyspace, Pins, SnapshotReader, Stage } from "./index.ts";
+import type { IncomingSnapshot, Keyspace, Pins, SnapshotReader } from "./index.ts";
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read, restOf } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
@@ -24,13 +24,13 @@ function sender(): { world: World; keyspace: Keyspace } {
   const keyspace = makeKeyspace(world);
   for (let i = 0; i < KEYS; i += 1) put(keyspace, i + 1, { [`k${i}`]: noise(VALUE_BYTES, i) });
   keyspace.putSystem("conf", latin1Bytes("of the sender"));
-  keyspace.applied(index(100));
+  keyspace.setAppliedIndex(index(100));
   return { world, keyspace };
 }
 
-const stageOf = (world: World, old: Keyspace): Stage =>
-  world.get<Stage>((done) => world.store?.stage(old, "snapshot", done));
-const add = (world: World, stage: Stage, chunk: Uint8Array): boolean =>
+const stageOf = (world: World, old: Keyspace): IncomingSnapshot =>
+  world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(old, "snapshot", done));
+const add = (world: World, stage: IncomingSnapshot, chunk: Uint8Array): boolean =>
   world.get<boolean>((done) => stage.add(chunk, done));
 
 /** A receiver whose old generation holds `k0` and `old`. */
@@ -128,7 +128,9 @@ describe("reading a snapshot", () => {
     const { world, keyspace } = sender();
     flush(world);
     const rows = new Map(world.engine.crash().rows);
-    const victim = [...rows.keys()].find((key) => key.charCodeAt(3) === keyspace.id && key.endsWith("k7")) as string;
+    const victim = [...rows.keys()].find(
+      (key) => key.charCodeAt(3) === keyspace.prefix && key.endsWith("k7"),
+    ) as string;
     const value = (rows.get(victim) as Uint8Array).slice();
     value[50] = (value[50] as number) ^ 1;
     rows.set(victim, value);
@@ -184,7 +186,7 @@ describe("receiving a snapshot", () => {
       null,
     ]);
     after.elapse(1_000);
-    expect([...after.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === old.id)).toEqual([]);
+    expect([...after.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === old.prefix)).toEqual([]);
   });
 
   test("what the old generation has not flushed does not reach the new one", () => {
@@ -273,7 +275,9 @@ describe("receiving a snapshot", () => {
     expect(() => stage.commit(() => undefined)).toThrow("complete snapshot");
     stage.drop();
     world.elapse(1_000);
-    expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.keyspace.id)).toEqual([]);
+    expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.keyspace.prefix)).toEqual(
+      [],
+    );
     const after = world.crash();
     expect(read(after, keyspaceOf(after), "k0", "k1")).toEqual(["old value", null]);
   });
@@ -327,8 +331,8 @@ describe("receiving a snapshot", () => {
         return steps <= crashAt;
       };
       const script = function* (): Generator<boolean> {
-        let stage: Stage | undefined;
-        world.store?.stage(old, "snapshot", (opened) => {
+        let stage: IncomingSnapshot | undefined;
+        world.store?.receiveSnapshot(old, "snapshot", (opened) => {
           stage = opened;
         });
         while (stage === undefined) yield step();
@@ -357,7 +361,7 @@ describe("receiving a snapshot", () => {
       const [first, second] = after.open().keyspaces;
       expect(second).toBe(undefined);
       const survivor = first as Keyspace;
-      const isNew = survivor.id !== old.id;
+      const isNew = survivor.prefix !== old.prefix;
       if (committedAt !== undefined && steps > committedAt) expect(isNew).toBe(true);
       newSeen += isNew ? 1 : 0;
       expect(survivor.appliedIndex).toBe(isNew ? 100 : 5);
@@ -365,10 +369,10 @@ describe("receiving a snapshot", () => {
         isNew ? ["new 0", "new 20", null] : ["old value", null, "only here"],
       );
       // The partial snapshot is dropped when another snapshot starts.
-      after.get<Stage>((done) => after.store?.stage(survivor, "another", done)).drop();
+      after.get<IncomingSnapshot>((done) => after.store?.receiveSnapshot(survivor, "another", done)).drop();
       after.elapse(1_000);
       const keyspaces = new Set([...after.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
-      expect(keyspaces).toEqual(new Set([0, survivor.id]));
+      expect(keyspaces).toEqual(new Set([0, survivor.prefix]));
     }
     expect(newSeen).toBeGreaterThan(0);
   });
@@ -406,7 +410,7 @@ describe("receiving a snapshot", () => {
     const rest = stageOf(world, old);
     expect(rest.chunks).toBe(2);
     rest.keep();
-    const other = world.get<Stage>((done) => world.store?.stage(old, "another", done));
+    const other = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(old, "another", done));
     expect(other.chunks).toBe(0);
     add(world, other, chunks[0] as Uint8Array);
     other.keep();
@@ -416,6 +420,6 @@ describe("receiving a snapshot", () => {
     expect(world.store?.keptChunks(old, "another")).toBeUndefined();
     world.elapse(1_000);
     const keyspaces = new Set([...world.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
-    expect(keyspaces).toEqual(new Set([0, old.id]));
+    expect(keyspaces).toEqual(new Set([0, old.prefix]));
   });
 });

@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter, type KeyspaceId, latin1, latin1Bytes } from "../../base/index.ts";
-import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
+import { ByteReader, ByteWriter, latin1, latin1Bytes, type PrefixId } from "../../base/index.ts";
+import { NO_SLOT, RowClass, type RowCodec } from "./layout.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
 /**
@@ -8,7 +8,7 @@ import type { BatchWriter } from "./write-queue.ts";
 export const PROGRESS_ROW = "arriving";
 
 /** The durable progress of an incoming snapshot. */
-export interface StageProgress {
+export interface SnapshotProgress {
   /** Identifies the snapshot, so that chunks of two snapshots never mix. */
   readonly snapshot: string;
   readonly chunks: number;
@@ -18,24 +18,24 @@ export interface StageProgress {
 }
 
 /** Writes the progress. Call this for the batch that contains the chunk's rows. */
-export function putProgress(codec: RowCodec, batch: BatchWriter, keyspace: KeyspaceId, progress: StageProgress): void {
+export function putProgress(codec: RowCodec, batch: BatchWriter, prefix: PrefixId, progress: SnapshotProgress): void {
   const out = new ByteWriter(64);
   out.u32(progress.chunks);
   out.u64(progress.rows);
   out.u32(progress.digest);
   out.block(latin1Bytes(progress.snapshot));
-  codec.buildPlain(keyspace, RowClass.system, PROGRESS_ROW, out.view());
+  codec.buildSlotless(prefix, RowClass.system, PROGRESS_ROW, out.view());
   batch.put(codec.key, codec.value);
 }
 
-export function readProgress(bytes: Uint8Array | undefined): StageProgress | undefined {
+export function readProgress(bytes: Uint8Array | undefined): SnapshotProgress | undefined {
   if (bytes === undefined) return undefined;
   const input = new ByteReader(bytes);
   const [chunks, rows, digest] = [input.u32(), input.u64(), input.u32()];
   return { snapshot: latin1(input.block()), chunks, rows, digest };
 }
 
-export function deleteProgress(codec: RowCodec, batch: BatchWriter, keyspace: KeyspaceId): void {
-  codec.buildKey(keyspace, SYSTEM_SLOT, RowClass.system, PROGRESS_ROW);
+export function deleteProgress(codec: RowCodec, batch: BatchWriter, prefix: PrefixId): void {
+  codec.buildKey(prefix, NO_SLOT, RowClass.system, PROGRESS_ROW);
   batch.delete(codec.key);
 }

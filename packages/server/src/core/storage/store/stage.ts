@@ -1,15 +1,23 @@
-import { assert, ByteReader, type Index, latin1, mark, type Slot, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
+import {
+  assert,
+  ByteReader,
+  coverageProbe,
+  type Index,
+  latin1,
+  type Slot,
+  SNAPSHOT_WINDOW_CHUNKS,
+} from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { putFrozenSystem } from "./flush.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
 import { putDropped } from "./keyspace-records.ts";
-import { fillKeyspace, KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, keyClass, RowClass, type RowCodec } from "./layout.ts";
+import { fillPrefixId, KEY_HEADER_BYTES, keyClass, PREFIX_BYTES, RowClass, type RowCodec } from "./layout.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { addToDigest, type Chunk, decodeChunk, decodeTotals } from "./snapshot-format.ts";
-import { deleteProgress, putProgress, type StageProgress } from "./stage-progress.ts";
-import type { Stage } from "./types.ts";
+import { deleteProgress, putProgress, type SnapshotProgress } from "./stage-progress.ts";
+import type { IncomingSnapshot } from "./types.ts";
 import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
 interface QueuedChunk {
@@ -32,7 +40,7 @@ export interface StageHandler {
 }
 
 /** Writes the chunks of a snapshot into a new keyspace. Each chunk is durable before it is acknowledged. */
-export class KeyspaceStage implements Stage {
+export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   readonly keyspace: MemoryKeyspace;
   readonly #env: Env;
   readonly #codec: RowCodec;
@@ -44,7 +52,7 @@ export class KeyspaceStage implements Stage {
   #whenIdle: (() => void) | undefined;
   /** The state is `open` while chunks are accepted, and `whole` once the final chunk's totals have been verified. */
   #state: "open" | "whole" | "failed" | "ended" = "open";
-  #progress: StageProgress;
+  #progress: SnapshotProgress;
 
   constructor(
     env: Env,
@@ -53,7 +61,7 @@ export class KeyspaceStage implements Stage {
     keyspace: MemoryKeyspace,
     old: MemoryKeyspace,
     handler: StageHandler,
-    progress: StageProgress,
+    progress: SnapshotProgress,
   ) {
     this.#env = env;
     this.#codec = codec;
@@ -80,7 +88,7 @@ export class KeyspaceStage implements Stage {
   /** Calls `then` in a later event, when every added chunk is durable or rejected. */
   whenIdle(then: () => void): void {
     if (this.#busy) this.#whenIdle = then;
-    else this.#writes.addEvent(then);
+    else this.#writes.addCallback(then);
   }
 
   add(chunk: Uint8Array, done: (valid: boolean) => void): void {
@@ -97,7 +105,7 @@ export class KeyspaceStage implements Stage {
     this.#writes.addSmall(
       (batch) => {
         if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, batch, this.#old.databases);
-        deleteProgress(this.#codec, batch, this.keyspace.id);
+        deleteProgress(this.#codec, batch, this.keyspace.prefix);
         frozen = freeze(this.keyspace, "all");
         for (const part of frozen) {
           this.#handler.put(batch, part);
@@ -120,7 +128,7 @@ export class KeyspaceStage implements Stage {
   drop(): void {
     if (this.#state === "ended") return;
     this.#state = "ended";
-    mark("store: stage dropped");
+    coverageProbe("store: stage dropped");
     this.keyspace.lifecycle.drop();
     this.#writes.addSmall(
       (batch) => putDropped(this.#codec, batch, this.keyspace.databases),
@@ -135,11 +143,12 @@ export class KeyspaceStage implements Stage {
     const chunk = this.canResume ? decodeChunk(this.#env, waiting.bytes) : undefined;
     // A duplicate chunk, whose acknowledgement was lost, is acknowledged again.
     if (chunk !== undefined && chunk.sequence < this.chunks) {
-      mark("store: duplicate chunk");
-      return this.#later(true);
+      coverageProbe("store: duplicate chunk");
+      return this.#finishChunkLater(true);
     }
-    if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "whole") return this.#later(false);
-    if (chunk.final) return this.#later(this.#checkTotals(chunk));
+    if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "whole")
+      return this.#finishChunkLater(false);
+    if (chunk.final) return this.#finishChunkLater(this.#checkTotals(chunk));
     this.#env.inflate(chunk.body, SNAPSHOT_CHUNK_BYTES_MAX, (plain) => {
       if (plain === undefined || plain.length !== chunk.plainBytes) return this.#finishChunk(false);
       if (this.#state === "ended") return this.#finishChunk(false);
@@ -152,7 +161,7 @@ export class KeyspaceStage implements Stage {
       };
       const database = this.keyspace.databases.getOrCreate(chunk.database);
       this.#writes.add(
-        new RowsJob(this.#codec, this.keyspace, database, this.#handler, plain, chunk.rows, progress, (valid) => {
+        new ChunkJob(this.#codec, this.keyspace, database, this.#handler, plain, chunk.rows, progress, (valid) => {
           if (valid) this.#progress = progress;
           this.#finishChunk(valid);
         }),
@@ -170,8 +179,8 @@ export class KeyspaceStage implements Stage {
     return true;
   }
 
-  #later(valid: boolean): void {
-    this.#writes.addEvent(() => this.#finishChunk(valid));
+  #finishChunkLater(valid: boolean): void {
+    this.#writes.addCallback(() => this.#finishChunk(valid));
   }
 
   #finishChunk(valid: boolean): void {
@@ -188,7 +197,7 @@ export class KeyspaceStage implements Stage {
 }
 
 /** Decodes the rows of one chunk and writes them as one batch, over several event-loop iterations. */
-class RowsJob implements WriteJob {
+class ChunkJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
   readonly #database: MemoryDatabase;
@@ -196,7 +205,7 @@ class RowsJob implements WriteJob {
   readonly #rows: ByteReader;
   readonly #expected: number;
   /** The progress including this chunk. */
-  readonly #progress: StageProgress;
+  readonly #progress: SnapshotProgress;
   readonly #done: (valid: boolean) => void;
   #count = 0;
   #valid = true;
@@ -208,7 +217,7 @@ class RowsJob implements WriteJob {
     handler: StageHandler,
     plain: Uint8Array,
     expected: number,
-    progress: StageProgress,
+    progress: SnapshotProgress,
     done: (valid: boolean) => void,
   ) {
     this.#codec = codec;
@@ -226,16 +235,16 @@ class RowsJob implements WriteJob {
   }
 
   fill(batch: BatchWriter): boolean {
-    if (!this.#database.isRecorded) this.#handler.begin(batch, this.#database);
+    if (!this.#database.hasPrefixRecord) this.#handler.begin(batch, this.#database);
     while (this.#rows.remaining > 0) {
       if (batch.full) return false;
       // Stop if earlier chunks have turned out to be corrupt.
-      this.#valid = this.#keyspace.lifecycle.state === "staged" && this.#take(batch);
+      this.#valid = this.#keyspace.lifecycle.state === "staged" && this.#putNextRow(batch);
       if (!this.#valid) return true;
       this.#count += 1;
     }
     this.#valid = this.#count === this.#expected;
-    if (this.#valid) putProgress(this.#codec, batch, this.#keyspace.id, this.#progress);
+    if (this.#valid) putProgress(this.#codec, batch, this.#keyspace.prefix, this.#progress);
     return true;
   }
 
@@ -243,29 +252,29 @@ class RowsJob implements WriteJob {
    * Writes the next row. The chunk's checksum was valid, so the lengths can be trusted. The row's own checksum is still
    * verified.
    */
-  #take(batch: BatchWriter): boolean {
+  #putNextRow(batch: BatchWriter): boolean {
     const keyBytes = this.#rows.u16();
     const valueBytes = this.#rows.u32();
-    const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + keyBytes);
-    fillKeyspace(key, 0, this.#database.id);
-    key.set(this.#rows.take(keyBytes), KEYSPACE_PREFIX_BYTES);
+    const key = new Uint8Array(PREFIX_BYTES + keyBytes);
+    fillPrefixId(key, 0, this.#database.prefix);
+    key.set(this.#rows.take(keyBytes), PREFIX_BYTES);
     const value = this.#rows.take(valueBytes);
     if (!this.#codec.isValid(key, value)) return false;
     if (keyClass(key) === RowClass.primary) {
-      const slot = (((key[KEYSPACE_PREFIX_BYTES] as number) << 8) | (key[KEYSPACE_PREFIX_BYTES + 1] as number)) as Slot;
-      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_PREFIX_BYTES)), this.#codec.hasExpiry(value));
+      const slot = (((key[PREFIX_BYTES] as number) << 8) | (key[PREFIX_BYTES + 1] as number)) as Slot;
+      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_HEADER_BYTES)), this.#codec.hasExpiry(value));
     }
     if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
     batch.put(key, value);
-    this.#keepSystem(key, value);
+    this.#loadIfSystemRow(key, value);
     return true;
   }
 
-  #keepSystem(key: Uint8Array, value: Uint8Array): void {
+  #loadIfSystemRow(key: Uint8Array, value: Uint8Array): void {
     const rowClass = keyClass(key);
     if (rowClass !== RowClass.system && rowClass !== RowClass.applied) return;
-    const bytes = this.#codec.readPlain(key, value) as Uint8Array;
-    if (rowClass === RowClass.system) this.#keyspace.systemRows.load(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
+    const bytes = this.#codec.readSlotless(key, value) as Uint8Array;
+    if (rowClass === RowClass.system) this.#keyspace.systemRows.load(latin1(key.subarray(KEY_HEADER_BYTES)), bytes);
     else this.#keyspace.flushState.load(new ByteReader(bytes).u64() as Index);
   }
 

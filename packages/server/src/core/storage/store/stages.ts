@@ -1,16 +1,16 @@
-import { type Index, mark, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
+import { coverageProbe, type Index, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import type { FrozenDatabase } from "./freeze.ts";
-import { type KeyspaceRecord, KeyspaceStatus } from "./keyspace-records.ts";
+import { type PrefixRecord, PrefixStatus } from "./keyspace-records.ts";
 import type { RowCodec } from "./layout.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { readSystem } from "./opening.ts";
-import { KeyspaceStage, type StageHandler } from "./stage.ts";
-import { PROGRESS_ROW, readProgress, type StageProgress } from "./stage-progress.ts";
+import { KeyspaceSnapshotWriter, type StageHandler } from "./stage.ts";
+import { PROGRESS_ROW, readProgress, type SnapshotProgress } from "./stage-progress.ts";
 import type { BatchWriter, WriteQueue } from "./write-queue.ts";
 
-/** What `Stages` needs from the store. */
+/** What `IncomingSnapshots` needs from the store. */
 export interface StagesDependencies {
   readonly env: Env;
   readonly engine: Engine;
@@ -18,8 +18,8 @@ export interface StagesDependencies {
   readonly writes: WriteQueue;
   /** Creates a staged keyspace that will replace `old`. */
   newKeyspace(old: MemoryKeyspace): MemoryKeyspace;
-  foundKeyspace(record: KeyspaceRecord): MemoryKeyspace;
-  putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: KeyspaceStatus): void;
+  foundKeyspace(record: PrefixRecord): MemoryKeyspace;
+  putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: PrefixStatus): void;
   putGeneration(batch: BatchWriter, frozen: FrozenDatabase): void;
   /** Called when `next` has durably replaced `old`. */
   replaced(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void;
@@ -31,25 +31,25 @@ export interface StagesDependencies {
  * Manages incoming snapshots, at most one per replica. An interrupted transfer is kept for SNAPSHOT_KEPT_MS, even
  * across a restart, so that it can be resumed. A transfer of another snapshot discards it.
  */
-export class Stages {
+export class IncomingSnapshots {
   readonly #dependencies: StagesDependencies;
   /** All staged keyspaces, including those of interrupted transfers. */
   readonly keyspaces: Set<MemoryKeyspace> = new Set();
   /** The interrupted transfers, by the keyspace that they will replace. */
-  readonly #kept: Map<MemoryKeyspace, { readonly stage: KeyspaceStage; readonly untilMs: number }> = new Map();
+  readonly #kept: Map<MemoryKeyspace, { readonly stage: KeyspaceSnapshotWriter; readonly untilMs: number }> = new Map();
 
   constructor(dependencies: StagesDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** Starts a transfer, or resumes an interrupted transfer of the same snapshot. */
-  begin(old: MemoryKeyspace, snapshot: string, done: (stage: KeyspaceStage) => void): void {
+  begin(old: MemoryKeyspace, snapshot: string, done: (stage: KeyspaceSnapshotWriter) => void): void {
     const kept = this.#kept.get(old)?.stage;
     this.#kept.delete(old);
     if (kept === undefined) return this.#make(old, snapshot, done);
     kept.whenIdle(() => {
       if (kept.snapshot === snapshot && kept.canResume) {
-        mark("store: partial snapshot resumed");
+        coverageProbe("store: partial snapshot resumed");
         return done(kept);
       }
       kept.drop();
@@ -73,17 +73,17 @@ export class Stages {
       if (this.#dependencies.env.monotonicMs() >= untilMs) this.dropKept(old);
   }
 
-  #make(old: MemoryKeyspace, snapshot: string, done: (stage: KeyspaceStage) => void): void {
+  #make(old: MemoryKeyspace, snapshot: string, done: (stage: KeyspaceSnapshotWriter) => void): void {
     const { writes } = this.#dependencies;
     const keyspace = this.#dependencies.newKeyspace(old);
     this.keyspaces.add(keyspace);
     writes.addSmall(
-      (batch) => this.#dependencies.putNewDatabase(batch, keyspace.databases.zero, KeyspaceStatus.staging),
+      (batch) => this.#dependencies.putNewDatabase(batch, keyspace.databases.zero, PrefixStatus.incoming),
       () => done(this.#stage(old, keyspace, { snapshot, chunks: 0, rows: 0, digest: 0 })),
     );
   }
 
-  #stage(old: MemoryKeyspace, keyspace: MemoryKeyspace, progress: StageProgress): KeyspaceStage {
+  #stage(old: MemoryKeyspace, keyspace: MemoryKeyspace, progress: SnapshotProgress): KeyspaceSnapshotWriter {
     const { env, codec, writes } = this.#dependencies;
     const handler: StageHandler = {
       put: (batch, frozen) => this.#dependencies.putGeneration(batch, frozen),
@@ -101,21 +101,21 @@ export class Stages {
         this.#kept.set(old, { stage, untilMs: env.monotonicMs() + SNAPSHOT_KEPT_MS });
       },
       begin: (batch, database) => {
-        database.isRecorded = true;
-        this.#dependencies.putNewDatabase(batch, database, KeyspaceStatus.staging);
+        database.hasPrefixRecord = true;
+        this.#dependencies.putNewDatabase(batch, database, PrefixStatus.incoming);
       },
     };
-    const stage = new KeyspaceStage(env, codec, writes, keyspace, old, handler, progress);
+    const stage = new KeyspaceSnapshotWriter(env, codec, writes, keyspace, old, handler, progress);
     return stage;
   }
 
   /** Loads the transfers that a restart interrupted. `done` gets the records of those that cannot be resumed. */
   load(
-    records: readonly KeyspaceRecord[],
+    records: readonly PrefixRecord[],
     keyspaces: readonly MemoryKeyspace[],
-    done: (abandoned: readonly KeyspaceRecord[]) => void,
+    done: (abandoned: readonly PrefixRecord[]) => void,
   ): void {
-    const abandoned: KeyspaceRecord[] = [];
+    const abandoned: PrefixRecord[] = [];
     const next = (at: number): void => {
       const old = keyspaces[at];
       if (old === undefined) return done([...abandoned, ...records.filter((record) => !keyspaces.some(isOf(record)))]);
@@ -127,7 +127,7 @@ export class Stages {
         abandoned.push(...parts);
         return next(at + 1);
       }
-      readSystem(this.#dependencies.engine, this.#dependencies.codec, first.keyspace, ({ rows, applied, unusable }) => {
+      readSystem(this.#dependencies.engine, this.#dependencies.codec, first.prefix, ({ rows, applied, unusable }) => {
         const progress = unusable === undefined ? readProgress(rows.get(PROGRESS_ROW)) : undefined;
         rows.delete(PROGRESS_ROW);
         if (progress === undefined) abandoned.push(...parts);
@@ -140,15 +140,15 @@ export class Stages {
 
   #keep(
     old: MemoryKeyspace,
-    first: KeyspaceRecord,
-    parts: readonly KeyspaceRecord[],
+    first: PrefixRecord,
+    parts: readonly PrefixRecord[],
     rows: ReadonlyMap<string, Uint8Array>,
     applied: Index | undefined,
-    progress: StageProgress,
+    progress: SnapshotProgress,
   ): void {
     const keyspace = this.#dependencies.foundKeyspace(first);
     keyspace.lifecycle.state = "staged";
-    for (const { database, keyspace: id } of parts) if (database > 0) keyspace.databases.add(database, id, "some");
+    for (const { database, prefix: id } of parts) if (database > 0) keyspace.databases.add(database, id, "some");
     for (const [name, bytes] of rows) keyspace.systemRows.load(name, bytes);
     if (applied !== undefined) keyspace.flushState.load(applied);
     this.keyspaces.add(keyspace);
@@ -157,6 +157,6 @@ export class Stages {
 }
 
 const isOf =
-  ({ group, replica }: KeyspaceRecord) =>
+  ({ group, replica }: PrefixRecord) =>
   (keyspace: MemoryKeyspace): boolean =>
     keyspace.group === group && keyspace.replica === replica;

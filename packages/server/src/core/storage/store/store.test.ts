@@ -35,7 +35,7 @@ describe("rows", () => {
     const expiring = { ...row(everyByte, 2 ** 40, 1_900_000_000_000), payload: latin1Bytes(everyByte.repeat(3)) };
     keyspace.put(slotOf(everyByte), latin1Bytes(everyByte), expiring);
     keyspace.put(slotOf(""), latin1Bytes(""), row("", 5));
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     flush(world);
     const after = world.crash();
     const again = keyspaceOf(after);
@@ -59,7 +59,7 @@ describe("rows", () => {
     expect(latin1(shown), "a reply may point there").toBe("x23");
     (keyspace.editInPlace(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
     expect(latin1(keyspace.page(slot, name, false) as Uint8Array)).toBe("y2345");
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     let isFlushed = false;
     world.store?.flush(() => {
       isFlushed = true;
@@ -67,7 +67,7 @@ describe("rows", () => {
     world.step();
     const carried = keyspace.page(slot, name, false) as Uint8Array;
     (keyspace.editInPlace(slot, name, 1) as Uint8Array)[0] = 0x7a;
-    keyspace.applied(index(2));
+    keyspace.setAppliedIndex(index(2));
     expect([latin1(carried), isFlushed]).toEqual(["y2345", false]);
     world.settle();
     expect(isFlushed).toBe(true);
@@ -106,7 +106,7 @@ describe("rows", () => {
       const keyspace = makeKeyspace(world);
       const buffer = new Uint8Array(length + 2).fill(7);
       keyspace.put(slotOf("a"), latin1Bytes("a"), { ...row(""), payload: buffer.subarray(1, -1) });
-      keyspace.applied(index(1));
+      keyspace.setAppliedIndex(index(1));
       buffer.fill(0);
       expect(keyspace.get(slotOf("a"), latin1Bytes("a"))?.payload).toEqual(new Uint8Array(length).fill(7));
       flush(world);
@@ -236,10 +236,10 @@ describe("system rows", () => {
     const system = new Map([["conf", latin1Bytes("c")]]);
     const keyspace = world.get<Keyspace>((done) => store.createKeyspace(GROUP, REPLICA, system, done));
     for (let i = 0; i < 2_500; i += 1) keyspace.putSystem(`session.${i}`, latin1Bytes(`${i}`));
-    keyspace.applied(index(1));
+    keyspace.setAppliedIndex(index(1));
     flush(world);
     keyspace.deleteSystem("session.1");
-    keyspace.applied(index(2));
+    keyspace.setAppliedIndex(index(2));
     flush(world);
     const again = keyspaceOf(world.crash());
     expect(again.systemNames("session.")).toHaveLength(2_499);
@@ -262,7 +262,7 @@ describe("keyspaces", () => {
     world.done((done) => world.store?.dropKeyspace(first, done));
     world.elapse(100);
     const rowsLeft = (): number =>
-      [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === first.id).length;
+      [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === first.prefix).length;
     expect(rowsLeft()).toBeGreaterThan(0);
 
     world = world.crash();
@@ -271,7 +271,7 @@ describe("keyspaces", () => {
     const kept = world.store?.keyspaces[0] as Keyspace;
     expect(read(world, kept, "k0")).toEqual(["kept"]);
     const next = makeKeyspace(world);
-    expect(next.id).toBeGreaterThan(Math.max(first.id, other.id));
+    expect(next.prefix).toBeGreaterThan(Math.max(first.prefix, other.prefix));
     expect(read(world, next, "k0", "k1")).toEqual([null, null]);
     expect(rowsLeft()).toBe(0);
   });
@@ -286,7 +286,7 @@ describe("keyspaces", () => {
     world.step();
     world.done((done) => world.store?.dropKeyspace(keyspace, done));
     world.elapse(2_000);
-    const left = [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === keyspace.id);
+    const left = [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === keyspace.prefix);
     expect(left).toEqual([]);
     expect(world.store?.stats).toMatchObject({ memtableBytes: 0, cacheBytes: 0 });
   });

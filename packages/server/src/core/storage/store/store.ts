@@ -1,17 +1,17 @@
 import {
   assert,
+  coverageProbe,
   FETCHED_BYTES_MAX,
   FLUSH_AGE_MS,
   FLUSH_BYTES,
   type GroupId,
-  HEAD_VALUE_BYTES_MAX,
-  type KeyspaceId,
-  keyspaceId,
-  mark,
+  type PrefixId,
+  prefixId,
   type ReplicaId,
   ROW_CACHE_BYTES_MAX,
   SherdError,
   SLOT_COUNT,
+  SMALL_VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
 import { averageExpiryOf } from "./average-expiry.ts";
@@ -21,39 +21,39 @@ import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import { isFlushSize } from "./flush-size.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
-import { KeyIndexScan } from "./key-index-scan.ts";
-import { KeyPages } from "./key-pages.ts";
-import { KeyspaceGc } from "./keyspace-gc.ts";
+import { KeyIndexLoader } from "./key-index-scan.ts";
+import { KeyScanner } from "./key-pages.ts";
+import { PrefixGc } from "./keyspace-gc.ts";
 import {
-  type KeyspaceRecord,
-  KeyspaceStatus,
+  type PrefixRecord,
+  PrefixStatus,
   putDropped,
   putFormat,
-  putKeyspaceRecord,
-  putNextKeyspace,
+  putNextPrefix,
+  putPrefixRecord,
   recordOf,
 } from "./keyspace-records.ts";
 import { RowCodec } from "./layout.ts";
 import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
 import type { MemoryDatabase, StoredState } from "./memory-database.ts";
 import { MemoryKeyspace } from "./memory-keyspace.ts";
-import { readStoreRows, readSystemRows, type StoreState } from "./opening.ts";
+import { readStoreMetadata, readSystemRows, type StoreMetadata } from "./opening.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
-import { Rows } from "./rows/rows.ts";
+import { MemoryRows } from "./rows/rows.ts";
 import { SlotSizes } from "./slot-sizes.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
-import { SnapshotRows } from "./snapshot-rows.ts";
-import { Stages } from "./stages.ts";
+import { PinnedRowsReader } from "./snapshot-rows.ts";
+import { IncomingSnapshots } from "./stages.ts";
 import {
   type Database,
   type Expiry,
   type ExpiryKind,
-  type KeyPage,
+  type IncomingSnapshot,
   type KeyRange,
   type Keyspace,
+  type ScannedKeys,
   type SnapshotReader,
-  type Stage,
   type Store,
   type StoreOptions,
   type StoreStats,
@@ -78,7 +78,7 @@ export const EVICT_STEPS_PER_ITERATION = 2_000;
  */
 export function openStore(env: Env, engine: Engine, options: StoreOptions, ready: (store: Store) => void): void {
   const codec = new RowCodec(env);
-  readStoreRows(env, engine, codec, (found) => {
+  readStoreMetadata(env, engine, codec, (found) => {
     const store = new NodeStore(env, engine, codec, options, found);
     store.open(found, () => ready(store));
   });
@@ -92,18 +92,18 @@ class NodeStore implements Store {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
-  readonly #rows: Rows;
+  readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
   readonly #writes: WriteQueue;
-  readonly #gc: KeyspaceGc;
+  readonly #gc: PrefixGc;
   readonly #expiryIndex: ExpiryIndex;
-  readonly #keyIndexScan: KeyIndexScan;
+  readonly #keyIndexScan: KeyIndexLoader;
   #keyspaces: readonly MemoryKeyspace[] = [];
   readonly #generations: Generations;
   readonly #compactions: PausedCompactions;
-  readonly #stages: Stages;
-  readonly #keyPages: KeyPages;
-  #nextKeyspace: KeyspaceId;
+  readonly #stages: IncomingSnapshots;
+  readonly #keyPages: KeyScanner;
+  #nextKeyspace: PrefixId;
   /** The latest flush. Further flush requests join this flush until it has started. */
   #flush: FlushJob | undefined;
   #closed = false;
@@ -114,14 +114,14 @@ class NodeStore implements Store {
   readonly #chunkBytes: number;
   readonly #counts = { flushes: 0, flushedRows: 0 };
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, options: StoreOptions, found: StoreState) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, options: StoreOptions, found: StoreMetadata) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
     this.#cacheBytesMax = Math.min(options.cacheBytesMax, ROW_CACHE_BYTES_MAX);
-    this.#rows = new Rows({
+    this.#rows = new MemoryRows({
       seeds: [env.random32(), env.random32()],
-      headValueBytesMax: options.headValueBytesMax ?? HEAD_VALUE_BYTES_MAX,
+      smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
       keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
       spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
       ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
@@ -137,28 +137,28 @@ class NodeStore implements Store {
       readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
     });
     this.#writes = new WriteQueue(env, engine, codec, found.lastMarker);
-    this.#gc = new KeyspaceGc(env, engine, codec, this.#writes);
+    this.#gc = new PrefixGc(env, engine, codec, this.#writes);
     this.#expiryIndex = new ExpiryIndex(env, engine, codec);
-    this.#keyIndexScan = new KeyIndexScan(env, engine, this.#rows, options.scanAfterMs ?? 0);
-    this.#keyPages = new KeyPages(env, engine, codec, this.#rows);
+    this.#keyIndexScan = new KeyIndexLoader(env, engine, this.#rows, options.keyIndexLoadAfterMs ?? 0);
+    this.#keyPages = new KeyScanner(env, engine, codec, this.#rows);
     this.#generations = {
       put: (batch, frozen) => this.#putGeneration(batch, frozen),
       replaced: (keyspace) => this.#gc.add(keyspace),
     };
-    this.#nextKeyspace = found.nextKeyspace;
-    this.#stages = new Stages({
+    this.#nextKeyspace = found.nextPrefix;
+    this.#stages = new IncomingSnapshots({
       env,
       engine,
       codec,
       writes: this.#writes,
       newKeyspace: ({ group, replica }) => this.#newKeyspace(group, replica, "staged"),
-      foundKeyspace: ({ keyspace, group, replica }) => this.#memoryKeyspace(keyspace, "some", group, replica),
+      foundKeyspace: ({ prefix, group, replica }) => this.#memoryKeyspace(prefix, "some", group, replica),
       putNewDatabase: (batch, database, status) => this.#putNewDatabase(batch, database, status),
       putGeneration: (batch, frozen) => this.#putGeneration(batch, frozen),
       replaced: (old, next, frozen) => this.#switch(old, next, frozen),
       dropped: (keyspace) => this.#collect(keyspace),
     });
-    this.#compactions = new PausedCompactions(env, (done) => this.flushToTables(() => this.#writes.addEvent(done)));
+    this.#compactions = new PausedCompactions(env, (done) => this.flushToTables(() => this.#writes.addCallback(done)));
     engine.watch({
       onFlushedToTables: (log) => {
         for (const { flushState, lifecycle } of this.#keyspaces) {
@@ -208,7 +208,7 @@ class NodeStore implements Store {
       memtableBytes: this.memtableBytes,
       cacheBytes: this.#rows.arena.cacheBytes,
       cacheBytesPeak: this.#rows.arena.cacheBytesPeak,
-      pinnedBytes: this.#fetches.pinnedBlocks * this.#rows.arena.words * 4,
+      pinnedBytes: this.#fetches.pinnedBlocks * this.#rows.arena.blockWords * 4,
       keyIndexBytes: this.#rows.keyIndexBytes,
       cacheHits: this.#rows.hits,
       cacheMisses: this.#fetches.misses,
@@ -217,26 +217,26 @@ class NodeStore implements Store {
     };
   }
 
-  open(found: StoreState, ready: () => void): void {
+  open(found: StoreMetadata, ready: () => void): void {
     const keyspaces: MemoryKeyspace[] = [];
     const serving = found.records.filter(
-      ({ status }) => status === KeyspaceStatus.live || status === KeyspaceStatus.corrupt,
+      ({ status }) => status === PrefixStatus.live || status === PrefixStatus.corrupt,
     );
     const primaries = serving.filter(({ database }) => database === 0);
-    for (const { keyspace, status } of found.records) if (status === KeyspaceStatus.garbage) this.#gc.add(keyspace);
+    for (const { prefix, status } of found.records) if (status === PrefixStatus.garbage) this.#gc.add(prefix);
     const next = (at: number): void => {
       const record = primaries[at];
       if (record === undefined) {
         for (const other of serving) if (other.database > 0) this.#addDatabase(other, keyspaces);
         this.#keyspaces = keyspaces;
-        const staging = found.records.filter(({ status }) => status === KeyspaceStatus.staging);
+        const staging = found.records.filter(({ status }) => status === PrefixStatus.incoming);
         return this.#stages.load(staging, keyspaces, (abandoned) => this.#recordOpening(found, abandoned, ready));
       }
-      const keyspace = this.#memoryKeyspace(record.keyspace, "some", record.group, record.replica);
+      const keyspace = this.#memoryKeyspace(record.prefix, "some", record.group, record.replica);
       readSystemRows(this.#engine, this.#codec, record, ({ rows, applied, damage }) => {
         for (const [name, bytes] of rows) keyspace.systemRows.load(name, bytes);
         keyspace.flushState.load(applied);
-        if (damage !== undefined || record.status === KeyspaceStatus.corrupt) keyspace.lifecycle.openAsCorrupt(damage);
+        if (damage !== undefined || record.status === PrefixStatus.corrupt) keyspace.lifecycle.openAsCorrupt(damage);
         keyspaces.push(keyspace);
         this.#keyIndexScan.add(keyspace, keyspace.databases.zero);
         next(at + 1);
@@ -249,26 +249,25 @@ class NodeStore implements Store {
    * Attaches a Redis database other than 0 to its replica's keyspace. Each keyspace is opened with its database 0
    * first, and must already be in `primaries`.
    */
-  #addDatabase({ keyspace, group, replica, database }: KeyspaceRecord, primaries: readonly MemoryKeyspace[]): void {
+  #addDatabase({ prefix, group, replica, database }: PrefixRecord, primaries: readonly MemoryKeyspace[]): void {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
-    if (primary !== undefined)
-      return this.#keyIndexScan.add(primary, primary.databases.add(database, keyspace, "some"));
-    const detail = `Database ${database} of group ${group} (keyspace ${keyspace}) exists, but database 0 is missing.`;
+    if (primary !== undefined) return this.#keyIndexScan.add(primary, primary.databases.add(database, prefix, "some"));
+    const detail = `Database ${database} of group ${group} (keyspace ${prefix}) exists, but database 0 is missing.`;
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
   /** Writes the format version of a new store, and marks partial snapshots that cannot be resumed as garbage. */
-  #recordOpening(found: StoreState, abandoned: readonly KeyspaceRecord[], ready: () => void): void {
+  #recordOpening(found: StoreMetadata, abandoned: readonly PrefixRecord[], ready: () => void): void {
     if (found.used && abandoned.length === 0) return ready();
     this.#writes.addSmall(
       (batch) => {
         if (!found.used) putFormat(this.#codec, batch);
         for (const record of abandoned)
-          putKeyspaceRecord(this.#codec, batch, { ...record, status: KeyspaceStatus.garbage });
+          putPrefixRecord(this.#codec, batch, { ...record, status: PrefixStatus.garbage });
       },
       () => {
-        if (abandoned.length > 0) mark("store: partial snapshot discarded");
-        for (const { keyspace } of abandoned) this.#gc.add(keyspace);
+        if (abandoned.length > 0) coverageProbe("store: partial snapshot discarded");
+        for (const { prefix } of abandoned) this.#gc.add(prefix);
         ready();
       },
     );
@@ -286,7 +285,7 @@ class NodeStore implements Store {
     for (const [name, bytes] of system) keyspace.putSystem(name, bytes);
     this.#writes.addSmall(
       (batch) => {
-        this.#putNewDatabase(batch, keyspace.databases.zero, KeyspaceStatus.live);
+        this.#putNewDatabase(batch, keyspace.databases.zero, PrefixStatus.live);
         for (const frozen of freeze(keyspace, "all")) putFrozenSystem(this.#codec, batch, frozen);
       },
       () => {
@@ -312,7 +311,8 @@ class NodeStore implements Store {
   }
 
   #collect(dropped: MemoryKeyspace): void {
-    for (const { isRecorded, durableId } of dropped.databases.all) if (isRecorded) this.#gc.add(durableId);
+    for (const { hasPrefixRecord, durablePrefix } of dropped.databases.all)
+      if (hasPrefixRecord) this.#gc.add(durablePrefix);
   }
 
   findExpired(
@@ -326,7 +326,7 @@ class NodeStore implements Store {
     this.#expiryIndex.find(this.#checkLive(keyspace), what, from, untilMs, keysMax, done);
   }
 
-  keys(requested: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
+  scanKeys(requested: Database, range: KeyRange, done: (page: ScannedKeys | undefined) => void): void {
     const keyspace = this.#keyspaces.find(({ databases }) => databases.get(requested.number) === requested);
     const database = keyspace?.databases.get(requested.number);
     assert(keyspace !== undefined && database !== undefined, "the database belongs to a live keyspace of this store");
@@ -334,7 +334,7 @@ class NodeStore implements Store {
   }
 
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
-    const later = (run: () => void): void => this.#writes.addEvent(run);
+    const later = (run: () => void): void => this.#writes.addCallback(run);
     this.#snapshotAfterFlush(keyspace, (source, snapshot) =>
       done(new KeyspaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later)),
     );
@@ -343,7 +343,7 @@ class NodeStore implements Store {
   pinRows(keyspace: Keyspace, done: (rows: PinnedRows) => void): void {
     const { corruptionCount } = this.#checkLive(keyspace).lifecycle;
     this.#snapshotAfterFlush(keyspace, (source, snapshot) =>
-      done(new SnapshotRows(this.#env, this.#codec, source, snapshot, corruptionCount)),
+      done(new PinnedRowsReader(this.#env, this.#codec, source, snapshot, corruptionCount)),
     );
   }
 
@@ -353,7 +353,7 @@ class NodeStore implements Store {
     this.flush(() => source.lifecycle.state !== "dropped" && done(source, this.#engine.snapshot()));
   }
 
-  stage(old: Keyspace, snapshot: string, done: (stage: Stage) => void): void {
+  receiveSnapshot(old: Keyspace, snapshot: string, done: (stage: IncomingSnapshot) => void): void {
     this.#stages.begin(this.#checkLive(old), snapshot, done);
   }
 
@@ -362,16 +362,16 @@ class NodeStore implements Store {
   }
 
   #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
-    mark("store: keyspace replaced by a snapshot");
+    coverageProbe("store: keyspace replaced by a snapshot");
     if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
     // The in-memory key index lacks the keys of snapshot chunks that arrived before a restart, so load them.
     for (const database of next.databases.all) {
-      if (database.keyIndex.knownBelow < SLOT_COUNT && !database.keyIndex.incomplete)
+      if (database.keyIndex.completeBelowSlot < SLOT_COUNT && !database.keyIndex.hasOmittedKeys)
         this.#keyIndexScan.add(next, database);
     }
-    for (const { database, id, replaces } of frozen) {
-      database.durableId = id;
-      if (replaces !== undefined) this.#gc.add(replaces);
+    for (const { database, prefix, oldPrefix } of frozen) {
+      database.durablePrefix = prefix;
+      if (oldPrefix !== undefined) this.#gc.add(oldPrefix);
     }
     this.#keyspaces = [...this.#keyspaces.filter((other) => other !== old), next];
     if (old.lifecycle.state === "dropped") return;
@@ -384,7 +384,7 @@ class NodeStore implements Store {
   }
 
   flushToTables(done: () => void): void {
-    this.flush(() => this.#engine.flushMemtable(done));
+    this.flush(() => this.#engine.writeMemtable(done));
   }
 
   #requestFlush(): FlushJob {
@@ -400,7 +400,7 @@ class NodeStore implements Store {
     return flush;
   }
 
-  appliedFor(ms: number): void {
+  addApplyTime(ms: number): void {
     this.#schedule.appliedMs += ms;
   }
 
@@ -421,7 +421,7 @@ class NodeStore implements Store {
     this.#keyIndexScan.tick(this.#keyspaces);
     this.#rows.frequencies.tick(this.#env.monotonicMs());
     if (this.#compactions.waiting)
-      this.#writes.addEvent(() => this.#compactions.resolve([...this.#keyspaces, ...this.#stages.keyspaces]));
+      this.#writes.addCallback(() => this.#compactions.resolve([...this.#keyspaces, ...this.#stages.keyspaces]));
     if (this.#schedule.tick(this.#keyspaces)) this.#requestFlush();
   }
 
@@ -438,37 +438,37 @@ class NodeStore implements Store {
     });
   }
 
-  /** Creates a keyspace with a new id. The caller must write the keyspace's `KeyspaceRecord` before any rows. */
+  /** Creates a keyspace with a new id. The caller must write the keyspace's `PrefixRecord` before any rows. */
   #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemoryKeyspace {
     const keyspace = this.#memoryKeyspace(this.#newId(), "none", group, replica);
     keyspace.lifecycle.state = state;
     return keyspace;
   }
 
-  #newId(): KeyspaceId {
+  #newId(): PrefixId {
     const id = this.#nextKeyspace;
     assert(id < KEYSPACE_ID_MAX, "keyspace ids do not run out");
-    this.#nextKeyspace = keyspaceId(id + 1);
+    this.#nextKeyspace = prefixId(id + 1);
     return id;
   }
 
-  #putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: KeyspaceStatus): void {
-    putKeyspaceRecord(this.#codec, batch, { ...recordOf(database), status });
-    putNextKeyspace(this.#codec, batch, this.#nextKeyspace);
+  #putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: PrefixStatus): void {
+    putPrefixRecord(this.#codec, batch, { ...recordOf(database), status });
+    putNextPrefix(this.#codec, batch, this.#nextKeyspace);
   }
 
-  #putGeneration(batch: BatchWriter, { database, id, replaces, status }: FrozenDatabase): void {
+  #putGeneration(batch: BatchWriter, { database, prefix, oldPrefix, status }: FrozenDatabase): void {
     const record = recordOf(database);
-    putKeyspaceRecord(this.#codec, batch, { ...record, keyspace: id, status });
-    if (replaces !== undefined) {
-      putKeyspaceRecord(this.#codec, batch, { ...record, keyspace: replaces, status: KeyspaceStatus.garbage });
+    putPrefixRecord(this.#codec, batch, { ...record, prefix: prefix, status });
+    if (oldPrefix !== undefined) {
+      putPrefixRecord(this.#codec, batch, { ...record, prefix: oldPrefix, status: PrefixStatus.garbage });
     }
-    putNextKeyspace(this.#codec, batch, this.#nextKeyspace);
+    putNextPrefix(this.#codec, batch, this.#nextKeyspace);
   }
 
-  #memoryKeyspace(id: KeyspaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemoryKeyspace {
-    const newId = (): KeyspaceId => this.#newId();
-    return new MemoryKeyspace({ group, replica, rows: this.#rows, newId }, this.#fetches, id, stored);
+  #memoryKeyspace(prefix: PrefixId, stored: StoredState, group: GroupId, replica: ReplicaId): MemoryKeyspace {
+    const newPrefix = (): PrefixId => this.#newId();
+    return new MemoryKeyspace({ group, replica, rows: this.#rows, newPrefix }, this.#fetches, prefix, stored);
   }
 
   #checkLive(keyspace: Keyspace): MemoryKeyspace {

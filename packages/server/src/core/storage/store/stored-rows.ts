@@ -1,15 +1,15 @@
-import { type GroupId, type KeyspaceId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { type GroupId, type PrefixId, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
-import { KeyspaceStatus } from "./keyspace-records.ts";
-import { fillStoredKey, KEY_PREFIX_BYTES, RowClass, RowCodec, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { PrefixStatus } from "./keyspace-records.ts";
+import { fillStoredKey, KEY_HEADER_BYTES, NO_SLOT, RowClass, RowCodec, rowKey } from "./layout.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
-import { readStoreRows } from "./opening.ts";
+import { readStoreMetadata } from "./opening.ts";
 import { successor } from "./range-reader.ts";
 import type { Row } from "./types.ts";
 
 /** One database of a replica. */
-export interface StoredKeyspace {
-  readonly keyspace: KeyspaceId;
+export interface StoredDatabase {
+  readonly prefix: PrefixId;
   readonly group: GroupId;
   readonly database: number;
 }
@@ -46,42 +46,37 @@ export class StoredRows {
   }
 
   /** Lists the databases of all live keyspaces. */
-  keyspaces(done: (keyspaces: readonly StoredKeyspace[]) => void): void {
-    readStoreRows(this.#env, this.#engine, this.#codec, ({ records }) =>
+  databases(done: (keyspaces: readonly StoredDatabase[]) => void): void {
+    readStoreMetadata(this.#env, this.#engine, this.#codec, ({ records }) =>
       done(
         records
-          .filter(({ status }) => status === KeyspaceStatus.live)
-          .map(({ keyspace, group, database }) => ({ keyspace, group, database })),
+          .filter(({ status }) => status === PrefixStatus.live)
+          .map(({ prefix, group, database }) => ({ prefix, group, database })),
       ),
     );
   }
 
   /** Reads a system row, given the id of database 0. The result is undefined if the row is missing or corrupt. */
-  system(keyspace: KeyspaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
-    const key = rowKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
+  system(prefix: PrefixId, name: string, done: (row: Uint8Array | undefined) => void): void {
+    const key = rowKey(prefix, NO_SLOT, RowClass.system, name);
     this.#engine.getMany(
       [key],
-      ([value]) => done(value ? this.#codec.readPlain(key, value) : undefined),
+      ([value]) => done(value ? this.#codec.readSlotless(key, value) : undefined),
       ENGINE_READ_BYTES,
     );
   }
 
   /** Reads a bounded number of keys or page names, ordered by slot and name. */
-  part(
-    keyspace: KeyspaceId,
-    what: "keys" | "pages",
-    from: Uint8Array | undefined,
-    done: (part: StoredPart) => void,
-  ): void {
+  part(prefix: PrefixId, what: "keys" | "pages", from: Uint8Array | undefined, done: (part: StoredPart) => void): void {
     const isKeys = what === "keys";
-    const start = rowKey(keyspace, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
-    const to = rowKey(keyspace, isKeys ? FIRST_PAGE_SLOT : SYSTEM_SLOT, 0 as RowClass, "");
+    const start = rowKey(prefix, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
+    const to = rowKey(prefix, isKeys ? FIRST_PAGE_SLOT : NO_SLOT, 0 as RowClass, "");
     this.#engine.range({ from: from ?? start, to, ...PART, values: isKeys }, ({ rows, complete, damage }) => {
       const last = rows.at(-1);
       done({
         rows: rows.map(([key, value]) => ({
           slot: ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot,
-          name: key.subarray(KEY_PREFIX_BYTES),
+          name: key.subarray(KEY_HEADER_BYTES),
           row: isKeys ? this.#codec.readRow(key, value) : undefined,
         })),
         next: complete || last === undefined ? undefined : successor(last[0]),
@@ -92,14 +87,14 @@ export class StoredRows {
 
   /** Reads B+tree pages. A missing or corrupt page is undefined. */
   pages(
-    keyspaceId: KeyspaceId,
+    prefixId: PrefixId,
     slot: Slot,
     names: readonly string[],
     done: (pages: readonly (Uint8Array | undefined)[]) => void,
   ): void {
     const keys = names.map((name) => {
-      const key = new Uint8Array(KEY_PREFIX_BYTES + name.length);
-      fillStoredKey(key, 0, { keyspaceId, hasPages: true }, slot, name);
+      const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
+      fillStoredKey(key, 0, { prefixId, hasPages: true }, slot, name);
       return key;
     });
     const pages: (Uint8Array | undefined)[] = [];

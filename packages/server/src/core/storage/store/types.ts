@@ -2,7 +2,7 @@ import type {
   DurationHistogram,
   GroupId,
   Index,
-  KeyspaceId,
+  PrefixId,
   ReplicaId,
   SherdError,
   Slot,
@@ -20,7 +20,7 @@ export interface RowKey {
 }
 
 /** A row to fetch from the engine. */
-export interface RowNeed extends RowKey {
+export interface RowToFetch extends RowKey {
   /** True if the caller needs only the row's metadata. */
   readonly metadataOnly?: boolean;
   /** True if the row is a B+tree page. `key` is then the page's name. */
@@ -33,7 +33,7 @@ export interface RowNeed extends RowKey {
  * - `ahead`: a prefetch for an entry that will be applied later.
  * - `background`: runs when the engine is idle, or as part of a read for other fetches.
  */
-export type FetchUrgency = "now" | "ahead" | "background";
+export type FetchPriority = "now" | "ahead" | "background";
 
 /** Selects an expiry index: that of keys, or that of hash fields. The latter has the earliest expiry of each hash. */
 export type ExpiryKind = "keys" | "members";
@@ -65,14 +65,14 @@ export interface KeyRange {
   readonly meter?: { add(bytes: number): void };
 }
 
-export interface FoundKey extends RowKey {
+export interface ScannedKey extends RowKey {
   /** 0 if the key has no TTL, or if expiries were not requested. */
   readonly expiresAtMs: number;
 }
 
 /** A consistent view of some keys of a range, ordered by slot and then by key. */
-export interface KeyPage {
-  readonly keys: readonly FoundKey[];
+export interface ScannedKeys {
+  readonly keys: readonly ScannedKey[];
   /** True if the range has no further keys. */
   readonly complete: boolean;
   /** The position up to which the page covers the range. It is the end of the range if `complete` is true. */
@@ -90,7 +90,7 @@ export interface FetchBudget {
 }
 
 /** Decides whether a look-up may block until its row has been read from the engine. */
-export interface RowWait {
+export interface BlockingReadPolicy {
   /** Called before each blocking read, and every few milliseconds during it. It must not use the store. */
   mayWait(): boolean;
 }
@@ -133,7 +133,7 @@ export interface RowObserver {
 export interface Database {
   readonly number: number;
   /** The id under which the engine stores the database's rows. */
-  readonly id: KeyspaceId;
+  readonly prefix: PrefixId;
 }
 
 /**
@@ -145,7 +145,7 @@ export interface Database {
  */
 export interface Keyspace {
   /** The id under which the engine stores database 0 and the system rows. `clear` can change it. */
-  readonly id: KeyspaceId;
+  readonly prefix: PrefixId;
   /**
    * The reason why the rows were discarded, if they were. Such a keyspace has no rows, accepts no writes and completes
    * no fetch. Its system rows and applied index still work, so that the replica can vote without serving. The state
@@ -231,13 +231,13 @@ export interface Keyspace {
    * caller must check its rows after `done`, and fetch again if one is missing. Once `budget` is used up, the fetch
    * starts no further engine read.
    */
-  fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency?: FetchUrgency, budget?: FetchBudget): void;
+  fetch(needs: readonly RowToFetch[], done: (pins: Pins) => void, urgency?: FetchPriority, budget?: FetchBudget): void;
   /**
    * Until this is called with undefined, which must happen in the same event, `get`, `head`, `expiryOf` and `page` read
    * a missing row from the engine while `wait` allows it. Such rows are not pinned. A keyspace whose rows come from
    * other nodes lacks this method.
    */
-  waitForRows?(wait: RowWait | undefined): void;
+  allowBlockingReads?(wait: BlockingReadPolicy | undefined): void;
   /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
   system(name: string): Uint8Array | undefined;
   /** Returns the names of the system rows that start with `prefix`, sorted. */
@@ -250,7 +250,7 @@ export interface Keyspace {
    * applied, and possibly some commands of the next entry. Every write of a row must be followed by this call within
    * the same event; a flush asserts that it was.
    */
-  applied(index: Index): void;
+  setAppliedIndex(index: Index): void;
   /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
   readonly appliedIndex: Index;
   setOwner(owner: KeyspaceOwner): void;
@@ -279,7 +279,7 @@ export interface SnapshotReader {
 }
 
 /** Receives a snapshot into a new keyspace while the old keyspace keeps serving. */
-export interface Stage {
+export interface IncomingSnapshot {
   readonly keyspace: Keyspace;
   /** The number of durable chunks. A sender resumes from here. */
   readonly chunks: number;
@@ -330,7 +330,7 @@ export interface Store {
    * Starts to receive a snapshot that will replace `old`. `snapshot` must identify the snapshot uniquely. Kept chunks
    * of the same snapshot are reused, and those of another snapshot are dropped.
    */
-  stage(old: Keyspace, snapshot: string, done: (stage: Stage) => void): void;
+  receiveSnapshot(old: Keyspace, snapshot: string, done: (stage: IncomingSnapshot) => void): void;
   /** Returns the number of durable chunks that were kept of this snapshot, or undefined if none were kept. */
   keptChunks(old: Keyspace, snapshot: string): number | undefined;
   /**
@@ -350,12 +350,12 @@ export interface Store {
   ): void;
   /**
    * Reads a page of keys from one database. The slots in `range` are plain hash slots. The page shows the state at the
-   * time of the call, or at the time its read starts if KEY_PAGES_AT_ONCE_MAX other reads are in flight.
+   * time of the call, or at the time its read starts if KEY_SCANS_IN_FLIGHT_MAX other reads are in flight.
    *
    * `done` gets undefined if the keyspace was dropped before the read started, and is not called if the keyspace
    * becomes corrupt. A page is decoded in one event, which takes about 2 ms for 500 keys.
    */
-  keys(database: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void;
+  scanKeys(database: Database, range: KeyRange, done: (page: ScannedKeys | undefined) => void): void;
   /** True while the memtable is full. Replicas must not propose new entries then. */
   readonly full: boolean;
   /** The same as in `stats`, but cheap enough to read for every write. */
@@ -364,14 +364,14 @@ export interface Store {
   readonly averageExpiryMs: number | undefined;
   /** Queues a flush. `done` is called when everything that was applied before this call is durable. */
   flush(done: () => void): void;
-  /** Makes the next tick use FLUSH_REPORTED_AGE_MS instead of FLUSH_EXPIRED_AGE_MS. */
+  /** Makes the next tick use FLUSH_EXPIRY_EVENTS_AGE_MS instead of FLUSH_EXPIRED_AGE_MS. */
   flushExpiredSoon(): void;
   /** Like `flush`, but also waits until the data is in SSTables (see `KeyspaceOwner.onFlushedToTables`). */
   flushToTables(done: () => void): void;
   /** Does a bounded amount of eviction, fetching and batch writing, and requests another iteration if work remains. */
   runIteration(): void;
   /** Reports time spent applying entries. Recovery would spend that time again, so enough of it triggers a flush. */
-  appliedFor(ms: number): void;
+  addApplyTime(ms: number): void;
   /** Must be called every TICK_MS. It drives background work, and starts a flush when the changes are old enough. */
   tick(): void;
   /** The present size of the row cache. */
@@ -393,17 +393,17 @@ export interface StoreOptions {
   readonly memtableBytesMax?: number;
   readonly flushBytes?: number;
   readonly flushAgeMs?: number;
-  /** These three default to FETCHED_BYTES_MAX, ENGINE_READ_BYTES and HEAD_VALUE_BYTES_MAX. */
+  /** These three default to FETCHED_BYTES_MAX, ENGINE_READ_BYTES and SMALL_VALUE_BYTES_MAX. */
   readonly fetchedBytesMax?: number;
   readonly engineReadBytes?: number;
-  readonly headValueBytesMax?: number;
+  readonly smallValueBytesMax?: number;
   /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
   readonly keyIndexBytesMax?: number;
   /**
    * How long after opening the store starts to load the key index. The delay leaves the engine to the replay of the
    * WAL. Defaults to 0.
    */
-  readonly scanAfterMs?: number;
+  readonly keyIndexLoadAfterMs?: number;
   /** The size of an arena block in 32-bit words. Tests use small blocks. */
   readonly blockWords?: number;
   /** Defaults to SNAPSHOT_CHUNK_BYTES. */
@@ -444,11 +444,11 @@ export interface FieldExpiry {
   expiresAtMs: number;
 }
 
-export interface StoredSlots extends SlotRange {
+export interface KeyspaceSlots extends SlotRange {
   readonly keyspace: Keyspace;
 }
 
 export interface SlotSizeEstimator {
   /** Estimates the bytes in each range as `Engine.rangeSizes` does. A dropped keyspace has none. */
-  measure(ranges: readonly StoredSlots[], done: (bytes: number[]) => void): void;
+  measure(ranges: readonly KeyspaceSlots[], done: (bytes: number[]) => void): void;
 }

@@ -1,7 +1,7 @@
 import { assert, ByteWriter, DurationHistogram } from "../../base/index.ts";
 import type { Engine, EngineBatch, Env } from "../../env/index.ts";
-import { RowClass, type RowCodec, STORE_KEYSPACE } from "./layout.ts";
-import { FLUSH_MARKERS_KEPT } from "./limits.ts";
+import { RowClass, type RowCodec, STORE_PREFIX } from "./layout.ts";
+import { BATCH_MARKERS_KEPT } from "./limits.ts";
 
 const MIB = 1024 * 1024;
 /** The number of rows that one event-loop iteration adds to a batch. The main thread encodes them. */
@@ -68,7 +68,7 @@ interface ActiveWrite {
  * order is what isolates them. A switch to a snapshot never meets half a flush, and no row of a dropped keyspace is
  * written after its garbage collection has started.
  *
- * Each batch includes a marker with its sequence number, which overwrites the marker of FLUSH_MARKERS_KEPT batches ago.
+ * Each batch includes a marker with its sequence number, which overwrites the marker of BATCH_MARKERS_KEPT batches ago.
  */
 export class WriteQueue {
   readonly #env: Env;
@@ -107,7 +107,7 @@ export class WriteQueue {
   }
 
   /** Runs a callback in a later event, after all batches that are already queued. */
-  addEvent(run: () => void): void {
+  addCallback(run: () => void): void {
     this.add({
       begin: () => {
         run();
@@ -135,7 +135,7 @@ export class WriteQueue {
     running.filled = true;
     this.#putMarker(running.batch);
     running.batch.write((log) => {
-      if (running.job.needsTable === true) this.#engine.flushMemtable(() => this.#finish(running, log));
+      if (running.job.needsTable === true) this.#engine.writeMemtable(() => this.#finish(running, log));
       else this.#finish(running, log);
     });
   }
@@ -153,13 +153,13 @@ export class WriteQueue {
     this.#lastMarker += 1;
     const number = new ByteWriter(8);
     number.u64(this.#lastMarker);
-    this.#codec.buildPlain(STORE_KEYSPACE, RowClass.marker, markerName(this.#lastMarker), number.view());
+    this.#codec.buildSlotless(STORE_PREFIX, RowClass.marker, markerName(this.#lastMarker), number.view());
     batch.put(this.#codec.key, this.#codec.value);
   }
 }
 
 /** Returns the marker's position in the ring as two bytes. */
 export function markerName(number: number): string {
-  const position = number % FLUSH_MARKERS_KEPT;
+  const position = number % BATCH_MARKERS_KEPT;
   return String.fromCharCode(position >>> 8, position & 0xff);
 }

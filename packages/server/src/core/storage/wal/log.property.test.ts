@@ -95,7 +95,7 @@ class Owner {
   }
 
   run(what: Step): void {
-    if (what.do === "flush") this.log.flush();
+    if (what.do === "flush") this.log.startWrite();
     else if (what.do === "tick") {
       this.world.nowMs += 50;
       this.log.tick();
@@ -196,7 +196,7 @@ test("under random operations and crashes, acknowledged entries survive, none is
     fc.property(fc.integer(), fc.array(step, { minLength: 10, maxLength: 250, size: "max" }), (seed, steps) => {
       const owner = new Owner(seed);
       for (const what of steps) owner.run(what);
-      owner.log.flush();
+      owner.log.startWrite();
       owner.world.run();
       expect(owner.pending).toEqual([]);
       owner.restart("power");

@@ -47,12 +47,12 @@ test("appends during a write share the next write, and complete in order", () =>
   const before = log.stats.writes;
   const completed: string[] = [];
   log.append(G1, hardState(1, 1, 0), entries(1, 1, 1), () => completed.push("first"));
-  log.flush();
+  log.startWrite();
   for (let i = 2; i <= 30; i += 1) {
     log.append(i % 2 === 0 ? G2 : G1, hardState(1, 1, 0), [entry(log.last(i % 2 === 0 ? G2 : G1) + 1, 1, "e")], () =>
       completed.push(String(i)),
     );
-    log.flush();
+    log.startWrite();
   }
   expect(completed).toEqual([]);
   world.run();
@@ -88,7 +88,7 @@ test("an append larger than a frame is split; a crash leaves a prefix, and the c
     const log = world.open();
     world.append(log, G1, entries(1, 20, 1), hardState(1, 1, 10));
     log.append(G1, hardState(2, 1, 120), entries(15, 120, 2, 100), NOOP);
-    log.flush();
+    log.startWrite();
     for (let i = seed % 7; i > 0; i -= 1) world.step();
     world.disk.crash();
     const after = world.open();
@@ -125,7 +125,7 @@ test("a removed group is gone and can be created again", () => {
   world.append(log, G1, entries(1, 10, 1), hardState(1, 1, 4));
   world.append(log, G2, entries(1, 2, 1), hardState(1, 1, 1));
   log.remove(G1, NOOP);
-  log.flush();
+  log.startWrite();
   world.run();
   world.disk.crash();
   const after = world.open();
@@ -144,7 +144,7 @@ test("a read stops at its byte limit, returns at least one entry, and waits unti
   expect(world.read(log, G1, 11, 12)).toEqual([]);
   expect(world.read(log, G3, 1, 2)).toEqual([]);
   log.append(G1, undefined, entries(11, 12, 1, 100), NOOP);
-  log.flush();
+  log.startWrite();
   expect(texts(world.read(log, G1, 11, 13))).toEqual(["11@1 1/11", "12@1 1/12"]);
 });
 
@@ -157,7 +157,7 @@ test("a read returns nothing if its entries are replaced while it is in flight",
     read = found;
   });
   log.append(G1, hardState(2, 1, 0), entries(9, 9, 2), NOOP);
-  log.flush();
+  log.startWrite();
   world.run();
   expect(read).toEqual([]);
 });
@@ -177,7 +177,7 @@ test("a slow write is reported once, a hanging one ends the process", () => {
   const log = world.open(SMALL, { onSlowWrite: (ms) => reports.push(ms) });
   world.disk.hang();
   log.append(G1, hardState(1, 1, 0), entries(1, 1, 1), NOOP);
-  log.flush();
+  log.startWrite();
   world.tick(log, LOG_WRITE_SLOW_MS / 50 - 1);
   expect(reports).toEqual([]);
   world.tick(log, 20);
@@ -187,7 +187,7 @@ test("a slow write is reported once, a hanging one ends the process", () => {
   expect(log.busy).toBe(false);
   world.disk.hang();
   log.append(G1, hardState(1, 1, 0), entries(2, 2, 1), NOOP);
-  log.flush();
+  log.startWrite();
   expect(() => world.tick(log, LOG_WRITE_HANG_MS / 50 + 1)).toThrow(/SHERD_DISK_HANGS.*00000001\.segment/);
 });
 
@@ -196,7 +196,7 @@ test("a pause of the whole process is not taken for a hanging disk", () => {
   const reports: number[] = [];
   const log = world.open(SMALL, { onSlowWrite: (ms) => reports.push(ms) });
   log.append(G1, hardState(1, 1, 0), entries(1, 1, 1), NOOP);
-  log.flush();
+  log.startWrite();
   world.nowMs += 60_000;
   log.tick();
   world.run();
@@ -209,7 +209,7 @@ test("a failed write ends the process", () => {
   const log = world.open();
   world.disk.failNext.write = true;
   log.append(G1, hardState(1, 1, 0), entries(1, 1, 1), NOOP);
-  log.flush();
+  log.startWrite();
   expect(() => world.run()).toThrow(Fatal);
 });
 

@@ -1,12 +1,12 @@
 import {
   assert,
   COMMAND_BYTES_MAX,
+  coverageProbe,
   DurationHistogram,
   GROUP_UNCOMMITTED_BYTES_MAX,
   type GroupId,
   type Index,
   index,
-  mark,
   SherdError,
   type Term,
   TICK_MS,
@@ -239,7 +239,7 @@ class WriteAheadLog implements Log {
     const first = entries[0];
     if (first !== undefined) {
       assert(first.index > state.durable, "an entry that was applied is never replaced");
-      if (first.index <= state.last) mark("log: conflicting suffix replaced");
+      if (first.index <= state.last) coverageProbe("log: conflicting suffix replaced");
       state.truncateAfter(first.index - 1);
     }
     let from = 0;
@@ -344,7 +344,7 @@ class WriteAheadLog implements Log {
 
   // --- writing
 
-  flush(): void {
+  startWrite(): void {
     this.#startWrite();
   }
 
@@ -420,7 +420,7 @@ class WriteAheadLog implements Log {
     this.#shrinkIfQuiet(nowMs);
     this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
     if (this.#idleMs >= SYNC_MARKER_IDLE_MS && !this.#endsWithSyncMarker) this.#writeSyncMarker();
-    this.flush();
+    this.startWrite();
   }
 
   /** Shrinks a quiet WAL, one step per tick, to the current segment and the one prepared after it. */
@@ -443,13 +443,13 @@ class WriteAheadLog implements Log {
     const verdict = this.#watch.advance(passedMs);
     const { runningMs } = this.#watch;
     if (verdict === "hangs") {
-      mark("log: write hangs");
+      coverageProbe("log: write hangs");
       const path = this.#segments.get(this.#writing.sequence)?.path ?? "a new segment";
       this.#env.fatal(
         new SherdError("SHERD_DISK_HANGS", `A write to ${path} has been running for ${Math.round(runningMs)} ms.`),
       );
     } else if (verdict === "slow") {
-      mark("log: slow write");
+      coverageProbe("log: slow write");
       this.#handler.onSlowWrite(runningMs);
     }
   }
@@ -463,7 +463,7 @@ class WriteAheadLog implements Log {
     assert(this.#onClosed === undefined, "a log is closed once");
     this.#onClosed = done;
     this.#writeSyncMarker();
-    this.flush();
+    this.startWrite();
   }
 
   #closeWhenIdle(): void {

@@ -1,4 +1,4 @@
-import { index, mark, SherdError, type Term } from "../../base/index.ts";
+import { coverageProbe, index, SherdError, type Term } from "../../base/index.ts";
 import type { Disk, Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { readEntry } from "./format.ts";
@@ -97,7 +97,7 @@ export class EntryReader {
     }
     const spans = this.#plan(state, from, Math.min(to, state.last + 1), bytesMax, LOG_READ_SPANS_MAX);
     if (spans.length > 0) return this.#next({ state, spans, entries: [], done });
-    mark("log: read waits for its write");
+    coverageProbe("log: read waits for its write");
     this.#waiting.push({ state, from, to, bytesMax, done });
   }
 
@@ -172,7 +172,7 @@ export class EntryReader {
       this.#readsInFlight -= 1;
       // If the entries were dropped, replaced or removed during the read, their file may already be recycled.
       if (!this.#unmoved(read.state, span)) {
-        mark("log: read of entries that moved");
+        coverageProbe("log: read of entries that moved");
         read.done([]);
       } else if (!this.#decode(read.state, span, bytes, read.entries))
         this.#env.fatal(corruptionError(segment, span.offset));

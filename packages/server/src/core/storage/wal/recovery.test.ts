@@ -269,7 +269,7 @@ test("what a killed process left in the page cache is made durable before it is 
     world.append(log, G1, entries(1, 3, 1), hardState(1, 1, 0));
     log.append(G1, hardState(2, 2, 0), entries(4, 9, 2, 300), NOOP);
     log.append(G2, hardState(2, 2, 0), entries(1, 1, 2), NOOP);
-    log.flush();
+    log.startWrite();
     world.disk.crash("process");
     const seen = world.open();
     const found = [seen.last(G1), seen.last(G2), seen.recovered.get(G1)?.hardState.term];

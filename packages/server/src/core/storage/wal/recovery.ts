@@ -1,9 +1,9 @@
 import {
   assert,
+  coverageProbe,
   type GroupId,
   groupId,
   index,
-  mark,
   replicaId,
   SherdError,
   ShortInput,
@@ -290,7 +290,7 @@ class Replay {
     } else if (previous.index > state.last) {
       return false;
     } else {
-      if (previous.index < state.last) mark("log: conflicting suffix replayed");
+      if (previous.index < state.last) coverageProbe("log: conflicting suffix replayed");
       state.truncateAfter(previous.index);
     }
     state.hardState = { term: term(record.term), vote: replicaId(record.vote), commit: index(record.commit) };
@@ -309,7 +309,7 @@ class Replay {
       throw corruptionError(segment, at, `a frame cannot be read, but a later one at offset ${later} is intact.`);
     }
     if (frames.hasHeader(at)) {
-      mark("log: torn final frame truncated");
+      coverageProbe("log: torn final frame truncated");
       this.#env.log("warn", "truncating a torn write at the end of the write-ahead log; it was never acknowledged", {
         file: segment.path,
         offset: at,
@@ -364,7 +364,7 @@ class Replay {
  */
 function clampCommit(state: GroupState): void {
   if (state.hardState.commit <= state.last) return;
-  mark("recovery: commit beyond the log's end");
+  coverageProbe("recovery: commit beyond the log's end");
   state.hardState = { ...state.hardState, commit: index(state.last) };
 }
 

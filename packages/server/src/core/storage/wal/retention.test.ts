@@ -34,7 +34,7 @@ test("unneeded segments are recycled, so the number of files does not grow", () 
 
 test("nothing above the durable index is ever dropped, however large the log becomes", () => {
   const asked: GroupId[] = [];
-  const { world, log } = opened({ onPressure: (groups) => asked.push(...groups) });
+  const { world, log } = opened({ onFlushNeeded: (groups) => asked.push(...groups) });
   fill(world, log, G1, 12, false);
   expect(log.first(G1)).toBe(1);
   expect(log.retainedBytes).toBeGreaterThan(SMALL.retainedBytesMax as number);
@@ -143,7 +143,7 @@ test("the log shrinks after the requested flush", () => {
   let asks = 0;
   const world = new World();
   log = world.open(SMALL, {
-    onPressure: (groups) => {
+    onFlushNeeded: (groups) => {
       asks += 1;
       for (const group of groups) log?.release(group, (log as Log).last(group), index((log as Log).last(group) + 1));
     },
@@ -192,7 +192,7 @@ test("entries that are appended during a group's rewrite are kept", () => {
       for (let steps = world.random(4); steps >= 0; steps -= 1) world.step();
       const next = log.last(G1) + 1;
       log.append(G1, undefined, entries(next, next, 4), NOOP);
-      log.flush();
+      log.startWrite();
       const g2 = log.last(G2) + 1;
       log.append(G2, undefined, entries(g2, g2 + 4, 1, 200), NOOP);
       log.release(G2, log.last(G2), index(log.last(G2) + 1));
@@ -232,7 +232,7 @@ test("a crash while groups are rewritten and segments recycled loses no group", 
 
 test("a flush is requested repeatedly for an idle group that is too large to rewrite, until it is small enough", () => {
   const asked: number[] = [];
-  const { world, log } = opened({ onPressure: (groups) => groups.includes(G1) && asked.push(world.nowMs) });
+  const { world, log } = opened({ onFlushNeeded: (groups) => groups.includes(G1) && asked.push(world.nowMs) });
   for (let at = 1; at <= 20; at += 5) world.append(log, G1, entries(at, at + 4, 1, 200), hardState(1, 1, 15));
   fill(world, log, G2, 10, true);
   world.tick(log, 60);
@@ -288,7 +288,7 @@ const QUIET_TICKS = 40;
 test("a quiet log has its groups flushed and shrinks to two files, from which it recovers", () => {
   const world = new World();
   const log: Log = world.open(QUIET, {
-    onPressure: (groups) => {
+    onFlushNeeded: (groups) => {
       for (const group of groups) log.release(group, log.last(group), index(log.last(group) + 1));
     },
   });
@@ -312,7 +312,7 @@ test("a quiet log has its groups flushed and shrinks to two files, from which it
 test("a quiet log keeps the entries that a follower needs, and requests no useless flush", () => {
   const world = new World();
   const asked: GroupId[] = [];
-  const log = world.open(QUIET, { onPressure: (groups) => asked.push(...groups) });
+  const log = world.open(QUIET, { onFlushNeeded: (groups) => asked.push(...groups) });
   fill(world, log, G1, 4, false);
   log.release(G1, index(log.last(G1) - 1), index(3));
   world.tick(log, QUIET_TICKS);

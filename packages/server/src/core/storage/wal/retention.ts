@@ -1,4 +1,4 @@
-import { assert, type GroupId, index, mark } from "../../base/index.ts";
+import { assert, coverageProbe, type GroupId, index } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { RECORD_HEADER_BYTES } from "./format.ts";
 import type { FrameQueue } from "./frames.ts";
@@ -108,7 +108,7 @@ export class Retention {
       this.#flushRequests.clear();
       return;
     }
-    mark("log: retention limit exceeded");
+    coverageProbe("log: retention limit exceeded");
     this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
     this.#shrinkTo(this.#pinnedLimit, droppableIfFlushed);
     if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestSegment(nowMs);
@@ -130,7 +130,7 @@ export class Retention {
     const unflushed = holders.filter((state) => state.last > state.durable);
     if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
       this.#nextQuietFlushMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
-      this.#handler.onPressure(unflushed.map(({ id }) => id));
+      this.#handler.onFlushNeeded(unflushed.map(({ id }) => id));
     }
     for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
   }
@@ -178,7 +178,7 @@ export class Retention {
       if ((state.last <= state.durable || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
       if (this.#shouldRequestFlush(state, nowMs)) ask.push(state.id);
     }
-    if (ask.length > 0) this.#handler.onPressure(ask);
+    if (ask.length > 0) this.#handler.onFlushNeeded(ask);
   }
 
   /**
@@ -206,7 +206,7 @@ export class Retention {
     let keepAfter = Math.max(state.truncatedIndex, droppableUnlessWanted(state));
     if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
     if (state.bytesAbove(keepAfter, limit) > limit) {
-      mark("log: group too large to rewrite");
+      coverageProbe("log: group too large to rewrite");
       return false;
     }
     if (keepAfter >= state.last) {
@@ -219,7 +219,7 @@ export class Retention {
         // record changes the last index, or moves the last entry, which the reader detects. The next tick retries.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
         if (current && entries.length === state.last - keepAfter) this.#write(state, keepAfter, entries);
-        else mark("log: rewrite overtaken by a write");
+        else coverageProbe("log: rewrite overtaken by a write");
       });
     }
     return true;
@@ -227,7 +227,7 @@ export class Retention {
 
   #write(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
     const truncated = state.truncatedIndex;
-    mark(entries.length === 0 ? "log: group rewritten without entries" : "log: group rewritten with entries");
+    coverageProbe(entries.length === 0 ? "log: group rewritten without entries" : "log: group rewritten with entries");
     this.#writeImage(state, keepAfter, entries);
     this.rewrites += 1;
     this.#flushRequests.delete(state.id);

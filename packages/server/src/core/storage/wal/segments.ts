@@ -1,4 +1,4 @@
-import { assert, mark } from "../../base/index.ts";
+import { assert, coverageProbe } from "../../base/index.ts";
 import type { Disk, DiskFile, Env } from "../../env/index.ts";
 import { encodeSegmentHeader, type SegmentHeader } from "./format.ts";
 
@@ -94,7 +94,7 @@ export class Segments {
     const next = (path: string): void => this.#begin(this.#nextSequence, path);
     const free = this.#free.pop();
     if (free !== undefined) {
-      mark("log: segment file recycled");
+      coverageProbe("log: segment file recycled");
       next(free.path);
       return;
     }
@@ -136,7 +136,7 @@ export class Segments {
   removeUnusedFile(): void {
     const unused = this.#unusable.pop() ?? this.#free.pop();
     if (unused === undefined) return;
-    mark("log: unused segment file deleted");
+    coverageProbe("log: unused segment file deleted");
     this.#files.get(unused.path)?.close();
     this.#files.delete(unused.path);
     this.#disk.removeFile(unused.path);

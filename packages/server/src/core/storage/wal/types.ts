@@ -21,7 +21,7 @@ export interface LogHandler {
    * Called when these groups keep old segments from being recycled. The handler must flush the store to SSTables and
    * then call `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
    */
-  onPressure(groups: readonly GroupId[]): void;
+  onFlushNeeded(groups: readonly GroupId[]): void;
 }
 
 export interface LogOptions {
@@ -77,7 +77,7 @@ export interface Log {
    * Starts to write the current frame. Call this once per event-loop iteration, after the Raft core has run. If a write
    * is in flight, the frame is written as soon as that write completes.
    */
-  flush(): void;
+  startWrite(): void;
   /**
    * Reads the entries [from, to), up to about `bytesMax` but at least one. The result is empty if the entries were
    * dropped or replaced meanwhile.

@@ -162,7 +162,7 @@ export class TestNode {
   }
 
   flush(): void {
-    this.peers?.flush();
+    this.peers?.writeQueued();
   }
 
   isUp(node: TestNode): boolean {

@@ -4,7 +4,7 @@ import type { AnyCall, Calls } from "../calls.ts";
 import { BATCH_IN_FLIGHT_MAX, BATCH_VALUES_BYTES_MAX } from "../limits.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import { OPERATIONS, type Operation } from "./operations.ts";
-import { type OutcomeReceiver, operate, type RunningCall, resultOfFailure } from "./outcome.ts";
+import { type OutcomeReceiver, type RunningCall, resultOfFailure, runOperation } from "./outcome.ts";
 
 type Kind = keyof typeof OPERATIONS;
 /** The message `sherd.v1.Operation`. `kind` names the field that is set. */
@@ -43,10 +43,10 @@ export class Batch {
   readonly #running = new Set<RunningCall>();
   /** The one-word result of the first failure, or `ok`. */
   #result = "ok";
-  #begun = 0;
-  #ended = 0;
+  #startedCount = 0;
+  #completedCount = 0;
   #valuesBytes = 0;
-  #beginning = false;
+  #isStarting = false;
 
   constructor(
     calls: Calls,
@@ -70,27 +70,30 @@ export class Batch {
    * Starts further operations. One that completes synchronously re-enters this method, so a flag prevents recursion.
    */
   #startMore(): void {
-    if (this.#beginning) return;
-    this.#beginning = true;
-    while (this.#begun < this.#operations.length && this.#begun - this.#ended < BATCH_IN_FLIGHT_MAX) {
-      this.#begun += 1;
-      this.#begin(this.#begun - 1);
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    while (
+      this.#startedCount < this.#operations.length &&
+      this.#startedCount - this.#completedCount < BATCH_IN_FLIGHT_MAX
+    ) {
+      this.#startedCount += 1;
+      this.#startOperation(this.#startedCount - 1);
     }
-    this.#beginning = false;
-    if (this.#ended === this.#operations.length) this.#done({ results: this.#results }, this.#result);
+    this.#isStarting = false;
+    if (this.#completedCount === this.#operations.length) this.#done({ results: this.#results }, this.#result);
   }
 
-  #begin(at: number): void {
+  #startOperation(at: number): void {
     const message = this.#operations[at] as OperationMessage;
     const { kind } = message;
-    if (kind === undefined) return this.#end(at, failureOf(NOTHING, false));
-    if (this.#calls.timeoutOf(this.#call) === 0) return this.#end(at, NO_TIME);
+    if (kind === undefined) return this.#recordResult(at, failureOf(NOTHING, false));
+    if (this.#calls.timeoutOf(this.#call) === 0) return this.#recordResult(at, NO_TIME);
     let running: RunningCall | undefined;
     const end = (result: Failure | Result): void => {
       if (running !== undefined) this.#running.delete(running);
-      this.#end(at, result);
+      this.#recordResult(at, result);
     };
-    running = operate(this.#calls, this.#call, OPERATIONS[kind] as Operation<unknown, object>, message[kind], {
+    running = runOperation(this.#calls, this.#call, OPERATIONS[kind] as Operation<unknown, object>, message[kind], {
       done: (reply) => end(this.#hasRoomFor(reply) ? { [kind]: reply } : VALUES_TOO_LARGE),
       failed: end,
     });
@@ -104,7 +107,7 @@ export class Batch {
     return true;
   }
 
-  #end(at: number, result: Failure | Result): void {
+  #recordResult(at: number, result: Failure | Result): void {
     if ("code" in result) {
       const { code, reason, details } = result;
       this.#results[at] = { error: { code, reason, message: details } };
@@ -112,7 +115,7 @@ export class Batch {
     } else {
       this.#results[at] = result;
     }
-    this.#ended += 1;
+    this.#completedCount += 1;
     this.#startMore();
   }
 }

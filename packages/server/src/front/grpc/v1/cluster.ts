@@ -26,11 +26,11 @@ export function addCluster(server: Server, proto: Proto, node: NodeApi, calls: C
   const watchers = new Watchers<MapMessage>();
   const maps = new Maps(node);
   const Watch: handleServerStreamingCall<object, MapMessage> = (stream) => {
-    const finished = calls.begin(`${NAME}/Watch`, 0);
+    const finished = calls.startTiming(`${NAME}/Watch`, 0);
     let result = "ok";
     stream.once("close", () => finished(result));
     watchers.add(stream, () => {
-      const forbidden = calls.forbiddenBy(stream, CLUSTER_SHARDS, []);
+      const forbidden = calls.checkPermission(stream, CLUSTER_SHARDS, []);
       if (forbidden === undefined) return maps.current;
       result = status[forbidden.code];
       stream.emit("error", errorOf({ ...forbidden, reason: "" }));

@@ -16,10 +16,10 @@ export const withListLimit = <In, Out>(
   elementsMax: number,
 ): MethodDefinition<In, Out> => ({
   ...method,
-  requestDeserialize: (bytes) => method.requestDeserialize(cutBehind(bytes, elementsMax + 1)),
+  requestDeserialize: (bytes) => method.requestDeserialize(truncateAfter(bytes, elementsMax + 1)),
 });
 
-function cutBehind(bytes: Buffer, elements: number): Buffer {
+function truncateAfter(bytes: Buffer, elements: number): Buffer {
   if (bytes.length <= 2 * elements) return bytes;
   let at = 0;
   const varint = (): number => {

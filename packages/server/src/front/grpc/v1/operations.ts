@@ -9,7 +9,7 @@ import {
 } from "../../../core/execution/commands/index.ts";
 import type { Command } from "../command-work.ts";
 import { DEL, GET, INCRBY, SET } from "../commands.ts";
-import { type Once, originOf } from "./sessions.ts";
+import { type Once, sessionHeaderOf } from "./sessions.ts";
 import { type Value, valueOf } from "./value.ts";
 
 /** Translates a typed call, or an operation of a batch, to a command, and the command's reply to a message. */
@@ -57,7 +57,7 @@ const put: Operation<PutRequest, { stored: boolean }> = {
     const condition = CONDITIONS[only_if];
     if (condition === undefined) return NO_CONDITION;
     const end = ttl_ms === "0" ? [] : [PX, utf8Bytes(ttl_ms)];
-    return { spec: SET, args: [key, value, ...end, ...condition], originIn: originOf(once) };
+    return { spec: SET, args: [key, value, ...end, ...condition], sessionHeaderFor: sessionHeaderOf(once) };
   },
   messageOf: (reply) => {
     if (reply.type === "nil") return { stored: false };
@@ -66,12 +66,16 @@ const put: Operation<PutRequest, { stored: boolean }> = {
 };
 
 const remove: Operation<DeleteRequest, { deleted: boolean }> = {
-  commandOf: ({ key, once }) => ({ spec: DEL, args: [key], originIn: originOf(once) }),
+  commandOf: ({ key, once }) => ({ spec: DEL, args: [key], sessionHeaderFor: sessionHeaderOf(once) }),
   messageOf: (reply) => (reply.type === "integer" ? { deleted: reply.value !== 0 } : undefined),
 };
 
 const increment: Operation<IncrementRequest, { value: string }> = {
-  commandOf: ({ key, by, once }) => ({ spec: INCRBY, args: [key, utf8Bytes(by)], originIn: originOf(once) }),
+  commandOf: ({ key, by, once }) => ({
+    spec: INCRBY,
+    args: [key, utf8Bytes(by)],
+    sessionHeaderFor: sessionHeaderOf(once),
+  }),
   messageOf: (reply) => (reply.type === "integer" ? { value: String(reply.value) } : undefined),
 };
 
@@ -88,7 +92,11 @@ export const ANY_COMMAND: Operation<CommandRequest, { value: Value }> = {
     const [name = EMPTY_BYTES, ...args] = words;
     const spec = commandByName(name);
     if (spec === undefined) return unknownCommand(name, args);
-    return { spec: spec.opcode === 0 ? shardCommandOf(spec, args) : spec, args, originIn: originOf(once) };
+    return {
+      spec: spec.opcode === 0 ? shardCommandOf(spec, args) : spec,
+      args,
+      sessionHeaderFor: sessionHeaderOf(once),
+    };
   },
   messageOf: (reply) => ({ value: valueOf(reply) }),
 };

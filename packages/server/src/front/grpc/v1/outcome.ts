@@ -20,13 +20,13 @@ export interface RunningCall {
 /**
  * A session returns the reply that it stored for a sequence number, even if the number is reused for another command.
  */
-const OF_ANOTHER = failureOf(
+const REPLY_OF_ANOTHER_COMMAND = failureOf(
   err("the session returned the reply of another command; use a new number for each write"),
   true,
 );
 
 /** Runs an operation. Returns undefined if it has already ended. */
-export function operate<In, Out>(
+export function runOperation<In, Out>(
   calls: Calls,
   call: AnyCall,
   { commandOf, messageOf }: Operation<In, Out>,
@@ -47,7 +47,7 @@ export function receiverFor<Out>(
     reply: (reply, isValid) => {
       if (reply.type === "error") return receiver.failed(failureOf(reply, isValid));
       const message = messageOf(reply);
-      if (message === undefined) receiver.failed(OF_ANOTHER);
+      if (message === undefined) receiver.failed(REPLY_OF_ANOTHER_COMMAND);
       else receiver.done(message, resultOf(reply));
     },
     refuse: (refusal) => receiver.failed({ ...refusal, reason: "" }),

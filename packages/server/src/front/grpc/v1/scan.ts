@@ -5,7 +5,7 @@ import { SCAN } from "../commands.ts";
 import { SCAN_KEYS } from "../limits.ts";
 import { errorOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";
-import { operate, type RunningCall, resultOfFailure } from "./outcome.ts";
+import { type RunningCall, resultOfFailure, runOperation } from "./outcome.ts";
 
 interface ScanRequest {
   readonly prefix: Buffer;
@@ -16,7 +16,7 @@ interface ScanReply {
   readonly next: string;
 }
 
-const OF_ONE_PAGE: readonly Uint8Array[] = ["COUNT", String(SCAN_KEYS)].map(utf8Bytes);
+const COUNT_OPTION: readonly Uint8Array[] = ["COUNT", String(SCAN_KEYS)].map(utf8Bytes);
 const MATCH = utf8Bytes("MATCH");
 /** The characters that must be escaped in a glob pattern. */
 const SPECIAL: ReadonlySet<number> = new Set(utf8Bytes("*?[\\"));
@@ -28,10 +28,10 @@ function beginningWith(prefix: Uint8Array): readonly Uint8Array[] {
   return [MATCH, Uint8Array.from([...literal, STAR])];
 }
 
-const PAGE: Operation<ScanRequest, ScanReply> = {
+const SCAN_STEP: Operation<ScanRequest, ScanReply> = {
   commandOf: ({ prefix, from }) => ({
     spec: SCAN,
-    args: [utf8Bytes(from), ...OF_ONE_PAGE, ...beginningWith(prefix)],
+    args: [utf8Bytes(from), ...COUNT_OPTION, ...beginningWith(prefix)],
   }),
   messageOf: (reply) => {
     const [next, keys] = reply.type === "array" ? reply.items : [];
@@ -41,10 +41,10 @@ const PAGE: Operation<ScanRequest, ScanReply> = {
 };
 
 /** Handles the Scan stream. It reads the next page only when the client has consumed the previous one. */
-export function scanIn(calls: Calls, method: string): handleServerStreamingCall<ScanRequest, ScanReply> {
+export function scanHandler(calls: Calls, method: string): handleServerStreamingCall<ScanRequest, ScanReply> {
   return (stream) => {
     const { prefix, from } = stream.request;
-    const finished = calls.begin(method, prefix.length);
+    const finished = calls.startTiming(method, prefix.length);
     let running: RunningCall | undefined;
     let isOver = false;
     const end = (result: string): void => {
@@ -53,19 +53,19 @@ export function scanIn(calls: Calls, method: string): handleServerStreamingCall<
     };
     const read = (at: string): void => {
       if (isOver) return;
-      running = operate(
+      running = runOperation(
         calls,
         stream,
-        PAGE,
+        SCAN_STEP,
         { prefix, from: at },
         {
-          done: (page) => {
-            const hasRoom = stream.write(page);
-            if (page.next === "0") {
+          done: (message) => {
+            const hasRoom = stream.write(message);
+            if (message.next === "0") {
               stream.end();
               end("ok");
-            } else if (hasRoom) setImmediate(read, page.next);
-            else stream.once("drain", () => read(page.next));
+            } else if (hasRoom) setImmediate(read, message.next);
+            else stream.once("drain", () => read(message.next));
           },
           failed: (failure) => {
             stream.emit("error", errorOf(failure));

@@ -7,20 +7,20 @@ import type { GroupId } from "../../../core/base/index.ts";
  * write.
  */
 const FORMAT = 1;
-const HEAD_BYTES = 9;
+const HEADER_BYTES = 9;
 const SHARD_BYTES = 12;
 /** A client's sequence numbers are offsets from a random base below this value. The sum is always a safe integer. */
 const BASE_END: number = 2 ** 47;
 export const NUMBER_MAX: number = Number.MAX_SAFE_INTEGER - BASE_END;
 
 /** Only a session with a base of at least 2^32 moves with its slots. */
-export const drawBase = (): number => randomInt(2 ** 32, BASE_END);
+export const randomBase = (): number => randomInt(2 ** 32, BASE_END);
 
 export function encodeToken(base: number, sessions: ReadonlyMap<GroupId, number>): Uint8Array {
-  const token = Buffer.alloc(HEAD_BYTES + sessions.size * SHARD_BYTES);
+  const token = Buffer.alloc(HEADER_BYTES + sessions.size * SHARD_BYTES);
   token.writeUInt8(FORMAT);
   token.writeBigUInt64LE(BigInt(base), 1);
-  let at = HEAD_BYTES;
+  let at = HEADER_BYTES;
   for (const [shard, session] of sessions) {
     token.writeUInt32LE(shard, at);
     token.writeBigUInt64LE(BigInt(session), at + 4);
@@ -41,19 +41,19 @@ export class Token {
 
   /** Returns undefined if the bytes are not a valid token. */
   static read(bytes: Buffer): Token | undefined {
-    if (bytes.length < HEAD_BYTES || (bytes.length - HEAD_BYTES) % SHARD_BYTES !== 0 || bytes[0] !== FORMAT) return;
+    if (bytes.length < HEADER_BYTES || (bytes.length - HEADER_BYTES) % SHARD_BYTES !== 0 || bytes[0] !== FORMAT) return;
     const base = Number(bytes.readBigUInt64LE(1));
     return base >= 1 && base < BASE_END ? new Token(bytes, base) : undefined;
   }
 
   /** Returns the session id on the shard, or undefined if the token has none. */
-  in(shard: GroupId): number | undefined {
+  sessionIdOn(shard: GroupId): number | undefined {
     for (const [group, id] of this.sessions()) if (group === shard) return id;
     return undefined;
   }
 
   *sessions(): Iterable<readonly [shard: GroupId, id: number]> {
-    for (let at = HEAD_BYTES; at < this.#bytes.length; at += SHARD_BYTES) {
+    for (let at = HEADER_BYTES; at < this.#bytes.length; at += SHARD_BYTES) {
       const id = Number(this.#bytes.readBigUInt64LE(at + 4));
       if (id >= 1 && id <= Number.MAX_SAFE_INTEGER) yield [this.#bytes.readUInt32LE(at) as GroupId, id];
     }

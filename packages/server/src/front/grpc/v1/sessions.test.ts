@@ -76,12 +76,12 @@ test("a write is retried with the same sequence number while its outcome is unkn
   world.replies.push(errorReply("INDETERMINATE", "the leader was lost"), errorReply("CLUSTERDOWN", "no leader"));
   const once = { session, number: 5, done_below: 3 };
   expect(await world.client.call("Increment", { key: SECOND, by: 2, once })).toEqual({ value: "2" });
-  const origin = { session: 102, sequence: base + 5, ackedBelow: base + 3, isFromClient: true };
-  expect(world.writes.map((write) => write.origin)).toEqual([origin, origin, origin]);
+  const sessionHeader = { session: 102, sequence: base + 5, ackedBelow: base + 3, isFromClient: true };
+  expect(world.writes.map((write) => write.sessionHeader)).toEqual([sessionHeader, sessionHeader, sessionHeader]);
 
   const operations = [{ put: { key: FIRST, once: { ...once, number: 6 } } }, { get: { key: FIRST } }];
   await world.client.call("Batch", { operations });
-  expect(world.writes.slice(3).map((write) => write.origin)).toEqual([
+  expect(world.writes.slice(3).map((write) => write.sessionHeader)).toEqual([
     { session: 101, sequence: base + 6, ackedBelow: base + 3, isFromClient: true },
     undefined,
   ]);
@@ -179,7 +179,7 @@ test("a session works on a shard that gets slots, whether it was opened before o
   }
   expect(world.opened.map(({ shard }) => shard)).toEqual([1, 2, 3, 1, 2, 3, 4]);
   const bases = [0, 3].map((at) => decodeSessionNumber(world.opened[at]!.args[0]!));
-  expect(world.writes.map(({ origin }) => origin?.session)).toEqual(bases.map(sessionIdOfBase));
+  expect(world.writes.map(({ sessionHeader }) => sessionHeader?.session)).toEqual(bases.map(sessionIdOfBase));
 });
 
 test("invalid session tokens and sequence numbers are rejected", async () => {

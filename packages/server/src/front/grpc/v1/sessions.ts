@@ -3,17 +3,17 @@ import { bulk, type ErrorReply, err, errorReply, OK, type Reply } from "../../..
 import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
-  type CommandOrigin,
   encodeSessionNumber,
   RANDOM_BASE_MIN,
   SESSION_ERROR,
+  type SessionHeader,
   sessionIdOfBase,
 } from "../../../core/execution/state-machine/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
-import { sendToShards, shardsOf, slotsFor } from "../../../core/service/keyspace/index.ts";
+import { oneSlotPerShard, sendToShards, slotsInScope } from "../../../core/service/keyspace/index.ts";
 import type { Work } from "../call.ts";
 import { type Command, GRPC_CLIENT } from "../command-work.ts";
-import { drawBase, encodeToken, NUMBER_MAX, Token } from "./session-token.ts";
+import { encodeToken, NUMBER_MAX, randomBase, Token } from "./session-token.ts";
 
 /** The message `sherd.v1.Once`. */
 export interface Once {
@@ -29,15 +29,16 @@ const NO_NUMBER = err(
 const NO_SHARD = err("the cluster has no shards yet; try again");
 
 /** Returns a function that gives the write's session and sequence number on a shard, or undefined without `once`. */
-export function originOf(once: Once | null): Command["originIn"] {
+export function sessionHeaderOf(once: Once | null): Command["sessionHeaderFor"] {
   if (once === null) return undefined;
-  return (shard, haveSlotsMoved): CommandOrigin | ErrorReply => {
+  return (shard, haveSlotsMoved): SessionHeader | ErrorReply => {
     const token = Token.read(once.session);
     if (token === undefined) return NO_SESSION;
     const [number, below] = [Number(once.number), Number(once.done_below)];
     if (below < 1 || below > number || number > NUMBER_MAX || number - below >= CLIENT_SESSION_WINDOW) return NO_NUMBER;
     // The token lacks the ids of newer shards, and of sessions that a shard has adopted.
-    const session = haveSlotsMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.in(shard);
+    const session =
+      haveSlotsMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.sessionIdOn(shard);
     if (session === undefined) {
       const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open a new session`;
       return errorReply(SESSION_ERROR.unknown, text);
@@ -49,7 +50,7 @@ export function originOf(once: Once | null): Command["originIn"] {
 /** Opens one session on every shard, so that clients need not know which shard owns a key. */
 export function openSession(node: NodeApi): Work {
   return work((complete) => {
-    const base = drawBase();
+    const base = randomBase();
     const sessions = new Map<GroupId, number>();
     sendToShards(GRPC_CLIENT, node, CLIENT_SESSION_OPEN, [encodeSessionNumber(base)], allShards(node), (replies) => {
       let unreachable: Reply = NO_SHARD;
@@ -92,7 +93,7 @@ function end(node: NodeApi, base: number, sessions: ReadonlyMap<GroupId, number>
 
 /** A shard that is about to get its first slots is included. It may have them already, before the map says so. */
 function allShards(node: NodeApi): Map<GroupId, Slot> {
-  const shards = shardsOf(slotsFor(GRPC_CLIENT, node));
+  const shards = oneSlotPerShard(slotsInScope(GRPC_CLIENT, node));
   for (const { group, from } of node.map.reshard?.target ?? []) if (!shards.has(group)) shards.set(group, from as Slot);
   return shards;
 }

@@ -14,8 +14,8 @@ import { Batches, type BatchRequest } from "./batches.ts";
 import { errorOf } from "./failure.ts";
 import { withListLimit } from "./long-lists.ts";
 import { ANY_COMMAND, OPERATIONS, type Operation } from "./operations.ts";
-import { type OutcomeReceiver, operate, type RunningCall, receiverFor, resultOfFailure } from "./outcome.ts";
-import { scanIn } from "./scan.ts";
+import { type OutcomeReceiver, type RunningCall, receiverFor, resultOfFailure, runOperation } from "./outcome.ts";
+import { scanHandler } from "./scan.ts";
 import { closeSession, openSession } from "./sessions.ts";
 
 const NAME = "sherd.v1.Store";
@@ -36,7 +36,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
   function unary<In, Out>(method: string, run: Handler<In, Out>): handleUnaryCall<In, Out> {
     return (call, callback) => {
       const { key } = call.request as { readonly key?: Uint8Array };
-      const finished = calls.begin(`${NAME}/${method}`, key?.length ?? 0);
+      const finished = calls.startTiming(`${NAME}/${method}`, key?.length ?? 0);
       const running = run(call, {
         done: (message, result) => {
           callback(null, message);
@@ -54,7 +54,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
   }
   const batches = new Batches(calls);
   const operation = <In, Out>(method: string, of: Operation<In, Out>): handleUnaryCall<In, Out> =>
-    unary(method, (call, receiver) => operate(calls, call, of, call.request, receiver));
+    unary(method, (call, receiver) => runOperation(calls, call, of, call.request, receiver));
 
   server.addService(withListLimits(proto.services.get(NAME) as ServiceDefinition), {
     Get: operation("Get", OPERATIONS.get),
@@ -63,13 +63,18 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
     Increment: operation("Increment", OPERATIONS.increment),
     Command: operation("Command", ANY_COMMAND),
     Batch: unary<BatchRequest, BatchReply>("Batch", (call, receiver) => batches.run(call, call.request, receiver)),
-    Scan: scanIn(calls, `${NAME}/Scan`),
+    Scan: scanHandler(calls, `${NAME}/Scan`),
     OpenSession: unary<object, { session: Uint8Array }>("OpenSession", (call, receiver) =>
-      calls.do(call, { spec: SESSION_OPEN, args: [] }, () => openSession(node), receiverFor(sessionMessage, receiver)),
+      calls.runWork(
+        call,
+        { spec: SESSION_OPEN, args: [] },
+        () => openSession(node),
+        receiverFor(sessionMessage, receiver),
+      ),
     ),
     CloseSession: unary<{ session: Buffer }, object>("CloseSession", (call, receiver) => {
       const work = () => closeSession(node, call.request.session);
-      return calls.do(
+      return calls.runWork(
         call,
         { spec: SESSION_CLOSE, args: [] },
         work,

@@ -1,7 +1,7 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import { errorReply } from "../../../core/execution/commands/index.ts";
-import { KEY_PAGE } from "../../../core/execution/state-machine/index.ts";
+import { KEY_SCAN } from "../../../core/execution/state-machine/index.ts";
 import { FakeNode, hexId } from "../../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "../index.ts";
 import { SherdClient } from "../testing/sherd-client.ts";
@@ -48,7 +48,7 @@ test("scan: covers all shards, and resumes an interrupted stream after its last 
 
   let reads = 0;
   node.reply = ({ spec }) => {
-    if (spec === KEY_PAGE) reads += 1;
+    if (spec === KEY_SCAN) reads += 1;
     return reads > 2 ? errorReply("CLUSTERDOWN", "The shard has no leader") : undefined;
   };
   const broken = await scan("0");
@@ -64,7 +64,7 @@ test("scan: glob characters in a prefix are matched literally", async () => {
   const node = new FakeNode();
   const patterns: string[] = [];
   node.reply = ({ spec, args }) => {
-    if (spec === KEY_PAGE) patterns.push(Buffer.from(args.at(-1) as Uint8Array).toString("latin1"));
+    if (spec === KEY_SCAN) patterns.push(Buffer.from(args.at(-1) as Uint8Array).toString("latin1"));
     return undefined;
   };
   const client = await serve(node);

@@ -20,7 +20,7 @@ const env = {
   },
 } as unknown as Env;
 
-const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onPressure: () => {} };
+const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
 openLog(env, openPlatformDisk(root, env), { segmentBytes: 1024 * 1024 }, handler, (log) => {
   const group = groupId(1);
   const next = (): void => {
@@ -31,7 +31,7 @@ openLog(env, openPlatformDisk(root, env), { segmentBytes: 1024 * 1024 }, handler
       process.stdout.write(`${at}\n`);
       next();
     });
-    log.flush();
+    log.startWrite();
   };
   for (let at = 0; at < WAITING; at += 1) next();
 });

@@ -1,6 +1,6 @@
 /** Charges a command for work and memory, and aborts it if that exceeds its limits. The handler must be `abortable`. */
 
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 
 /** The memory and the work of copying an element into a batch and sorting it, in addition to those of its bytes. */
@@ -11,7 +11,7 @@ const ELEMENT_WORK_BYTES = 256;
 let heldBytes = 0;
 
 export function chargeOrAbort(context: CommandContext, bytes: number): void {
-  if (!context.charge(bytes)) missPage();
+  if (!context.charge(bytes)) abortCommand();
 }
 
 /** Charges for a temporary copy of an element, in a buffer that grows by doubling. Call it within `withHeldMemory`. */

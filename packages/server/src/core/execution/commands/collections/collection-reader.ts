@@ -1,5 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
-import { type Cursor, hashMember, type StoredTree, StoredValue } from "../../../storage/btree/index.ts";
+import { type Cursor, hashMember, InPlaceCollection, type InPlaceTree } from "../../../storage/btree/index.ts";
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
 import { type CollectionType, rowOf } from "./collection.ts";
@@ -11,10 +11,10 @@ import { type CollectionType, rowOf } from "./collection.ts";
  * The instances that read are also those that edit (`InPlaceEditor`). That keeps the number of concrete classes at
  * four, the most that V8's polymorphic inline caches handle.
  */
-export abstract class CollectionReader extends StoredValue {
+export abstract class CollectionReader extends InPlaceCollection {
   readonly type: CollectionType;
   /** The collection's first tree, whose element count is the size of the collection. */
-  readonly tree: StoredTree;
+  readonly tree: InPlaceTree;
   /** The hash of the member that was last passed to `seek`. */
   protected readonly hashed: Uint8Array = new Uint8Array(6);
   #context: CommandContext | undefined;
@@ -23,7 +23,7 @@ export abstract class CollectionReader extends StoredValue {
   constructor(type: CollectionType) {
     super(type.shapes);
     this.type = type;
-    this.tree = this.trees[0] as StoredTree;
+    this.tree = this.trees[0] as InPlaceTree;
   }
 
   get context(): CommandContext {

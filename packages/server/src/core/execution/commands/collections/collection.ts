@@ -1,14 +1,14 @@
 import { ELEMENT_BYTES_MAX, LEVEL_3, type Level, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
 import {
+  abortCommand,
+  BufferedCollection,
+  CommandAborted,
+  type EncodedChanges,
   FIRST_UNSHARED_PAGE,
   hashMember,
   hasLegacyId,
-  missPage,
-  PageMissing,
-  type Saved,
   type Shape,
   type Tree,
-  TreeValue,
 } from "../../../storage/btree/index.ts";
 import { newRow, type Row, type RowKind } from "../../../storage/store/index.ts";
 import { err } from "../errors.ts";
@@ -17,10 +17,10 @@ import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
 import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
 import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
-export type HandlerResult = Reply | typeof CACHE_MISS;
+export type HandlerResult = Reply | typeof ABORTED;
 type Run = NonNullable<CommandSpec["run"]>;
 
 /** Thrown to abort a command without effect. The command returns `reply`. */
@@ -48,7 +48,7 @@ export const toCheck =
   };
 
 /**
- * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes CACHE_MISS, and a
+ * Wraps a handler so that it can abort at any point before its first effect. `CommandAborted` becomes ABORTED, and a
  * `ReplyError` becomes its reply.
  */
 export const abortable =
@@ -57,7 +57,7 @@ export const abortable =
     try {
       return run(context, slot, args);
     } catch (error) {
-      if (error instanceof PageMissing) return CACHE_MISS;
+      if (error instanceof CommandAborted) return ABORTED;
       if (error instanceof ReplyError) return error.reply;
       throw error;
     }
@@ -91,7 +91,7 @@ export class Collection {
   readonly key: Uint8Array;
   readonly type: CollectionType;
   readonly row: Row | null;
-  readonly stored: TreeValue;
+  readonly buffered: BufferedCollection;
   /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: Tree;
 
@@ -102,11 +102,11 @@ export class Collection {
     this.key = key;
     this.type = type;
     this.row = row;
-    this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
-    this.tree = this.stored.tree(0);
+    this.buffered = new BufferedCollection(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
+    this.tree = this.buffered.tree(0);
     if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
-      this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_UNSHARED_PAGE);
+      this.buffered.pages.nextNumber = Math.max(this.buffered.pages.nextNumber, FIRST_UNSHARED_PAGE);
     }
   }
 
@@ -133,7 +133,7 @@ export class Collection {
   }
 
   /** See `EventRecorder.note`. */
-  note(name: EventName): void {
+  noteEvent(name: EventName): void {
     this.context.events?.note(name, this.key);
   }
 
@@ -148,7 +148,7 @@ export class Collection {
 /** Returns the key's row, or null if the key does not exist. Throws if the row is not in memory or has another type. */
 export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: CollectionType): Row | null {
   const row = context.get(slot, key);
-  if (row === undefined) missPage();
+  if (row === undefined) abortCommand();
   if (row !== null && row.kind !== kind) throw new ReplyError(WRONG_TYPE);
   return row;
 }
@@ -156,7 +156,7 @@ export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { ki
 /** Returns the rows of keys of any type. If some are not in memory, it throws after it has requested all of them. */
 export function rowsOf(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): (Row | null)[] {
   const rows = keys.map((key) => context.get(slot, key));
-  return rows.every((row) => row !== undefined) ? rows : missPage();
+  return rows.every((row) => row !== undefined) ? rows : abortCommand();
 }
 
 /** Opens the collection at a key, or an empty one if the key does not exist. */
@@ -203,34 +203,34 @@ const NO_PAGE_NUMBERS = err(
 /** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
 function checkedForLevel(
   value: Collection,
-  saved: Saved | undefined,
+  saved: EncodedChanges | undefined,
   earlier: readonly Collection[],
-): Saved | undefined {
+): EncodedChanges | undefined {
   if (saved === undefined || value.context.level < LEVEL_3) return saved;
-  if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
+  if (value.buffered.pages.nextNumber > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
   return withUnsharedId(value, saved, earlier);
 }
 
 /** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
-const savedOf = ({ tree, type, stored }: Collection): Saved | undefined =>
-  tree.count === 0 && type.persistsWhenEmpty !== true ? undefined : stored.save();
+const savedOf = ({ tree, type, buffered }: Collection): EncodedChanges | undefined =>
+  tree.count === 0 && type.persistsWhenEmpty !== true ? undefined : buffered.encodeChanges();
 
 /** Returns the number of bytes that `write` writes in addition to the head row. */
-function writtenBytes(saved: Saved | undefined): number {
+function writtenBytes(saved: EncodedChanges | undefined): number {
   if (saved === undefined) return 0;
   let bytes = 0;
   if (saved.pages.size > 0) for (const page of saved.pages.values()) bytes += page === null ? 0 : page.length;
-  for (const edit of saved.edits) bytes += edit.bytes;
+  for (const edit of saved.edits) bytes += edit.chargedBytes;
   return bytes;
 }
 
 function chargeForWrite(value: Collection | undefined, bytes: number): void {
-  if (value?.context.charge(bytes) === false) throw new PageMissing("the command changes too much");
+  if (value?.context.charge(bytes) === false) throw new CommandAborted("the command changes too much");
 }
 
 function write(
   { context, slot, key, type, row }: Collection,
-  saved: Saved | undefined,
+  saved: EncodedChanges | undefined,
   expiresAtMs: number | undefined,
 ): void {
   if (saved === undefined) {
@@ -299,7 +299,7 @@ export function eachMember<Cursor>(
   try {
     for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
   } catch (error) {
-    if (error instanceof PageMissing)
+    if (error instanceof CommandAborted)
       for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, at);
     throw error;
   }
@@ -309,6 +309,6 @@ function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, at: num
   try {
     value.prefetch(member, value.tree, at);
   } catch (error) {
-    if (!(error instanceof PageMissing)) throw error;
+    if (!(error instanceof CommandAborted)) throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { LEVEL_3, type Slot } from "../../../base/index.ts";
-import { idOf, markIdUnshared, pagesBelow, valuePages, withId } from "../../../storage/btree/index.ts";
+import { idOf, markIdUnshared, pagesBelow, topPagesOf, withId } from "../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../storage/store/index.ts";
 import type { CommandContext } from "../types.ts";
 
@@ -13,14 +13,14 @@ export function allPages(
 ): Map<number, Uint8Array> | undefined {
   const pages = new Map<number, Uint8Array>();
   let isComplete = true;
-  for (const unread = valuePages(payload); unread.length > 0; ) {
-    const { page, hasMore, hasOverflowPages } = unread.pop() as (typeof unread)[number];
+  for (const unread = topPagesOf(payload); unread.length > 0; ) {
+    const { page, mayHaveLinks, hasOverflowPages } = unread.pop() as (typeof unread)[number];
     if (pages.has(page)) continue;
     const bytes = read(page);
     if (bytes === undefined) isComplete = false;
     else {
       pages.set(page, bytes);
-      if (hasMore) unread.push(...pagesBelow(bytes, hasOverflowPages));
+      if (mayHaveLinks) unread.push(...pagesBelow(bytes, hasOverflowPages));
     }
   }
   return isComplete ? pages : undefined;

@@ -27,7 +27,7 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
       return isShort(open(SORTED_SET), SORTED_SET_ENTRIES, 0) ? "listpack" : "skiplist";
     case RowKind.set: {
       const members = open(SET);
-      if (members.count <= INTEGER_SET_ENTRIES && every(members, () => parseInt64(members.suffix) !== undefined))
+      if (members.count <= INTEGER_SET_ENTRIES && every(members, () => parseInt64(members.name) !== undefined))
         return "intset";
       return isShort(members, SET_ENTRIES, 0) ? "listpack" : "hashtable";
     }
@@ -49,7 +49,7 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
 /** `extra` is the length of the internal header of each value, which does not count. */
 const isShort = (tree: Tree, entries: number, extra: number): boolean =>
   tree.count <= entries &&
-  every(tree, () => tree.suffix.length <= MEMBER_BYTES && tree.valueLength - extra <= MEMBER_BYTES);
+  every(tree, () => tree.name.length <= MEMBER_BYTES && tree.valueLength - extra <= MEMBER_BYTES);
 
 function every(tree: Tree, holds: () => boolean): boolean {
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) if (!holds()) return false;

@@ -1,10 +1,10 @@
 import type { Slot } from "../../../base/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { HSETEX } from "../events/collection-rules.ts";
 import { emits, NOTED, readsFirstKey } from "../events/rules.ts";
-import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
+import { EX, EXAT, type ExpireForm, invalidExpireTime, PX, PXAT, toExpiryMs } from "../expire-time.ts";
 import { type Conditions, conditionsOf, holds } from "../expiry.ts";
 import { parseInt64 } from "../integer-text.ts";
 import { word } from "../keywords.ts";
@@ -52,7 +52,7 @@ const timedFields = (args: Args): Args => onlyFields(args, SYNTAX_ERROR);
 function expiryTimeOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number): number {
   const value = parseInt64(time);
   if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
-  const expiryMs = value < 0n ? undefined : expireMoment(value, form, nowMs);
+  const expiryMs = value < 0n ? undefined : toExpiryMs(value, form, nowMs);
   if (expiryMs === undefined) throw new ReplyError(invalidExpireTime(name));
   return expiryMs;
 }
@@ -84,7 +84,7 @@ function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: Fi
 function applyExpiry(hash: Hash, field: Uint8Array, expiryMs: number): boolean {
   if (expiryMs > hash.context.nowMs) hash.setExpiry(field, expiryMs);
   else hash.remove(field);
-  hash.note(expiryMs > hash.context.nowMs ? "hexpire" : "hexpired");
+  hash.noteEvent(expiryMs > hash.context.nowMs ? "hexpire" : "hexpired");
   return expiryMs > hash.context.nowMs;
 }
 
@@ -174,7 +174,7 @@ function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
     if (expiryMs !== undefined) applyExpiry(hash, field, expiryMs);
     else if (options.flags.has("persist") && hash.expiresAtMs !== 0) {
       hash.setExpiry(field, 0);
-      hash.note("hpersist");
+      hash.noteEvent("hpersist");
     }
     return value;
   });
@@ -183,7 +183,7 @@ function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
 function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const options = setOptions(args);
   const { flags } = options;
-  const hash = Hash.of(context, slot, arg(args, 0));
+  const hash = Hash.open(context, slot, arg(args, 0));
   if (hash.row === null ? flags.has("xx") : flags.has("nx")) return ZERO;
   const expiryMs = requestedExpiry("hsetex", options, context.nowMs) ?? 0;
   const fields = options.fields.filter((_, at) => at % 2 === 0);
@@ -203,16 +203,16 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
     hash.set(field, arg(options.fields, at * 2 + 1), expiresAtMs);
   });
   if (hash.isChanged) hash.save();
-  hash.note("hset");
-  if (options.form !== undefined) hash.note("hexpire");
-  if (options.form !== undefined && expiryMs <= context.nowMs) hash.note("hexpired");
+  hash.noteEvent("hset");
+  if (options.form !== undefined) hash.noteEvent("hexpire");
+  if (options.form !== undefined && expiryMs <= context.nowMs) hash.noteEvent("hexpired");
   return ONE;
 }
 
 /** Returns the hash at a key if it may have expired fields. Throws if the key's row is not in memory. */
 function hashWithExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
   const row = context.get(slot, key);
-  if (row === undefined) missPage();
+  if (row === undefined) abortCommand();
   const hash = row?.kind === HASH.kind ? new Hash(context, slot, key, row) : undefined;
   return hash?.mayHaveExpiredFields === true ? hash : undefined;
 }

@@ -35,7 +35,7 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
   const hash = Hash.find(context, slot, arg(args, 0));
   const found = new ReplyItems(context);
   const visit = (): void => {
-    found.bulk((hash as Hash).tree.suffix);
+    found.bulk((hash as Hash).tree.name);
     if (withValues) found.bulk((hash as Hash).fieldValue);
   };
   if (hash?.mayHaveExpiredFields === true) eachRandomLive(hash, count ?? 1, visit);

@@ -30,7 +30,8 @@ class HashReader extends HashEditor {
   /** The value of the field at the cursor. */
   get fieldValue(): Uint8Array {
     const { tree } = this;
-    if (tree.locate()) return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.end);
+    if (tree.locate())
+      return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
     return tree.value.subarray(headerBytesOf(tree.valueStart[0]));
   }
 
@@ -41,7 +42,8 @@ class HashReader extends HashEditor {
   /** Appends the value of the field at the cursor to the reply. */
   packFieldValue(): void {
     const { tree } = this;
-    if (tree.locate()) packer.from(tree.page, tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.end);
+    if (tree.locate())
+      packer.bulkFromPage(tree.page, tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
     else packer.bulk(this.fieldValue);
   }
 }
@@ -80,7 +82,7 @@ export function getAll(context: CommandContext, slot: Slot, args: Args, what: "f
     const { tree } = hash;
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       if (!hash.isLive) continue;
-      if (what !== "values") packer.suffix(tree);
+      if (what !== "values") packer.name(tree);
       if (what !== "fields") hash.packFieldValue();
       count += 1;
     }

@@ -45,8 +45,8 @@ const { buffer: scratchBuffer } = scratch;
 
 /** The fast path for changing one field. It applies only to hashes in which no field has a TTL. */
 export abstract class HashEditor extends InPlaceEditor {
-  override begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
-    return super.begin(context, slot, key) && this.nextExpiryMs === 0;
+  override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
+    return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
   }
 
   /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
@@ -58,7 +58,7 @@ export abstract class HashEditor extends InPlaceEditor {
    * Adds a small integer to a field that is missing or holds a small integer. Returns the sum, or undefined if the
    * caller must use the slow path.
    */
-  add(field: Uint8Array, by: number): number | undefined {
+  increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);
     const sum = by + (exists ? parseShortInteger(this.tree.value, FLAG_BYTES) : 0);
     if (Number.isNaN(sum)) return undefined;
@@ -67,18 +67,18 @@ export abstract class HashEditor extends InPlaceEditor {
 
   #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
     const bytes = encodeField(value, 0);
-    const edit = exists ? this.tree.replacing(bytes) : this.inserting(field, bytes);
+    const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
     if (edit === undefined) return undefined;
-    this.change(edit, exists ? 0 : 1);
+    this.applyEdit(edit, exists ? 0 : 1);
     return !exists;
   }
 
   /** Returns whether the field existed, or undefined if the caller must use the slow path. */
   remove(field: Uint8Array): boolean | undefined {
     if (!this.seek(field)) return false;
-    const edit = this.tree.removing();
+    const edit = this.tree.planRemove();
     if (edit === undefined) return undefined;
-    this.change(edit, -1);
+    this.applyEdit(edit, -1);
     return true;
   }
 }
@@ -108,11 +108,11 @@ export class Hash extends Collection {
   }
 
   #expiryIndex(): Tree {
-    return this.stored.tree(1);
+    return this.buffered.tree(1);
   }
 
   /** Opens the hash at a key, or an empty one if the key does not exist. */
-  static of(context: CommandContext, slot: Slot, key: Uint8Array): Hash {
+  static open(context: CommandContext, slot: Slot, key: Uint8Array): Hash {
     return new Hash(context, slot, key, rowOf(context, slot, key, HASH));
   }
 
@@ -123,7 +123,7 @@ export class Hash extends Collection {
 
   /** True if the tree may contain expired fields. Otherwise, the expiry times of fields need not be checked. */
   get mayHaveExpiredFields(): boolean {
-    const { nextExpiryMs } = this.stored;
+    const { nextExpiryMs } = this.buffered;
     return nextExpiryMs !== 0 && nextExpiryMs <= this.context.nowMs;
   }
 
@@ -202,8 +202,8 @@ export class Hash extends Collection {
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
       if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_BATCH_BYTES) break;
-      fields.push(expiries.suffix);
-      bytes += expiries.suffix.length;
+      fields.push(expiries.name);
+      bytes += expiries.name.length;
     }
     return fields;
   }
@@ -243,7 +243,7 @@ export class Hash extends Collection {
 
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
-      this.stored.nextExpiryMs = this.#expiryIndex().seekAt(0) ? expiryAt(this.#expiryIndex().key, 0) : 0;
+      this.buffered.nextExpiryMs = this.#expiryIndex().seekAt(0) ? expiryAt(this.#expiryIndex().key, 0) : 0;
     super.save(expiresAtMs);
   }
 }

@@ -3,7 +3,7 @@ import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "..
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
 import { emits } from "../events/rules.ts";
-import { exact, isInt64, parseInt64, parseShortInteger } from "../integer-text.ts";
+import { isInt64, parseInt64, parseShortInteger, toNumberIfSafe } from "../integer-text.ts";
 import { bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
@@ -29,11 +29,11 @@ type Args = readonly Uint8Array[];
  * `Hash`.
  */
 function setFields(context: CommandContext, slot: Slot, args: Args): number {
-  if (args.length === 3 && fastPath.begin(context, slot, arg(args, 0))) {
+  if (args.length === 3 && fastPath.openForEdit(context, slot, arg(args, 0))) {
     const isNew = fastPath.set(arg(args, 1), arg(args, 2));
     if (isNew !== undefined) return isNew ? 1 : 0;
   }
-  const hash = Hash.of(context, slot, arg(args, 0));
+  const hash = Hash.open(context, slot, arg(args, 0));
   let added = 0;
   const fields = args.filter((_, at) => at % 2 === 1);
   if (fields.length > 1) hash.tree.editLeavesInPlace();
@@ -51,7 +51,7 @@ const requireFieldValuePairs =
   };
 
 function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+  if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
     const wasThere = fastPath.remove(arg(args, 1));
     if (wasThere !== undefined) return wasThere ? ONE : ZERO;
   }
@@ -68,11 +68,11 @@ function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (fastPath.begin(context, slot, arg(args, 0))) {
-    const short = fastPath.add(arg(args, 1), parseShortInteger(arg(args, 2)));
+  if (fastPath.openForEdit(context, slot, arg(args, 0))) {
+    const short = fastPath.increment(arg(args, 1), parseShortInteger(arg(args, 2)));
     if (short !== undefined) return integer(short);
   }
-  const hash = Hash.of(context, slot, arg(args, 0));
+  const hash = Hash.open(context, slot, arg(args, 0));
   const exists = hash.has(arg(args, 1));
   const before = exists ? parseInt64(hash.fieldValue) : 0n;
   if (before === undefined) throw new ReplyError(HASH_NOT_AN_INTEGER);
@@ -80,7 +80,7 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
   if (!isInt64(sum)) throw new ReplyError(WOULD_OVERFLOW);
   hash.set(arg(args, 1), latin1Bytes(String(sum)), exists ? hash.expiresAtMs : 0);
   hash.save();
-  return { type: "integer", value: exact(sum) };
+  return { type: "integer", value: toNumberIfSafe(sum) };
 }
 
 function integerOf(text: Uint8Array): bigint {
@@ -97,7 +97,7 @@ function decimalOf(text: Uint8Array): ReturnType<typeof parseDecimal> & object {
 }
 
 function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Reply {
-  const hash = Hash.of(context, slot, arg(args, 0));
+  const hash = Hash.open(context, slot, arg(args, 0));
   const exists = hash.has(arg(args, 1));
   const before = exists ? parseDecimal(hash.fieldValue) : ZERO_DECIMAL;
   if (before === undefined) throw new ReplyError(HASH_NOT_A_FLOAT);
@@ -163,7 +163,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     replies: ["integer"],
     events: emits("hset"),
     run(context, slot, args) {
-      const hash = Hash.of(context, slot, arg(args, 0));
+      const hash = Hash.open(context, slot, arg(args, 0));
       if (hash.has(arg(args, 1))) return ZERO;
       hash.set(arg(args, 1), arg(args, 2), 0);
       hash.save();
@@ -384,7 +384,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
       const hash = Hash.find(context, slot, arg(args, 0));
       return scanMembers(hash, options, hash?.tree, (tree, items) => {
         if (hash?.isLive !== true) return;
-        items.bulk(tree.suffix);
+        items.bulk(tree.name);
         if (!options.isNamesOnly) items.bulk(hash.fieldValue);
       });
     },

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
-import { hasLegacyId, type PageEdit, PageMissing, type StoredTree } from "../../../storage/btree/index.ts";
+import { CommandAborted, hasLegacyId, type InPlaceTree, type PageEdit } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
@@ -19,14 +19,14 @@ export class InPlaceEditor extends CollectionReader {
    * Opens the collection at a key for editing. Returns false if the key does not exist, or if the context buffers its
    * writes, as transactions and scripts do.
    */
-  begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
+  openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
     // A collection's pages are stored under its value id. Version 2 of the storage format (format level 2) could give
     // several collections the same id, and only the slow path repairs that (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
-    this.beginChange();
+    this.resetEdits();
     return true;
   }
 
@@ -34,12 +34,12 @@ export class InPlaceEditor extends CollectionReader {
    * Builds the edit that inserts a member into a tree that is ordered by the members' hash codes. Call it after a
    * `seek` that did not find the member.
    */
-  inserting(member: Uint8Array, value: Uint8Array, tree: StoredTree = this.tree): PageEdit | undefined {
-    return tree.inserting(this.hashed, member, value);
+  planInsert(member: Uint8Array, value: Uint8Array, tree: InPlaceTree = this.tree): PageEdit | undefined {
+    return tree.planInsert(this.hashed, member, value);
   }
 
   /** Applies a command's only edit, which changes the element count of the collection's first B+tree by `delta`. */
-  change(edit: PageEdit, delta: number): void {
+  applyEdit(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();
   }
@@ -49,8 +49,8 @@ export class InPlaceEditor extends CollectionReader {
    * before this call.
    */
   save(): void {
-    if (!this.context.charge(this.changedBytes)) throw new PageMissing("the command changes too much");
-    this.changePages();
+    if (!this.context.charge(this.changedBytes)) throw new CommandAborted("the command changes too much");
+    this.applyPageEdits();
     this.context.editRow?.(this.#slot, this.#key, this.headEdit);
   }
 }

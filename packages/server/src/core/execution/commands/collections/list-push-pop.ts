@@ -51,13 +51,13 @@ const fastPath = new InPlaceEditor(LIST);
 const push =
   (side: Side, mustExist: boolean): Handler =>
   (context, slot, args) => {
-    if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+    if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
       const { tree } = fastPath;
       const { count } = tree;
       tree.seekAt(side === "left" ? 0 : count);
-      const edit = tree.inserting(EMPTY_BYTES, EMPTY_BYTES, arg(args, 1));
+      const edit = tree.planInsert(EMPTY_BYTES, EMPTY_BYTES, arg(args, 1));
       if (edit !== undefined) {
-        fastPath.change(edit, 1);
+        fastPath.applyEdit(edit, 1);
         return integer(count + 1);
       }
     }
@@ -76,7 +76,7 @@ function take(list: Collection, side: Side, count: number): Reply[] {
   const found = new ReplyItems(list.context);
   let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
   for (let left = taken; exists && left > 0; left -= 1) {
-    found.bulk(tree.valueToKeep);
+    found.bulk(tree.stableValue);
     if (left > 1) exists = side === "left" ? tree.next() : tree.previous();
   }
   if (taken === 1) tree.remove();
@@ -94,13 +94,13 @@ const pop =
   (side: Side): Handler =>
   (context, slot, args) => {
     const count = popCount(args);
-    if (count === undefined && fastPath.begin(context, slot, arg(args, 0))) {
+    if (count === undefined && fastPath.openForEdit(context, slot, arg(args, 0))) {
       const { tree } = fastPath;
       tree.seekAt(side === "left" ? 0 : tree.count - 1);
-      const edit = tree.removing();
+      const edit = tree.planRemove();
       if (edit !== undefined) {
-        const element = bulk(tree.valueToKeep);
-        fastPath.change(edit, -1);
+        const element = bulk(tree.stableValue);
+        fastPath.applyEdit(edit, -1);
         return element;
       }
     }

@@ -1,5 +1,5 @@
 import { Glob, latin1, PATTERN_BYTES_MAX } from "../../../base/index.ts";
-import { PageMissing, type Tree } from "../../../storage/btree/index.ts";
+import { CommandAborted, type Tree } from "../../../storage/btree/index.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
@@ -104,7 +104,7 @@ export function scanMembers(
     const hash = hashAt(tree.key);
     if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
     last = hash;
-    if (glob === undefined || glob.matches(latin1(tree.suffix))) visit(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, found);
     if (glob !== undefined) value.context.charge(glob.steps);
     if (glob !== undefined) glob.steps = 0;
     exists = tree.next();
@@ -123,7 +123,7 @@ export function scanWhole(
   const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
-    if (glob === undefined || glob.matches(latin1(tree.suffix))) visit(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, found);
   }
   if (glob !== undefined) value?.context.charge(glob.steps);
   return array([bulkText("0"), array(found.items)]);
@@ -192,7 +192,7 @@ export function eachDrawn(
   try {
     for (; at < count; at += 1) step(draw(at));
   } catch (error) {
-    if (!(error instanceof PageMissing)) throw error;
+    if (!(error instanceof CommandAborted)) throw error;
     const end = Math.min(count, Math.max(DRAWS_AHEAD_MIN, 4 * at));
     for (at += 1; at < end; at += 1) tree.prefetchAt(draw(at));
     throw error;

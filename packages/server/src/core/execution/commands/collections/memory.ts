@@ -23,8 +23,8 @@ export function pagesBytes(
 ): number {
   const value = new Collection(context, slot, key, { kind: row.kind, shapes: SHAPES }, row);
   let bytes = 0;
-  for (const tree of value.stored.trees) {
-    if (tree.isLeaf) bytes += tree.count === 0 || !tree.seekAt(0) ? 0 : tree.leaf.restBytes;
+  for (const tree of value.buffered.trees) {
+    if (tree.isLeaf) bytes += tree.count === 0 || !tree.seekAt(0) ? 0 : tree.leaf.overflowBytes;
     else bytes += leavesBytes(tree, samples, rowBytes + PAGE_NAME_BYTES);
   }
   return Math.round(bytes);
@@ -36,14 +36,14 @@ function leavesBytes(tree: Tree, samples: number, pageBytes: number): number {
   if (samples === 0 || samples >= count) {
     for (let at = 0; at < count; at += tree.leaf.elementCount) {
       tree.seekAt(at);
-      bytes += pageBytes + tree.leaf.bytes + tree.leaf.restBytes;
+      bytes += pageBytes + tree.leaf.bytes + tree.leaf.overflowBytes;
     }
     return bytes;
   }
   for (let sample = 0; sample < samples; sample += 1) {
     tree.seekAt(Math.floor(((sample + 0.5) * count) / samples));
     const { leaf } = tree;
-    bytes += (pageBytes + leaf.bytes + leaf.restBytes) / leaf.elementCount;
+    bytes += (pageBytes + leaf.bytes + leaf.overflowBytes) / leaf.elementCount;
   }
   return (bytes / samples) * count;
 }

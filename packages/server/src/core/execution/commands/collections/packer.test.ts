@@ -14,7 +14,7 @@ function wireOf(reply: Reply, resp: RespVersion): Uint8Array {
   writer.resp = resp;
   writer.reply(reply);
   const parts: Uint8Array[] = [];
-  writer.drain((bytes) => parts.push(bytes.slice()) > 0);
+  writer.sendTo((bytes) => parts.push(bytes.slice()) > 0);
   return concatBytes(parts);
 }
 

@@ -35,18 +35,18 @@ export class Packer {
   #finishedParts: Uint8Array[] | undefined;
   #replyBytes = 0;
   #replyBytesMax = 0;
-  #isOfResp2 = false;
+  #differsInResp3 = false;
 
   begin({ replyBytesMax }: ReplyLimit): void {
     this.#replyBytesMax = replyBytesMax;
     this.#at = this.#from;
     this.#finishedParts = undefined;
     this.#replyBytes = 0;
-    this.#isOfResp2 = false;
+    this.#differsInResp3 = false;
   }
 
   items(type: "array" | "set", count: number): Reply {
-    return new PackedItems(type, count, this.#takeParts(), this.#finish(), this.#isOfResp2, this.#replyBytes);
+    return new PackedItems(type, count, this.#takeParts(), this.#finish(), this.#differsInResp3, this.#replyBytes);
   }
 
   /** Finishes a map, or a list of member and score `pairs`. `count` includes both items of each entry. */
@@ -125,15 +125,15 @@ export class Packer {
     raw[at + 2] = ONE;
     this.#at = at + 3;
     this.#endLine(raw);
-    this.#isOfResp2 = true;
+    this.#differsInResp3 = true;
   }
 
   bulk(bytes: Uint8Array): void {
-    this.from(bytes, 0, bytes.length);
+    this.bulkFromPage(bytes, 0, bytes.length);
   }
 
   /** Writes the range [from, end) of a page as a bulk string. */
-  from(page: Uint8Array, from: number, end: number): void {
+  bulkFromPage(page: Uint8Array, from: number, end: number): void {
     const length = end - from;
     this.#account(length);
     if (length > COPIED_BYTES_MAX) return this.#reference(page.subarray(from, end));
@@ -159,14 +159,14 @@ export class Packer {
   }
 
   /** Writes the member or field name at the cursor. */
-  suffix(tree: Cursor): void {
-    if (tree.locate()) this.from(tree.page, tree.suffixFrom, tree.valueFrom);
-    else this.bulk(tree.suffix);
+  name(tree: Cursor): void {
+    if (tree.locate()) this.bulkFromPage(tree.page, tree.nameFrom, tree.valueFrom);
+    else this.bulk(tree.name);
   }
 
   /** Writes the value at the cursor. */
   value(tree: Cursor): void {
-    if (tree.locate()) this.from(tree.page, tree.valueFrom, tree.end);
+    if (tree.locate()) this.bulkFromPage(tree.page, tree.valueFrom, tree.valueEnd);
     else this.bulk(tree.value);
   }
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { hashSlotOf, inAnySlots, latin1Bytes, slot } from "../../../base/index.ts";
-import { CACHE_MISS, type CommandSpec, commandByName, type Reply, slotOfKey } from "../index.ts";
+import { hashSlotOf, latin1Bytes, slot, withMultiSlotFlag } from "../../../base/index.ts";
+import { ABORTED, type CommandSpec, commandByName, type Reply, slotOfKey } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
 
 const KEYS = ["a", "b", "c", "d"];
@@ -17,8 +17,8 @@ function withSeedsBySlot(): Rows {
 function ask(rows: Rows, line: string): string {
   const [name, ...args] = line.split(" ") as [string, ...string[]];
   const spec = commandByName(latin1Bytes(name)) as CommandSpec;
-  const reply = spec.run?.(rows, inAnySlots(slot(0)), args.map(latin1Bytes));
-  expect(reply, line).not.toBe(CACHE_MISS);
+  const reply = spec.run?.(rows, withMultiSlotFlag(slot(0)), args.map(latin1Bytes));
+  expect(reply, line).not.toBe(ABORTED);
   const text = shown(reply as Reply);
   return /^(s|hkeys)/.test(name)
     ? text

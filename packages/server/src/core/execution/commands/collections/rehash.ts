@@ -5,14 +5,14 @@
  */
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import {
+  abortCommand,
+  BufferedCollection,
+  CommandAborted,
   ElementBatch,
   hashMember,
   idOf,
-  missPage,
   NO_STORE,
-  PageMissing,
   type Tree,
-  TreeValue,
 } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { slotFor } from "../slots.ts";
@@ -29,7 +29,7 @@ const MEMBER_WORK_BYTES = 256;
 const hashed = new Uint8Array(HASH_BYTES);
 
 function hashIn(context: CommandContext, slot: Slot, member: Uint8Array): Uint8Array {
-  if (!context.charge(MEMBER_WORK_BYTES + member.length)) missPage();
+  if (!context.charge(MEMBER_WORK_BYTES + member.length)) abortCommand();
   hashMember(member, hashed, context.pages.seedsOf(slot));
   return hashed;
 }
@@ -56,7 +56,7 @@ function rehashAll(context: CommandContext, source: Members, to: Slot): ElementB
   const { tree, hasScores } = source;
   const batch = batchFor(source, tree.count);
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    batch.add(hashIn(context, to, tree.suffix), tree.suffix, hasScores ? tree.value : EMPTY_BYTES);
+    batch.add(hashIn(context, to, tree.name), tree.name, hasScores ? tree.value : EMPTY_BYTES);
   }
   return batch;
 }
@@ -67,7 +67,7 @@ function rehashSome(context: CommandContext, source: Members, to: Slot, wanted: 
   const batch = batchFor(source, wanted.count);
   let isComplete = true;
   for (let exists = wanted.seekAt(0); exists; exists = wanted.next()) {
-    const member = wanted.suffix;
+    const member = wanted.name;
     const hash = hashIn(context, slot, member);
     try {
       if (!tree.seek(hash, member)) continue;
@@ -76,13 +76,13 @@ function rehashSome(context: CommandContext, source: Members, to: Slot, wanted: 
       batch.add(hashed, member, value);
     } catch (error) {
       // Go on, so that the pages on the paths of all members are fetched together.
-      if (!(error instanceof PageMissing)) throw error;
+      if (!(error instanceof CommandAborted)) throw error;
       isComplete = false;
     }
   }
   // `Cursor.follow` only moves forwards, and the caller may use it on this tree.
   wanted.seekAt(0);
-  return isComplete ? batch : missPage();
+  return isComplete ? batch : abortCommand();
 }
 
 /**
@@ -96,8 +96,8 @@ export function inOrderOf(context: CommandContext, to: Slot, sources: readonly M
       bound !== undefined && bound.tree.count < source.tree.count
         ? rehashSome(context, source, to, bound.tree)
         : rehashAll(context, source, to);
-    const tree = new TreeValue(SET.shapes, undefined, NO_STORE, to).tree(0);
-    tree.fill(batch, batch.sorted());
+    const tree = new BufferedCollection(SET.shapes, undefined, NO_STORE, to).tree(0);
+    tree.bulkLoad(batch, batch.sorted());
     return tree;
   });
 }
@@ -126,18 +126,18 @@ export const needsRehash = (context: CommandContext, { kind }: Row, from: Slot, 
  */
 export function copyRehashed(context: CommandContext, from: Location, row: Row, to: Location): HandlerResult {
   const copy = abortable(() => {
-    const type = TYPES.find(({ kind }) => kind === row.kind) ?? missPage();
+    const type = TYPES.find(({ kind }) => kind === row.kind) ?? abortCommand();
     const id = idOf(row.payload);
     // This fetches the missing pages of each tree level together.
     if (allPages(row.payload, (page) => context.pages.page(slotFor(from.slot, from.key), id, page)) === undefined)
-      missPage();
+      abortCommand();
     const source = new Collection(context, from.slot, from.key, type, row);
     const target = new Collection(context, to.slot, to.key, type, null);
     if (row.kind === RowKind.hash) copyFields(source, target);
     else if (row.kind === RowKind.sortedSet) copyScores(source, target);
     else {
       const batch = rehashAll(context, { tree: source.tree, slot: source.slot, hasScores: false }, target.slot);
-      target.tree.fill(batch, batch.sorted());
+      target.tree.bulkLoad(batch, batch.sorted());
     }
     target.save(row.expiresAtMs);
     return OK;
@@ -146,9 +146,9 @@ export function copyRehashed(context: CommandContext, from: Location, row: Row, 
 }
 
 function copyScores({ context, tree }: Collection, target: Collection): void {
-  if (!context.charge(tree.count * MEMBER_WORK_BYTES)) missPage();
+  if (!context.charge(tree.count * MEMBER_WORK_BYTES)) abortCommand();
   const byScore = new ElementBatch(SCORE_KEY_BYTES, tree.count);
-  for (let exists = tree.seekAt(0); exists; exists = tree.next()) byScore.add(tree.key, tree.suffix);
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) byScore.add(tree.key, tree.name);
   new SortedSet(target).fillByScore(byScore);
 }
 
@@ -156,14 +156,14 @@ function copyScores({ context, tree }: Collection, target: Collection): void {
 function copyFields(source: Collection, target: Collection): void {
   const { context, tree } = source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    const hash = hashIn(context, target.slot, tree.suffix);
-    target.tree.seek(hash, tree.suffix);
-    target.tree.insert(hash, tree.suffix, tree.value);
+    const hash = hashIn(context, target.slot, tree.name);
+    target.tree.seek(hash, tree.name);
+    target.tree.insert(hash, tree.name, tree.value);
   }
-  const [expiries, copied] = [source.stored.tree(1), target.stored.tree(1)];
+  const [expiries, copied] = [source.buffered.tree(1), target.buffered.tree(1)];
   for (let exists = expiries.seekAt(0); exists; exists = expiries.next()) {
-    copied.seek(expiries.key, expiries.suffix);
-    copied.insert(expiries.key, expiries.suffix, expiries.value);
+    copied.seek(expiries.key, expiries.name);
+    copied.insert(expiries.key, expiries.name, expiries.value);
   }
-  target.stored.nextExpiryMs = source.stored.nextExpiryMs;
+  target.buffered.nextExpiryMs = source.buffered.nextExpiryMs;
 }

@@ -1,5 +1,5 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
-import { ElementBatch, forEachMerged, missPage, type Tree } from "../../../storage/btree/index.ts";
+import { abortCommand, ElementBatch, forEachMerged, type Tree } from "../../../storage/btree/index.ts";
 import { defineCommands } from "../define.ts";
 import { SMOVE } from "../events/collection-rules.ts";
 import { emits, stores } from "../events/rules.ts";
@@ -43,12 +43,12 @@ function addMember(set: Collection, member: Uint8Array): boolean {
 const fastPath = new InPlaceEditor(SET);
 
 function add(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+  if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
     const member = arg(args, 1);
     if (fastPath.seek(member)) return ZERO;
-    const edit = fastPath.inserting(member, EMPTY_BYTES);
+    const edit = fastPath.planInsert(member, EMPTY_BYTES);
     if (edit !== undefined) {
-      fastPath.change(edit, 1);
+      fastPath.applyEdit(edit, 1);
       return ONE;
     }
   }
@@ -62,11 +62,11 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function remove(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+  if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
     if (!fastPath.seek(arg(args, 1))) return ZERO;
-    const edit = fastPath.tree.removing();
+    const edit = fastPath.tree.planRemove();
     if (edit !== undefined) {
-      fastPath.change(edit, -1);
+      fastPath.applyEdit(edit, -1);
       return ONE;
     }
   }
@@ -91,7 +91,7 @@ function move(context: CommandContext, slot: Slot, args: Args): Reply {
   if (bytesEqual(from, to)) return ONE;
   set.tree.remove();
   const other = new Collection(context, slot, to, SET, target);
-  if (addMember(other, member)) other.note("sadd");
+  if (addMember(other, member)) other.noteEvent("sadd");
   saveAll([set, other]);
   return ONE;
 }
@@ -103,7 +103,7 @@ function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin(context);
   if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
   const { tree } = reader;
-  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.suffix(tree);
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.name(tree);
   return packer.items("set", tree.count);
 }
 
@@ -128,8 +128,8 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const { tree } = set;
   const removedMembers = new ElementBatch(HASH_BYTES);
   eachRandom(set, tree, count ?? 1, () => {
-    found.bulk(tree.suffix);
-    removedMembers.add(tree.key, tree.suffix);
+    found.bulk(tree.name);
+    removedMembers.add(tree.key, tree.name);
   });
   tree.removeAll(removedMembers, removedMembers.sorted());
   if (removedMembers.count > 0) set.save();
@@ -146,7 +146,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
-  eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.suffix));
+  eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.name));
   return count === undefined ? (found.items[0] as Reply) : array(found.items);
 }
 
@@ -163,7 +163,7 @@ function setsOf(
   target = arg(keys, 0),
 ): (Tree | undefined)[] {
   const exists = keys.map((key) => context.get(slot, key) !== undefined);
-  if (exists.includes(false)) missPage();
+  if (exists.includes(false)) abortCommand();
   const sets = keys.map((key) => openCollection(context, slot, key, SET));
   const sources = sets.map((set) => ({ tree: set.tree, slot: set.slot, hasScores: false }));
   const trees = inOrderOf(context, slotFor(slot, target), sources, boundOf(sources, operation));
@@ -177,16 +177,16 @@ function combine(sets: readonly (Tree | undefined)[], operation: Operation, limi
   if (operation === "union") {
     forEachMerged(trees, ([at]) => {
       const tree = trees[at as number] as Tree;
-      found.add(tree.key, tree.suffix);
+      found.add(tree.key, tree.name);
     });
     return found;
   }
   if (operation === "inter" ? trees.length < sets.length : sets[0] === undefined) return found;
   if (operation === "inter") trees.sort((one, other) => one.count - other.count);
   const [first, ...others] = trees as [Tree, ...Tree[]];
-  const isIn = (other: Tree): boolean => other.follow(first);
+  const isIn = (other: Tree): boolean => other.advanceTo(first);
   for (let exists = first.seekAt(0); exists; exists = first.next()) {
-    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.add(first.key, first.suffix);
+    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.add(first.key, first.name);
     if (found.count === limit && limit > 0) break;
   }
   return found;
@@ -197,7 +197,7 @@ const combineAndReply =
   (context, slot, args) => {
     const found = new ReplyItems(context);
     const members = combine(setsOf(context, slot, args, operation), operation);
-    for (let at = 0; at < members.count; at += 1) found.bulk(members.suffixOf(at));
+    for (let at = 0; at < members.count; at += 1) found.bulk(members.nameOf(at));
     return { type: "set", items: found.items };
   };
 
@@ -206,7 +206,7 @@ const combineAndStore =
   (context, slot, args) => {
     const members = combine(setsOf(context, slot, args.slice(1), operation, arg(args, 0)), operation);
     const set = openForOverwrite(context, slot, arg(args, 0), SET);
-    set.tree.fill(members, members.asGiven());
+    set.tree.bulkLoad(members, members.insertionOrder());
     if (members.count > 0) set.save();
     else context.delete(slot, arg(args, 0));
     return integer(members.count);
@@ -375,7 +375,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     ...scanChecks("none"),
     run: (context, slot, args) => {
       const set = findCollection(context, slot, arg(args, 0), SET);
-      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.suffix));
+      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.name));
     },
   },
   {

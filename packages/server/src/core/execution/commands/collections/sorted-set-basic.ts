@@ -105,7 +105,7 @@ function addScores(set: SortedSet, { options, scores, members }: AddOptions): Ad
 /** The fast path of ZADD, for one member without options. Returns undefined if the caller must use the slow path. */
 function addOne(context: CommandContext, slot: Slot, args: Args): Reply | undefined {
   const score = parseScore(arg(args, 1));
-  if (!fastPath.begin(context, slot, arg(args, 0))) return undefined;
+  if (!fastPath.openForEdit(context, slot, arg(args, 0))) return undefined;
   const member = arg(args, 2);
   const before = fastPath.scoreOf(member);
   if (score !== before && !fastPath.set(member, score, before)) return undefined;
@@ -117,7 +117,7 @@ export function addToSortedSet(context: CommandContext, slot: Slot, args: Args):
   const done = args.length === 3 && !mayBeOption(arg(args, 1)) ? addOne(context, slot, args) : undefined;
   if (done !== undefined) return done;
   const given = addOptions(args);
-  const set = SortedSet.of(context, slot, arg(args, 0));
+  const set = SortedSet.open(context, slot, arg(args, 0));
   const { added, changed, score } = addScores(set, given);
   if (added + changed > 0) set.value.save();
   if (given.options.has("incr")) return score === undefined ? NIL : double(score);
@@ -125,13 +125,13 @@ export function addToSortedSet(context: CommandContext, slot: Slot, args: Args):
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (fastPath.begin(context, slot, arg(args, 0))) {
+  if (fastPath.openForEdit(context, slot, arg(args, 0))) {
     const member = arg(args, 2);
     const before = fastPath.scoreOf(member);
     const score = (before ?? 0) + parseScore(arg(args, 1));
     if (!Number.isNaN(score) && (score === before || fastPath.set(member, score, before))) return double(score);
   }
-  const set = SortedSet.of(context, slot, arg(args, 0));
+  const set = SortedSet.open(context, slot, arg(args, 0));
   const by = parseScore(arg(args, 1));
   const { added, changed, score } = addScores(set, {
     options: new Set(["incr"]),
@@ -143,7 +143,7 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function remove(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+  if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
     const score = fastPath.scoreOf(arg(args, 1));
     if (score === undefined) return ZERO;
     if (fastPath.remove(arg(args, 1), score)) return ONE;
@@ -196,9 +196,9 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const found = new ReplyItems(context);
   const entries: Pair[] = [];
   eachRandom(set.value, set.tree, count ?? 1, () => {
-    const { suffix } = set.tree;
-    found.bulk(suffix);
-    if (withScores) entries.push([bulk(suffix), double(scoreOfKey(set.tree.key))]);
+    const { name } = set.tree;
+    found.bulk(name);
+    if (withScores) entries.push([bulk(name), double(scoreOfKey(set.tree.key))]);
   });
   if (count === undefined) return found.items[0] as Reply;
   return withScores ? { type: "pairs", entries } : array(found.items);
@@ -209,7 +209,7 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
   const set = SortedSet.find(context, slot, arg(args, 0));
   const byMember = set?.byMember;
   const visit = (tree: Tree, items: ReplyItems): void => {
-    items.bulk(tree.suffix);
+    items.bulk(tree.name);
     if (!options.isNamesOnly) items.add(scoreText(scoreOfKey(tree === byMember ? tree.value : tree.key)));
   };
   return byMember === undefined

@@ -1,5 +1,12 @@
 import { LEVEL_3, type Level, type Slot } from "../../../base/index.ts";
-import { ElementBatch, forEachMerged, missPage, NO_STORE, type Tree, TreeValue } from "../../../storage/btree/index.ts";
+import {
+  abortCommand,
+  BufferedCollection,
+  ElementBatch,
+  forEachMerged,
+  NO_STORE,
+  type Tree,
+} from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
@@ -71,7 +78,7 @@ interface Source {
   score(): number;
 }
 
-const EMPTY = new TreeValue(SET.shapes, undefined, NO_STORE, 0 as Slot).tree(0);
+const EMPTY = new BufferedCollection(SET.shapes, undefined, NO_STORE, 0 as Slot).tree(0);
 
 /** Opens the inputs at all keys, in the hash order of the key `target`. */
 function sourcesOf(
@@ -82,7 +89,7 @@ function sourcesOf(
   target = arg(keys, 0),
 ): Source[] {
   const rows = keys.map((key) => context.get(slot, key));
-  if (rows.includes(undefined)) missPage();
+  if (rows.includes(undefined)) abortCommand();
   const inputs = keys.map((key, at): Members => {
     const row = rows[at] ?? null;
     if (row === null) return { tree: EMPTY, slot, hasScores: false };
@@ -137,8 +144,8 @@ function union(sources: readonly Source[], { weights, aggregate }: Combination, 
       const score = weighted(source.score(), weight);
       sum = sum === undefined ? score : combined(sum, score, aggregate);
     }
-    const { key, suffix } = trees[having[0] as number] as Tree;
-    members.add(key, suffix, scoreKey(sum as number));
+    const { key, name } = trees[having[0] as number] as Tree;
+    members.add(key, name, scoreKey(sum as number));
   });
   return members;
 }
@@ -149,10 +156,10 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    if (!others.every(({ source }) => source.tree.follow(tree))) continue;
+    if (!others.every(({ source }) => source.tree.advanceTo(tree))) continue;
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, weighted(source.score(), weight), aggregate);
-    members.add(tree.key, tree.suffix, scoreKey(score));
+    members.add(tree.key, tree.name, scoreKey(score));
     if (members.count === limit) break;
   }
   return members;
@@ -162,7 +169,7 @@ function subtract([first, ...others]: readonly Source[]): ElementBatch {
   const members = found();
   const { tree, score } = first as Source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    if (!others.some((other) => other.tree.follow(tree))) members.add(tree.key, tree.suffix, scoreKey(score()));
+    if (!others.some((other) => other.tree.advanceTo(tree))) members.add(tree.key, tree.name, scoreKey(score()));
   }
   return members;
 }
@@ -186,7 +193,7 @@ const combineAndReply =
     const members = inOrderOfScores(combine(context, slot, operation, given));
     const order = members.sorted();
     const reply = new ReplyItems(context);
-    for (const at of order) reply.bulk(members.suffixOf(at));
+    for (const at of order) reply.bulk(members.nameOf(at));
     if (!given.withScores) return array(reply.items);
     return {
       type: "pairs",

@@ -27,7 +27,7 @@ class SortedSetEditor extends SortedSetReader {
     if (!isRecorded) return false;
     const { byMember } = this;
     if (byMember !== this.tree) {
-      const edit = before === undefined ? this.inserting(member, key, byMember) : byMember.replacing(key);
+      const edit = before === undefined ? this.planInsert(member, key, byMember) : byMember.planReplace(key);
       if (edit === undefined) return false;
       this.recordEdit(MEMBERS, edit, before === undefined ? 1 : 0);
     }
@@ -38,7 +38,7 @@ class SortedSetEditor extends SortedSetReader {
   #insert(key: Uint8Array, member: Uint8Array): boolean {
     const { tree } = this;
     tree.seek(key, member);
-    const edit = tree.inserting(key, member, EMPTY_BYTES);
+    const edit = tree.planInsert(key, member, EMPTY_BYTES);
     if (edit === undefined) return false;
     this.recordEdit(SCORES, edit, 1);
     return true;
@@ -49,15 +49,15 @@ class SortedSetEditor extends SortedSetReader {
     const isInserted = this.#insert(after, member);
     const { leafNumber, entry } = tree;
     this.seekScore(before, member);
-    const removed = tree.removing();
+    const removed = tree.planRemove();
     if (removed === undefined) return false;
     if (tree.leafNumber !== leafNumber) {
       this.recordEdit(SCORES, removed, -1);
       return isInserted;
     }
     // The insertion and the removal are in the same leaf, so they must be combined into one edit.
-    this.beginChange();
-    this.recordEdit(SCORES, tree.moving(entry, after, member), 0);
+    this.resetEdits();
+    this.recordEdit(SCORES, tree.planMove(entry, after, member), 0);
     return true;
   }
 
@@ -65,12 +65,12 @@ class SortedSetEditor extends SortedSetReader {
   remove(member: Uint8Array, score: number): boolean {
     const { tree, byMember } = this;
     if (byMember !== tree) {
-      const edit = byMember.removing();
+      const edit = byMember.planRemove();
       if (edit === undefined) return false;
       this.recordEdit(MEMBERS, edit, -1);
     }
     this.seekScore(score, member);
-    const edit = tree.removing();
+    const edit = tree.planRemove();
     if (edit === undefined) return false;
     this.recordEdit(SCORES, edit, -1);
     this.save();

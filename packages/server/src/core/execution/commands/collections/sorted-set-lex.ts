@@ -34,7 +34,7 @@ function isWithin(member: Uint8Array, bound: MemberBound, side: 1 | -1): boolean
 export function scanLexRange(tree: Cursor, { from, to }: LexRange, isReverse: boolean, visit: () => boolean): void {
   let exists = tree.seekAt(isReverse ? tree.count - 1 : 0);
   for (; exists; exists = isReverse ? tree.previous() : tree.next()) {
-    const member = tree.suffix;
+    const member = tree.name;
     if (isWithin(member, from, 1) && isWithin(member, to, -1) && !visit()) return;
   }
 }

@@ -28,9 +28,9 @@ function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const entries: Pair[] = [];
   const { tree } = set;
   eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
-    const { suffix } = tree;
-    found.bulk(suffix);
-    entries.push([bulk(suffix), double(scoreOfKey(tree.key))]);
+    const { name } = tree;
+    found.bulk(name);
+    entries.push([bulk(name), double(scoreOfKey(tree.key))]);
   });
   set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);
   if (taken > 0) set.value.save();

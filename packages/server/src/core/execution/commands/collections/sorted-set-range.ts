@@ -169,7 +169,7 @@ function storeRange(context: CommandContext, slot: Slot, args: Args): Reply {
   const range = rangeOf(args.slice(2), { ...GENERIC, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
   const found = new ElementBatch(SCORE_KEY_BYTES);
-  if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.suffix));
+  if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.name));
   return storeSet(context, slot, arg(args, 0), (stored) => stored.fillByScore(found));
 }
 
@@ -199,7 +199,7 @@ function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
   if (bounds.by === "member" && needsScan(tree, bounds, level)) {
     const found = new ElementBatch(SCORE_KEY_BYTES);
     scanLexRange(tree, bounds, false, () => {
-      found.add(tree.key, tree.suffix);
+      found.add(tree.key, tree.name);
       return true;
     });
     set.removeAll(found);

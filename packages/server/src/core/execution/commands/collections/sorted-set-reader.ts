@@ -1,4 +1,4 @@
-import type { StoredTree } from "../../../storage/btree/index.ts";
+import type { InPlaceTree } from "../../../storage/btree/index.ts";
 import { array, integer } from "../replies.ts";
 import { NIL, NIL_ARRAY, type Reply } from "../types.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
@@ -13,15 +13,15 @@ export abstract class SortedSetReader extends InPlaceEditor {
   readonly #searchKey = new Uint8Array(SCORE_KEY_BYTES);
 
   /** The tree in which to look members up: the member index if it exists, and otherwise the single-page score tree. */
-  get byMember(): StoredTree {
-    const members = this.trees[1] as StoredTree;
+  get byMember(): InPlaceTree {
+    const members = this.trees[1] as InPlaceTree;
     return members.count > 0 ? members : this.tree;
   }
 
   /** Moves the cursor of `byMember` to a member. Returns false if the member does not exist. */
   seekMember(member: Uint8Array): boolean {
     const { byMember } = this;
-    return byMember === this.tree ? byMember.seekSuffix(member) : this.seek(member, byMember);
+    return byMember === this.tree ? byMember.seekName(member) : this.seek(member, byMember);
   }
 
   /** Moves the cursor of the score tree to a member whose score is known. */
@@ -48,7 +48,7 @@ export abstract class SortedSetReader extends InPlaceEditor {
 
   /** Appends the member at the cursor of the score tree to the reply. */
   pack(withScore: boolean): void {
-    packer.suffix(this.tree);
+    packer.name(this.tree);
     if (withScore) packer.score(this.scoreAtCursor);
   }
 

@@ -1,5 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import { integer } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 import { Collection, type CollectionType } from "./collection.ts";
@@ -13,7 +13,7 @@ export function openForOverwrite(
   key: Uint8Array,
   type: CollectionType,
 ): Collection {
-  if (context.exists(slot, key) === undefined) missPage();
+  if (context.exists(slot, key) === undefined) abortCommand();
   return new Collection(context, slot, key, type, null);
 }
 

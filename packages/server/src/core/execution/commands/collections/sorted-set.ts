@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
-import { ElementBatch, NO_STORE, type Tree, TreeValue } from "../../../storage/btree/index.ts";
+import { BufferedCollection, ElementBatch, NO_STORE, type Tree } from "../../../storage/btree/index.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 import { type Collection, eachMember, findCollection, openCollection } from "./collection.ts";
@@ -12,7 +12,7 @@ export const HASH_BYTES = 6;
 /** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
 export function inOrderOfScores(members: ElementBatch): ElementBatch {
   const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
-  for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.suffixOf(at));
+  for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.nameOf(at));
   return byScore;
 }
 
@@ -31,10 +31,10 @@ export class SortedSet {
   }
 
   #memberIndex(): Tree {
-    return this.value.stored.tree(1);
+    return this.value.buffered.tree(1);
   }
 
-  static of(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet {
+  static open(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet {
     return new SortedSet(openCollection(context, slot, key, SORTED_SET));
   }
 
@@ -45,12 +45,12 @@ export class SortedSet {
 
   /** The member index, or undefined if the set is too small to have one. */
   get byMember(): Tree | undefined {
-    return this.value.stored.countOf(1) > 0 ? this.#memberIndex() : undefined;
+    return this.value.buffered.countOf(1) > 0 ? this.#memberIndex() : undefined;
   }
 
   scoreOf(member: Uint8Array): number | undefined {
     const { byMember } = this;
-    if (byMember === undefined) return this.tree.seekSuffix(member) ? scoreOfKey(this.tree.key) : undefined;
+    if (byMember === undefined) return this.tree.seekName(member) ? scoreOfKey(this.tree.key) : undefined;
     return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
   }
 
@@ -104,8 +104,8 @@ export class SortedSet {
     } else if (this.byMember !== undefined) {
       const removedMembers = new ElementBatch(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
-        const { suffix } = this.tree;
-        removedMembers.add(this.value.hash(suffix), suffix);
+        const { name } = this.tree;
+        removedMembers.add(this.value.hash(name), name);
       });
       this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
     }
@@ -121,12 +121,12 @@ export class SortedSet {
     if (byMember !== undefined) {
       const hashed = new ElementBatch(HASH_BYTES, members.count);
       for (let at = 0; at < members.count; at += 1) {
-        const member = members.suffixOf(at);
+        const member = members.nameOf(at);
         hashed.add(this.value.hash(member), member);
       }
       byMember.removeAll(hashed, hashed.sorted());
     }
-    this.tree.removeAll(members, members.asGiven());
+    this.tree.removeAll(members, members.insertionOrder());
     this.#syncMemberIndex();
   }
 
@@ -141,16 +141,16 @@ export class SortedSet {
     const { tree } = this;
     const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-      const { suffix } = tree;
-      members.add(this.value.hash(suffix), suffix, tree.key);
+      const { name } = tree;
+      members.add(this.value.hash(name), name, tree.key);
     }
-    to.fill(members, members.sorted());
+    to.bulkLoad(members, members.sorted());
   }
 
   /** A read-only tree of all members in hash order, with their scores as values. */
   get inHashOrder(): Tree {
     if (this.byMember !== undefined) return this.byMember;
-    const tree = new TreeValue(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
+    const tree = new BufferedCollection(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
     this.#fillMemberIndex(tree);
     return tree;
   }
@@ -158,13 +158,13 @@ export class SortedSet {
   /** Fills an empty set from a batch that is in hash order and has scores as values. */
   fill(members: ElementBatch): void {
     const byScore = inOrderOfScores(members);
-    this.tree.fill(byScore, byScore.sorted());
-    if (!this.tree.isLeaf) this.#memberIndex().fill(members, members.asGiven());
+    this.tree.bulkLoad(byScore, byScore.sorted());
+    if (!this.tree.isLeaf) this.#memberIndex().bulkLoad(members, members.insertionOrder());
   }
 
   /** Fills an empty set from a batch that is keyed by score and may be in any order. */
   fillByScore(members: ElementBatch): void {
-    this.tree.fill(members, members.sorted());
+    this.tree.bulkLoad(members, members.sorted());
     this.#syncMemberIndex();
   }
 }

@@ -16,7 +16,7 @@ const MEMBERS = { keyBytes: 6, leafBytes: RANDOM_LEAF_BYTES } as const;
 export const HASH: CollectionType = {
   kind: RowKind.hash,
   shapes: [
-    { ...MEMBERS, firstBytes: 9 },
+    { ...MEMBERS, inlineValueBytes: 9 },
     { keyBytes: 8, leafBytes: RANDOM_LEAF_BYTES },
   ],
 };

@@ -1,18 +1,18 @@
 import { LEVEL_3, type Slot } from "../../../base/index.ts";
 import {
+  abortCommand,
   CLAIM_PAGE,
+  type EncodedChanges,
   FIRST_UNSHARED_PAGE,
   hasClaimPage,
   hasLegacyId,
   idOf,
   isRootOf,
   markIdUnshared,
-  missPage,
   rootNumber,
   rootsOf,
-  type Saved,
   type Shape,
-  valuePages,
+  topPagesOf,
   withId,
   withNextPage,
 } from "../../../storage/btree/index.ts";
@@ -37,20 +37,20 @@ interface Original {
 export function checkRoots({ context, slot }: Original, payload: Uint8Array, shapes: readonly Shape[]): void {
   for (const [tree, { page, leaf, elementCount }] of rootsOf(payload).entries()) {
     if (leaf !== undefined) continue;
-    const root = context.pages.page(slot, idOf(payload), page) ?? missPage();
+    const root = context.pages.page(slot, idOf(payload), page) ?? abortCommand();
     if (isRootOf(root, (shapes[tree] as Shape).keyBytes, elementCount)) continue;
     context.pages.failOnLostPage(idOf(payload));
-    missPage();
+    abortCommand();
   }
 }
 
 /**
  * Returns what to store so that the value has an unshared id. Only a value that really shares its id is copied to a
  * new one, and replacing its head row then frees the old pages. The function has no effect on the store. It throws
- * PageMissing if it needs pages that are not in memory, or if the copy exceeds the command's limits. `earlier` are the
+ * CommandAborted if it needs pages that are not in memory, or if the copy exceeds the command's limits. `earlier` are the
  * values that the same command saves first, whose claims are not stored yet.
  */
-export function withUnsharedId(value: Original, saved: Saved, earlier: readonly Original[]): Saved {
+export function withUnsharedId(value: Original, saved: EncodedChanges, earlier: readonly Original[]): EncodedChanges {
   if (saved.id === 0) return saved;
   const { context, slot, key, row } = value;
   if (row === null || !hasLegacyId(row.payload)) {
@@ -60,7 +60,7 @@ export function withUnsharedId(value: Original, saved: Saved, earlier: readonly 
   const isContested = earlier.some(
     (other) => other.slot === slot && other.row !== null && idOf(other.row.payload) === saved.id,
   );
-  if (isContested || !(mayClaim(context, slot, row.payload) ?? missPage())) return underNewId(value, saved);
+  if (isContested || !(mayClaim(context, slot, row.payload) ?? abortCommand())) return underNewId(value, saved);
   markIdUnshared(saved.payload, true);
   return { ...saved, pages: new Map(saved.pages).set(CLAIM_PAGE, claimOf(key)) };
 }
@@ -95,7 +95,7 @@ function claimOf(key: Uint8Array): Uint8Array {
  * memory.
  */
 function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
-  const own = valuePages(payload).map(({ page }) => page);
+  const own = topPagesOf(payload).map(({ page }) => page);
   // A value without pages may have an id that was never consumed, and moving it costs nothing.
   if (own.length === 0) return false;
   const others = [CLAIM_PAGE, rootNumber(0), rootNumber(1)].filter((page) => !own.includes(page));
@@ -103,16 +103,16 @@ function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): b
   return exist.includes(undefined) ? undefined : !exist.includes(true);
 }
 
-function underNewId({ context, slot }: Original, { id, payload, pages, edits }: Saved): Saved {
+function underNewId({ context, slot }: Original, { id, payload, pages, edits }: EncodedChanges): EncodedChanges {
   const all =
     allPages(payload, (number) => {
       let page = pages.get(number) ?? context.pages.page(slot, id, number);
       for (const edit of edits) if (page !== undefined && edit.number === number) page = edit.applyToCopy(page);
       return page;
-    }) ?? missPage();
+    }) ?? abortCommand();
   let bytes = 0;
   for (const page of all.values()) bytes += page.length;
-  if (!context.charge(bytes)) missPage();
+  if (!context.charge(bytes)) abortCommand();
   const newId = context.pages.allocateValueId();
   const head = withId(payload, newId);
   markIdUnshared(head, false);

@@ -1,7 +1,7 @@
 /** The rules of the commands on strings and on keys of any type that fit none of `rules.ts`. */
 
 import { latin1, mapKeyOf } from "../../../base/index.ts";
-import { stringOptions } from "../string-options.ts";
+import { parseStringOptions } from "../string-options.ts";
 import type { EventName } from "./classes.ts";
 import { emitChange, expires, firstKeyOf, hasWord, NOTED } from "./rules.ts";
 import type { EventRule, RanCommand } from "./types.ts";
@@ -26,7 +26,7 @@ export function emitExpiredAtOnce(command: RanCommand, keys: readonly Uint8Array
 }
 
 export const SET: EventRule = (command) => {
-  const options = command.args.length > 2 ? stringOptions("set", command.args, 2) : undefined;
+  const options = command.args.length > 2 ? parseStringOptions("set", command.args, 2) : undefined;
   if (options?.get === true) command.emitMiss(firstKeyOf(command));
   (options?.form === undefined ? SET_WITHOUT_TTL : SET_WITH_TTL)(command);
 };
@@ -36,7 +36,7 @@ export const GETEX: EventRule = (command) => {
   if (command.reply.type !== "bulk") return;
   const change = command.changeOf(firstKeyOf(command));
   // The handler writes nothing if the key already has that expiry time.
-  if (stringOptions("getex", command.args, 1)?.form !== undefined)
+  if (parseStringOptions("getex", command.args, 1)?.form !== undefined)
     command.emit(change.exists ? "expire" : "expired", change);
   else if (command.changes.length > 0) command.emit("persist", change);
 };

@@ -1,6 +1,6 @@
 import { latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
 import { selectedDatabase } from "../slots.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
 import { keysOf } from "../validate.ts";
 import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
@@ -14,7 +14,7 @@ export const COMMAND_EVENTS_BYTES_MAX: number = 32 * 1024 * 1024;
 const EVENT_BYTES = 64;
 
 type Args = readonly Uint8Array[];
-type Result = Reply | typeof CACHE_MISS;
+type Result = Reply | typeof ABORTED;
 type Invocation = Pick<CommandSpec, "run" | "events" | "keys" | "keysIn" | "keyUses">;
 
 /** Runs a command's handler, and records its events if the context has a recorder. */
@@ -45,7 +45,7 @@ export class KeyEvents implements EventRecorder {
     this.#running = command;
     const reply = (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);
     this.#running = undefined;
-    if (reply !== CACHE_MISS) command.finish(spec.events as EventRule, reply);
+    if (reply !== ABORTED) command.finish(spec.events as EventRule, reply);
     return reply;
   }
 

@@ -49,7 +49,7 @@ function collect(context: CommandContext, tree: Tree, shape: Shape, query: Query
       chargeOrAbort(context, shape.workBytes);
       const distance = shape.distanceTo(positionOfScore(score));
       if (distance === undefined) continue;
-      const member = tree.suffix;
+      const member = tree.name;
       holdOrAbort(context, 2 * SCORE_KEY_BYTES + member.length);
       found.add(scoreKey(query.direction < 0 ? -distance : distance, distanceKey), member, key);
       if (found.count === countMax) return;
@@ -62,7 +62,7 @@ const distanceAt = (found: ElementBatch, at: number, { unit }: Query): number =>
 
 function describe(found: ElementBatch, at: number, query: Query): Reply {
   // The copy keeps a short reply from holding the memory of a large search.
-  const parts = [bulk(found.suffixOf(at).slice())];
+  const parts = [bulk(found.nameOf(at).slice())];
   const score = scoreOfKey(found.valueOf(at));
   if (query.withDistance) parts.push(distanceReply(distanceAt(found, at, query)));
   if (query.withScore) parts.push(scoreReply(Math.trunc(score)));
@@ -78,7 +78,7 @@ export function search(context: CommandContext, slot: Slot, query: Query): Reply
   const set = SortedSet.find(context, slot, query.source);
   const found = new ElementBatch(SCORE_KEY_BYTES, 8, SCORE_KEY_BYTES);
   if (set !== undefined) collect(context, set.tree, shapeOf(context, set, query), query, found);
-  const order = (query.direction === 0 ? found.asGiven() : found.sorted()).subarray(0, query.count);
+  const order = (query.direction === 0 ? found.insertionOrder() : found.sorted()).subarray(0, query.count);
   if (query.target === undefined) {
     const items = new ReplyItems(context);
     for (const at of order) items.add(describe(found, at, query));
@@ -86,6 +86,6 @@ export function search(context: CommandContext, slot: Slot, query: Query): Reply
   }
   const members = new ElementBatch(SCORE_KEY_BYTES, order.length);
   for (const at of order)
-    members.add(query.storesDistances ? scoreKey(distanceAt(found, at, query)) : found.valueOf(at), found.suffixOf(at));
+    members.add(query.storesDistances ? scoreKey(distanceAt(found, at, query)) : found.valueOf(at), found.nameOf(at));
   return storeSet(context, slot, query.target, (stored) => stored.fillByScore(members));
 }

@@ -1,5 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
@@ -7,7 +7,7 @@ import { abortable, ReplyError, rowsOf } from "../collections/collection.ts";
 import { defineCommands } from "../define.ts";
 import { errorReply } from "../errors.ts";
 import { emits, readsFirstKey } from "../events/rules.ts";
-import { exact } from "../integer-text.ts";
+import { toNumberIfSafe } from "../integer-text.ts";
 import { readRange, stringLength } from "../string-pages.ts";
 import { isString, putString, WRONG_TYPE } from "../string-row.ts";
 import { ALL_KEYS, type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
@@ -40,7 +40,7 @@ function storedSketch(context: CommandContext, slot: Slot, key: Uint8Array, row:
   if (row === null) return EMPTY_SKETCH;
   if (!isString(row)) throw new ReplyError(WRONG_TYPE);
   const length = stringLength(row);
-  const bytes = readRange(context, slot, key, row, 0, Math.min(length, SKETCH_BYTES_MAX)) ?? missPage();
+  const bytes = readRange(context, slot, key, row, 0, Math.min(length, SKETCH_BYTES_MAX)) ?? abortCommand();
   if (!hasSketchHeader(bytes, length)) throw new ReplyError(NOT_A_SKETCH);
   if (length > SKETCH_BYTES_MAX) throw new ReplyError(CORRUPT);
   return bytes;
@@ -88,7 +88,7 @@ function count(context: CommandContext, slot: Slot, keys: Args): Reply {
   const rows = rowsOf(context, slot, keys);
   const cached =
     keys.length === 1 ? cachedCardinalityOf(storedSketch(context, slot, arg(keys, 0), rows[0] ?? null)) : undefined;
-  return { type: "integer", value: exact(cached ?? estimate(unionOf(context, slot, keys, rows).registers)) };
+  return { type: "integer", value: toNumberIfSafe(cached ?? estimate(unionOf(context, slot, keys, rows).registers)) };
 }
 
 function merge(context: CommandContext, slot: Slot, keys: Args): Reply {

@@ -9,7 +9,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
 import {
-  type CACHE_MISS,
+  type ABORTED,
   type CommandSpec,
   commandByName,
   type Reply,
@@ -37,7 +37,7 @@ function blob(lines: readonly string[]): Uint8Array {
   return encoder.finish([]);
 }
 
-const exec = (rows: Rows, lines: readonly string[]): Reply | typeof CACHE_MISS | undefined =>
+const exec = (rows: Rows, lines: readonly string[]): Reply | typeof ABORTED | undefined =>
   transactions.grow.run?.(rows, slot(0), [blob(lines)]);
 
 test("replies that are too large in total abort the whole transaction", () => {

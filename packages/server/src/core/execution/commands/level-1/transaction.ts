@@ -10,7 +10,7 @@ import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
-import { CACHE_MISS, type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
@@ -31,10 +31,10 @@ function runCommands(
   slot: Slot,
   transaction: Transaction,
   overlay: Overlay,
-): Reply | typeof CACHE_MISS {
+): Reply | typeof ABORTED {
   for (const { key, version } of transaction.watched) {
     const row = context.metadata(slot, key);
-    if (row === undefined) return CACHE_MISS;
+    if (row === undefined) return ABORTED;
     if ((row?.version ?? 0) !== version) return NIL_ARRAY;
   }
   const items: Reply[] = [];
@@ -44,11 +44,11 @@ function runCommands(
     assert(spec.run !== undefined, "a queued command runs on a shard");
     // The work is measured just before each command, because earlier commands change the lengths.
     const next = workOf(context, slot, spec, args);
-    if (next === undefined) return CACHE_MISS;
+    if (next === undefined) return ABORTED;
     work += next;
     if (work > TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
     const reply = spec.run(context, slot, args);
-    if (reply === CACHE_MISS) return CACHE_MISS;
+    if (reply === ABORTED) return ABORTED;
     if (overlay.bytes > TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
     bytes += replyBytesBelowLevel3(reply);
     if (bytes > TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
@@ -60,12 +60,12 @@ function runCommands(
 /**
  * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
  */
-export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof CACHE_MISS {
+export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof ABORTED {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
   const overlay = new Overlay(context);
   const reply = runCommands(overlay, slot, transaction, overlay);
-  if (reply !== CACHE_MISS && reply.type === "array") overlay.commit();
+  if (reply !== ABORTED && reply.type === "array") overlay.commit();
   return reply;
 }

@@ -1,6 +1,6 @@
 import type { Slot } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { abortable, ReplyError } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
@@ -8,11 +8,11 @@ import { READS_NO_VALUE } from "../costs.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, errorReply, SYNTAX_ERROR } from "../errors.ts";
 import { replaces } from "../events/key-rules.ts";
-import { expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
+import { invalidExpireTime, PX, PXAT, toExpiryMs } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
@@ -31,7 +31,7 @@ function parseTarget(args: Args): RdbTarget {
 
 function dump(context: CommandContext, slot: Slot, args: Args): Reply {
   const row = context.get(slot, arg(args, 0));
-  if (row === undefined) missPage();
+  if (row === undefined) abortCommand();
   const payload = row === null ? undefined : dumpValue(context, slot, arg(args, 0), row, parseTarget(args));
   return payload === undefined ? NIL : bulk(payload);
 }
@@ -65,23 +65,23 @@ function parseRestore(args: Args): RestoreOptions {
 
 function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Generator<void, Reply, void> {
   const { ttlMs, isAbsolute, overwrites } = parseRestore(args);
-  const exists = context.exists(slot, arg(args, 0)) ?? missPage();
+  const exists = context.exists(slot, arg(args, 0)) ?? abortCommand();
   if (exists && !overwrites) return BUSY_KEY;
-  const expiresAtMs = ttlMs === 0 ? 0 : expireMoment(ttlMs, isAbsolute ? PXAT : PX, context.nowMs);
+  const expiresAtMs = ttlMs === 0 ? 0 : toExpiryMs(ttlMs, isAbsolute ? PXAT : PX, context.nowMs);
   if (expiresAtMs === undefined) return invalidExpireTime("restore");
   yield* restoreValue(context, slot, arg(args, 0), arg(args, 2), expiresAtMs);
   return OK;
 }
 
-function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof CACHE_MISS {
+function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof ABORTED {
   const { slices } = context;
   const steps = slices?.steps ?? restoreInSteps(context, slot, args);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    if (slices?.stop(context.workLeft) !== true) continue;
+    if (slices?.shouldSuspend(context.workLeft) !== true) continue;
     slices.steps = steps;
-    return CACHE_MISS;
+    return ABORTED;
   }
 }
 

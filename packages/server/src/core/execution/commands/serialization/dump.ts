@@ -8,7 +8,7 @@ import {
   type StreamGroup,
   type ValueSource,
 } from "../../../rdb/index.ts";
-import { idOf, missPage, type Tree } from "../../../storage/btree/index.ts";
+import { abortCommand, idOf, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { Collection, ReplyError } from "../collections/collection.ts";
 import { allPages } from "../collections/copy.ts";
@@ -30,7 +30,7 @@ import { ELEMENT_WORK_BYTES } from "./limits.ts";
 const WORK_PER_BYTE = 8;
 
 /**
- * Serializes a key's value. Returns undefined for a hash whose fields have all expired. Throws `PageMissing` or
+ * Serializes a key's value. Returns undefined for a hash whose fields have all expired. Throws `CommandAborted` or
  * `ReplyError`.
  */
 export function dumpValue(
@@ -51,11 +51,11 @@ export function dumpValue(
 }
 
 function charge(context: CommandContext, work: number): void {
-  if (!context.charge(work)) missPage();
+  if (!context.charge(work)) abortCommand();
 }
 
 function stringSource(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): ValueSource {
-  const bytes = readString(context, slot, key, row) ?? missPage();
+  const bytes = readString(context, slot, key, row) ?? abortCommand();
   charge(context, bytes.length * WORK_PER_BYTE);
   return { type: "string", length: bytes.length, pieces: [bytes] };
 }
@@ -63,7 +63,7 @@ function stringSource(context: CommandContext, slot: Slot, key: Uint8Array, row:
 function collectionSource(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): ValueSource {
   // This fetches the missing pages of each tree level together.
   const pages = allPages(row.payload, (page) => context.pages.page(slotFor(slot, key), idOf(row.payload), page));
-  for (const page of (pages ?? missPage()).values()) charge(context, page.length * WORK_PER_BYTE);
+  for (const page of (pages ?? abortCommand()).values()) charge(context, page.length * WORK_PER_BYTE);
   if (row.kind === RowKind.hash) return hashSource(new Hash(context, slot, key, row));
   const type = [LIST, SET, SORTED_SET].find(({ kind }) => kind === row.kind) ?? STREAM;
   const value = new Collection(context, slot, key, type, row);
@@ -72,8 +72,8 @@ function collectionSource(context: CommandContext, slot: Slot, key: Uint8Array, 
   charge(context, count * ELEMENT_WORK_BYTES);
   if (type === STREAM) return streamSource(new Stream(value));
   if (type === LIST) return { type: "list", count, members: each(tree, () => tree.value) };
-  if (type === SET) return { type: "set", count, members: each(tree, () => tree.suffix) };
-  return { type: "zset", count, members: each(tree, () => ({ member: tree.suffix, score: scoreOfKey(tree.key) })) };
+  if (type === SET) return { type: "set", count, members: each(tree, () => tree.name) };
+  return { type: "zset", count, members: each(tree, () => ({ member: tree.name, score: scoreOfKey(tree.key) })) };
 }
 
 /** Calls `read` with the cursor at each element in turn. */
@@ -92,7 +92,7 @@ function hashSource(hash: Hash): ValueSource {
   }
   function* fields(): Generator<HashField> {
     for (let exists = tree.seekAt(0); exists; exists = tree.next())
-      if (hash.isLive) yield { name: tree.suffix, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs };
+      if (hash.isLive) yield { name: tree.name, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs };
   }
   return { type: "hash", count, earliestExpiryMs: Number.isFinite(earliestMs) ? earliestMs : 0, fields: fields() };
 }

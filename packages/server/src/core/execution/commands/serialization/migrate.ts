@@ -1,6 +1,6 @@
 import { latin1 } from "../../../base/index.ts";
 import { RDB_TARGETS } from "../../../rdb/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { abortable } from "../collections/collection.ts";
 import { defineInternalCommand } from "../define.ts";
@@ -95,7 +95,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
     run: abortable((context, slot, args) => {
       const key = arg(args, 0);
       const row = context.get(slot, key);
-      if (row === undefined) missPage();
+      if (row === undefined) abortCommand();
       const target = RDB_TARGETS.find((one) => one === word(arg(args, 1))) ?? "redis";
       const payload = row === null ? undefined : dumpValue(context, slot, key, row, target);
       if (row === null || payload === undefined) return NIL;
@@ -115,7 +115,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
     run: abortable((context, slot, args) => {
       const key = arg(args, 0);
       const row = context.metadata(slot, key);
-      if (row === undefined) missPage();
+      if (row === undefined) abortCommand();
       if (row === null) return NIL;
       if (Number(parseInt64(arg(args, 1))) !== versionOf(context, slotFor(slot, key), row)) return ZERO;
       context.delete(slot, key);

@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, EMPTY_BYTES, mark, type Slot } from "../../../base/index.ts";
+import { compareBytes, concatBytes, coverageProbe, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import {
   bytesOfId,
   type Decoding,
@@ -12,7 +12,7 @@ import {
   type ValueType,
   type ValueVisitor,
 } from "../../../rdb/index.ts";
-import { ElementBatch, missPage } from "../../../storage/btree/index.ts";
+import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { Collection, checkElementSize, ReplyError } from "../collections/collection.ts";
 import { Hash } from "../collections/hash-value.ts";
 import { SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
@@ -47,7 +47,7 @@ function badFormat(what: string): never {
 
 /**
  * Overwrites a key with the value in a payload, or deletes it if that value has expired. The caller must have looked
- * the key up. It yields where the command may pause, and changes nothing before its last step. Throws `PageMissing` or
+ * the key up. It yields where the command may pause, and changes nothing before its last step. Throws `CommandAborted` or
  * `ReplyError`, and has then changed nothing.
  */
 export function* restoreValue(
@@ -57,7 +57,7 @@ export function* restoreValue(
   bytes: Uint8Array,
   expiresAtMs: number,
 ): Decoding<void> {
-  const payload = yield* openPayloadInSteps(bytes, (checked) => context.charge(checked) || missPage());
+  const payload = yield* openPayloadInSteps(bytes, (checked) => context.charge(checked) || abortCommand());
   if (payload === undefined) throw new ReplyError(BAD_PAYLOAD);
   try {
     const builder = new ValueBuilder(context, slot, key, payloadTypeOf(payload));
@@ -65,7 +65,7 @@ export function* restoreValue(
     yield* builder.complete();
     // Storing the pages cannot pause, so it may begin a time slice of its own.
     yield;
-    if (context.slices?.mayChange([{ slot, key, row: null }]) === false) missPage();
+    if (context.slices?.mayCommit([{ slot, key, row: null }]) === false) abortCommand();
     builder.save(expiresAtMs);
   } catch (error) {
     if (error instanceof InvalidRdb) badFormat(error.message);
@@ -113,14 +113,14 @@ class ValueBuilder implements ValueVisitor {
   expand(bytes: number): void {
     this.#expandedBytes += bytes;
     if (this.#expandedBytes > RESTORED_BYTES_MAX) throw new ReplyError(TOO_LARGE);
-    if (!this.#context.charge(bytes)) missPage();
+    if (!this.#context.charge(bytes)) abortCommand();
   }
 
   #count(elements: number, bytes: number): void {
     this.#elements += elements;
     this.#bytes += bytes;
     if (this.#elements > RESTORED_ELEMENTS_MAX || this.#bytes > RESTORED_BYTES_MAX) throw new ReplyError(TOO_LARGE);
-    if (!this.#context.charge(elements * ELEMENT_WORK_BYTES + bytes)) missPage();
+    if (!this.#context.charge(elements * ELEMENT_WORK_BYTES + bytes)) abortCommand();
   }
 
   piece(bytes: Uint8Array): void {
@@ -162,10 +162,10 @@ class ValueBuilder implements ValueVisitor {
     this.#members = undefined;
     const order = members.sorted();
     for (let at = 1; at < order.length; at += 1) {
-      if (compareBytes(members.suffixOf(order[at - 1] as number), members.suffixOf(order[at] as number)) === 0)
+      if (compareBytes(members.nameOf(order[at - 1] as number), members.nameOf(order[at] as number)) === 0)
         badFormat(MEMBER_TWICE);
     }
-    if (this.#type === "set") return this.#value.tree.fill(members, order);
+    if (this.#type === "set") return this.#value.tree.bulkLoad(members, order);
     new SortedSet(this.#value).fillByScore(inOrderOfScores(members));
   }
 
@@ -201,7 +201,7 @@ class ValueBuilder implements ValueVisitor {
     } else if (this.#elements === 0 && this.#type !== "string") badFormat("the value is empty");
     if (this.#members !== undefined) this.#loadMembers(this.#members);
     for (const name of this.#expired) {
-      if (!this.#context.charge(ELEMENT_WORK_BYTES)) missPage();
+      if (!this.#context.charge(ELEMENT_WORK_BYTES)) abortCommand();
       if (value.seek(name)) (value as Hash).remove(name);
       if (this.#endsStep()) yield;
     }
@@ -240,6 +240,6 @@ class ValueBuilder implements ValueVisitor {
     const isEmpty = value.tree.count === 0 && this.#type !== "stream";
     if (isEmpty || (expiresAtMs !== 0 && expiresAtMs <= context.nowMs)) context.delete(this.#slot, this.#key);
     else value.save(expiresAtMs);
-    if (!value.tree.isLeaf) mark("restore: value with pages");
+    if (!value.tree.isLeaf) coverageProbe("restore: value with pages");
   }
 }

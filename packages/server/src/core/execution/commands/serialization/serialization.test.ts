@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { bytesFrom, listpack, mutated, rdbString, withTrailer } from "../../../rdb/testing/payloads.ts";
-import { CACHE_MISS, type Reply } from "../index.ts";
+import { ABORTED, type Reply } from "../index.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { Rows, shown } from "../testing/rows.ts";
 import { estimatedRestoredBytes } from "./limits.ts";
@@ -148,7 +148,7 @@ test("the options of RESTORE, and expiry by log time", () => {
   expect(restore(rows, payload)).toBe("OK");
   expect(rows.ask("hlen k")).toBe("1");
   rows.absent.add("k");
-  expect(rows.run("restore", "k", "0", payload, "replace")).toBe(CACHE_MISS);
+  expect(rows.run("restore", "k", "0", payload, "replace")).toBe(ABORTED);
 });
 
 test.each([
@@ -176,7 +176,7 @@ test("a small payload cannot make RESTORE build more than it is charged for", ()
   let work = 0;
   const rows = Object.assign(new Rows(), { charge: (bytes: number) => (work += bytes) < 2_000_000 });
   expect(body.length).toBeLessThan(20_000);
-  expect(rows.run("restore", "k", "0", withTrailer(body))).toBe(CACHE_MISS);
+  expect(rows.run("restore", "k", "0", withTrailer(body))).toBe(ABORTED);
   expect(work).toBeLessThan(2_200_000);
   expect(rows.rows.size).toBe(0);
 });

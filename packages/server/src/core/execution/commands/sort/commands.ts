@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
-import { missPage } from "../../../storage/btree/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort, holdOrAbort, withHeldMemory } from "../collections/budget.ts";
 import { insertAt } from "../collections/list-push-pop.ts";
@@ -29,7 +29,7 @@ function eachResult(
   const { elements, order } = selectElements(context, slot, key, options);
   const reader = new PatternReader(context, slot);
   for (const at of order) {
-    const element = elements.suffixOf(at);
+    const element = elements.nameOf(at);
     for (const pattern of options.gets) {
       const value = reader.valueFor(pattern, element);
       chargeOrAbort(context, VALUE_WORK_BYTES + (value?.length ?? 0));
@@ -37,7 +37,7 @@ function eachResult(
       if (!reader.hasMissed) take(value);
     }
   }
-  return reader.hasMissed ? missPage() : order.length * options.gets.length;
+  return reader.hasMissed ? abortCommand() : order.length * options.gets.length;
 }
 
 function sort(context: CommandContext, slot: Slot, key: Uint8Array, options: SortOptions): Reply {

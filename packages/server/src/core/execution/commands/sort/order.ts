@@ -1,7 +1,7 @@
 /** Reads the elements of a list, set or sorted set, and puts them into the order that SORT's options ask for. */
 
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
-import { ElementBatch, missPage } from "../../../storage/btree/index.ts";
+import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { holdOrAbort } from "../collections/budget.ts";
 import { Collection, ReplyError, rowsOf } from "../collections/collection.ts";
@@ -43,7 +43,7 @@ function readElements(source: Collection, offset: number, count: number, isBackw
   const { context, tree, type } = source;
   const elements = new ElementBatch(0);
   eachFrom(tree, isBackward ? tree.count - 1 - offset : offset, count, isBackward ? -1 : 1, () => {
-    const element = type.kind === RowKind.list ? tree.value : tree.suffix;
+    const element = type.kind === RowKind.list ? tree.value : tree.name;
     holdOrAbort(context, element.length);
     elements.add(EMPTY_BYTES, element);
   });
@@ -54,12 +54,12 @@ function readElements(source: Collection, offset: number, count: number, isBackw
 function readWeights(source: Collection, elements: ElementBatch, { by }: SortOptions): (Uint8Array | undefined)[] {
   const reader = new PatternReader(source.context, source.slot);
   const weights = Array.from({ length: elements.count }, (_, at) => {
-    const weight = reader.valueFor(by ?? "element", elements.suffixOf(at));
+    const weight = reader.valueFor(by ?? "element", elements.nameOf(at));
     // A value in pages is charged once, but each read of it makes a copy.
     holdOrAbort(source.context, VIEW_BYTES + (weight?.length ?? 0));
     return weight;
   });
-  return reader.hasMissed ? missPage() : weights;
+  return reader.hasMissed ? abortCommand() : weights;
 }
 
 /** Returns a batch that has a sort key for each element, at the same index. Equal numbers are ordered by element. */
@@ -70,7 +70,7 @@ function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOpt
   const keys = new ElementBatch(isAlphabetic ? PRESENT.length : SCORE_KEY_BYTES, elements.count);
   const score = new Uint8Array(SCORE_KEY_BYTES);
   for (let at = 0; at < elements.count; at += 1) {
-    const element = elements.suffixOf(at);
+    const element = elements.nameOf(at);
     const weight = weights === undefined ? element : weights[at];
     const suffix = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
     holdOrAbort(source.context, keys.keyBytes + suffix.length);
@@ -86,7 +86,7 @@ export function selectElements(context: CommandContext, slot: Slot, key: Uint8Ar
   if (source === undefined) return { elements: new ElementBatch(0), order: new Uint32Array(0) };
   if (!isSorting && source.type !== SET) {
     const elements = readElements(source, offset, count, isDescending);
-    return { elements, order: elements.asGiven() };
+    return { elements, order: elements.insertionOrder() };
   }
   // The sort is stable. For a descending order, both its input and its result are reversed, so ties keep their order.
   const elements = readElements(source, 0, source.tree.count, isDescending);

@@ -1,5 +1,5 @@
-import { concatBytes, inAnySlots, KEY_BYTES_MAX, type Slot } from "../../../base/index.ts";
-import { PageMissing } from "../../../storage/btree/index.ts";
+import { concatBytes, KEY_BYTES_MAX, type Slot, withMultiSlotFlag } from "../../../base/index.ts";
+import { CommandAborted } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { Hash } from "../collections/hash-value.ts";
@@ -46,7 +46,7 @@ export class PatternReader {
 
   constructor(context: CommandContext, slot: Slot) {
     this.#context = context;
-    this.#slot = inAnySlots(slot);
+    this.#slot = withMultiSlotFlag(slot);
   }
 
   /** Returns undefined if the key or field does not exist, or if the key has another type. */
@@ -69,7 +69,7 @@ export class PatternReader {
       const hash = new Hash(this.#context, this.#slot, key, row);
       return hash.has(field) ? hash.fieldValue : undefined;
     } catch (error) {
-      if (error instanceof PageMissing) return this.#miss();
+      if (error instanceof CommandAborted) return this.#miss();
       throw error;
     }
   }

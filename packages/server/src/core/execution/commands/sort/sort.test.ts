@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { groupId, isInAnySlots, latin1Bytes, SLOT_COUNT } from "../../../base/index.ts";
-import { denialOf, readUser } from "../../acl/index.ts";
+import { groupId, hasMultiSlotFlag, latin1Bytes, SLOT_COUNT } from "../../../base/index.ts";
+import { denialOf, parseUser } from "../../acl/index.ts";
 import { ScriptTexts, ShardScripts } from "../../scripting/index.ts";
-import { testEngine } from "../../scripting/testing/engine.ts";
-import { CACHE_MISS, type CommandSpec, commandByName, type ShardOf, validateCommand } from "../index.ts";
+import { testLua } from "../../scripting/testing/engine.ts";
+import { ABORTED, type CommandSpec, commandByName, type ShardOf, validateCommand } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 
 function parsed(line: string): [CommandSpec, Uint8Array[]] {
@@ -13,7 +13,7 @@ function parsed(line: string): [CommandSpec, Uint8Array[]] {
 
 function routeOf(line: string, shardOf: ShardOf | undefined): string {
   const slot = validateCommand(...parsed(line), shardOf);
-  if (typeof slot === "number") return isInAnySlots(slot) ? "shard" : "slot";
+  if (typeof slot === "number") return hasMultiSlotFlag(slot) ? "shard" : "slot";
   return slot.type === "error" ? slot.kind : slot.type;
 }
 
@@ -44,7 +44,7 @@ test.each([
   ["%R~* %W~d", "georadius l 0 0 1 m store e storedist d", undefined],
   ["%R~* %W~d", "georadiusbymember l store 1 m store e", "e"],
 ])("ACL rules %s and %s", (keys, line, expected) => {
-  const denial = denialOf(readUser({ name: "u", rules: `on nopass ${keys} +@all` }), ...parsed(line));
+  const denial = denialOf(parseUser({ name: "u", rules: `on nopass ${keys} +@all` }), ...parsed(line));
   expect(denial?.reply?.text ?? denial?.object).toBe(expected);
 });
 
@@ -56,7 +56,7 @@ test("a long weight counts toward the memory limit each time that it is read", (
   });
   rows.run("set", "wx", "w".repeat(100_000));
   rows.run("rpush", "l", ...Array.from({ length: 50 }, () => "x"));
-  expect(rows.run("sort", "l", "by", "w*")).toBe(CACHE_MISS);
+  expect(rows.run("sort", "l", "by", "w*")).toBe(ABORTED);
 });
 
 test("a script looks at all slots only once, however often it sorts", () => {
@@ -66,7 +66,7 @@ test("a script looks at all slots only once, however often it sorts", () => {
     return groupId(1);
   };
   const libraries = { read: () => undefined, readToReplace: () => undefined, replace: () => false };
-  const scripts = new ShardScripts({ engine: testEngine, shardOf }, new ScriptTexts(), libraries);
+  const scripts = new ShardScripts({ engine: testLua, shardOf }, new ScriptTexts(), libraries);
   Object.assign(new Rows(), { scripts }).run("eval", "for i = 1, 20 do redis.call('sort', 'l', 'by', 'w*') end", "0");
   expect(lookups).toBeGreaterThan(SLOT_COUNT);
   expect(lookups).toBeLessThan(2 * SLOT_COUNT);

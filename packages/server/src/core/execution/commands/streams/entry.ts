@@ -77,7 +77,7 @@ export function packEntry(entries: Cursor, batch?: Batch): boolean {
   const { page, keyFrom } = entries;
   const value = isInline ? page : entries.value;
   const from = isInline ? entries.valueFrom : 0;
-  const end = isInline ? entries.end : value.length;
+  const end = isInline ? entries.valueEnd : value.length;
   let fields = 0;
   for (let at = from; at < end; fields += 1) at = lengthAt(value, at) + afterLength;
   if (batch?.take(ENTRY_BYTES + fields * REPLY_OVERHEAD_BYTES + end - from) === false) return false;
@@ -86,7 +86,7 @@ export function packEntry(entries: Cursor, batch?: Batch): boolean {
   packer.array(fields);
   for (let at = from; at < end; ) {
     const last = lengthAt(value, at) + afterLength;
-    packer.from(value, afterLength, last);
+    packer.bulkFromPage(value, afterLength, last);
     at = last;
   }
   return true;

@@ -94,8 +94,8 @@ function remove(tree: Tree, suffix: Uint8Array): void {
 function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
   tree.seek(EMPTY_BYTES, from);
   for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
-    const { suffix } = tree;
-    if (!startsWith(suffix, prefix) || !visit(suffix.subarray(prefix.length))) return;
+    const { name } = tree;
+    if (!startsWith(name, prefix) || !visit(name.subarray(prefix.length))) return;
   }
 }
 
@@ -199,7 +199,7 @@ export class Group {
   createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
     const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
     stream.nextNumber += 1;
-    stream.value.note("xgroup-createconsumer");
+    stream.value.noteEvent("xgroup-createconsumer");
     this.saveConsumer(consumer);
     set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
     return consumer;
@@ -220,7 +220,7 @@ export class Group {
     // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
     const removals = new ElementBatch(0, ids.length);
     for (const id of ids) removals.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
-    tree.removeAll(removals, removals.asGiven());
+    tree.removeAll(removals, removals.insertionOrder());
     const first = rankOf(tree, inGroup(this.number, Part.owned, number));
     tree.removeRange(first, first + ids.length);
     remove(tree, inGroup(this.number, Part.names, number));
@@ -298,7 +298,7 @@ export class Group {
     const tree = this.#tree;
     const index = rankOf(tree, inGroup(this.number, Part.pending, undefined, id)) + offset;
     if (index >= tree.count || !tree.seekAt(index)) return undefined;
-    return startsWith(tree.suffix, inGroup(this.number, Part.pending)) ? tree.suffix.slice(-ID_BYTES) : undefined;
+    return startsWith(tree.name, inGroup(this.number, Part.pending)) ? tree.name.slice(-ID_BYTES) : undefined;
   }
 
   /** Returns the IDs of the first and last pending entry. The group must have at least one. */
@@ -306,7 +306,7 @@ export class Group {
     const tree = this.#tree;
     const idAt = (index: number): EntryId => {
       tree.seekAt(index);
-      return tree.suffix.subarray(-ID_BYTES);
+      return tree.name.subarray(-ID_BYTES);
     };
     const end = rankOf(tree, inGroup(this.number, Part.pending + 1));
     return [idAt(rankOf(tree, inGroup(this.number, Part.pending))), idAt(end - 1)];

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
-import { type Cursor, PageMissing, type Tree } from "../../../storage/btree/index.ts";
+import { CommandAborted, type Cursor, type Tree } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
   type Collection,
@@ -43,12 +43,12 @@ export function eachWithPrefetch<T>(items: readonly T[], step: (item: T) => void
   try {
     for (; at < items.length; at += 1) step(items[at] as T);
   } catch (error) {
-    if (!(error instanceof PageMissing)) throw error;
+    if (!(error instanceof CommandAborted)) throw error;
     for (at += 1; at < items.length; at += 1) {
       try {
         prefetch(items[at] as T);
       } catch (other) {
-        if (!(other instanceof PageMissing)) throw other;
+        if (!(other instanceof CommandAborted)) throw other;
       }
     }
     throw error;
@@ -74,21 +74,21 @@ class StreamEditor extends InPlaceEditor {
 
   /** The ID of the last entry ever added. */
   get lastId(): EntryId {
-    return this.head.subarray(this.addedAt, this.addedAt + ID_BYTES);
+    return this.head.subarray(this.typeDataAt, this.typeDataAt + ID_BYTES);
   }
 
   /** Appends an entry. Returns false if nothing was changed and the caller must use the slow path. */
   append(id: EntryId, fields: Uint8Array): boolean {
-    const { tree, addedAt } = this;
+    const { tree, typeDataAt } = this;
     tree.seekAt(tree.count);
-    const edit = tree.inserting(id, EMPTY_BYTES, fields);
+    const edit = tree.planInsert(id, EMPTY_BYTES, fields);
     if (edit === undefined) return false;
     const added = this.#added;
-    added.set(this.head.subarray(addedAt, addedAt + added.length));
+    added.set(this.head.subarray(typeDataAt, typeDataAt + added.length));
     added.set(id);
     addOne(added, 2 * ID_BYTES);
     this.recordEdit(0, edit, 1);
-    this.headEdit.replace(addedAt, added);
+    this.headEdit.replaceTypeData(typeDataAt, added);
     this.save();
     return true;
   }
@@ -121,7 +121,7 @@ export class Stream {
     this.value = value;
     this.entries = value.tree;
     if (value.row === null) return;
-    const input = new ByteReader(value.stored.typeData);
+    const input = new ByteReader(value.buffered.typeData);
     this.lastId = input.take(ID_BYTES);
     this.maxDeletedId = input.take(ID_BYTES);
     this.added = input.u64();
@@ -129,10 +129,10 @@ export class Stream {
   }
 
   get groups(): Tree {
-    return this.value.stored.tree(1);
+    return this.value.buffered.tree(1);
   }
 
-  static of(context: CommandContext, slot: Slot, key: Uint8Array): Stream {
+  static open(context: CommandContext, slot: Slot, key: Uint8Array): Stream {
     return new Stream(openCollection(context, slot, key, STREAM));
   }
 
@@ -185,7 +185,7 @@ export class Stream {
     out.bytes(this.maxDeletedId);
     out.u64(this.added);
     out.u32(this.nextNumber);
-    this.value.stored.typeData = out.copy();
+    this.value.buffered.typeData = out.copy();
     return this.value;
   }
 

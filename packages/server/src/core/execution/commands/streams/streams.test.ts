@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { latin1Bytes } from "../../../base/index.ts";
-import { CACHE_MISS } from "../index.ts";
+import { ABORTED } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 
 /** Tests the intended differences from Redis, behaviour that Redis 7.0 cannot confirm, and the cost of commands. */
@@ -81,7 +81,7 @@ test("commands on a large stream and group read only a few pages", () => {
   };
   const costOf = (line: string): number => {
     pages = 0;
-    expect(rows.run(...(line.split(" ") as [string, ...string[]]))).not.toBe(CACHE_MISS);
+    expect(rows.run(...(line.split(" ") as [string, ...string[]]))).not.toBe(ABORTED);
     return pages;
   };
   const lines = [

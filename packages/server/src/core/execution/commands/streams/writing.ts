@@ -51,17 +51,17 @@ function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number):
 const add: Handler = (context, slot, args) => {
   const { trimming, mustExist, id: given, fields } = addOptions(args);
   if (
-    fastPath.begin(context, slot, arg(args, 0)) &&
+    fastPath.openForEdit(context, slot, arg(args, 0)) &&
     needsNoTrimming(fastPath.tree, fastPath.tree.count + 1, trimming)
   ) {
     const id = idFor(fastPath, given, context.nowMs);
     if (fastPath.append(id, encodeFields(fields))) return idReply(id);
   }
-  const stream = Stream.of(context, slot, arg(args, 0));
+  const stream = Stream.open(context, slot, arg(args, 0));
   if (mustExist && stream.value.row === null) return NIL;
   const id = idFor(stream, given, context.nowMs);
   stream.append(id, encodeFields(fields));
-  if (trimming !== undefined && trim(stream, trimming) > 0) stream.value.note("xtrim");
+  if (trimming !== undefined && trim(stream, trimming) > 0) stream.value.noteEvent("xtrim");
   stream.save();
   return idReply(id);
 };

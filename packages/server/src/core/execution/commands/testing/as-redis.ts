@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { PAGING, type Paging } from "../../../base/index.ts";
-import { CACHE_MISS } from "../index.ts";
+import { ABORTED } from "../index.ts";
 import type { Command } from "./random-commands.ts";
 import { inRedisWords, type RedisOracle } from "./redis.ts";
 import { Rows, shown } from "./rows.ts";
@@ -8,7 +8,7 @@ import { onWire, shownInOrder, UNORDERED, type WireAsker, type WireReply } from 
 
 export function ours(rows: Rows, [name, ...args]: Command): string {
   const reply = rows.run(name as string, ...args);
-  if (reply === CACHE_MISS) throw new Error("all rows are in memory");
+  if (reply === ABORTED) throw new Error("all rows are in memory");
   return inRedisWords(shown(reply));
 }
 
@@ -95,7 +95,7 @@ export async function compareOnWire(redis: WireAsker, commands: readonly Command
   for (const [i, command] of commands.entries()) {
     const [name, ...args] = command;
     const reply = rows.run(name as string, ...args);
-    if (reply === CACHE_MISS) throw new Error("all rows are in memory");
+    if (reply === ABORTED) throw new Error("all rows are in memory");
     const theirs = masked(command, shownInOrder(command, answers[i] as WireReply));
     const answer = masked(command, inRedisWords(shownInOrder(command, onWire(reply))));
     expect(answer, `${i}: ${JSON.stringify(command)}`).toBe(theirs);

@@ -49,8 +49,8 @@ export class MapPages implements CollectionPages {
   }
 
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
-    for (const { page, hasMore, hasOverflowPages } of pages) {
-      if (hasMore)
+    for (const { page, mayHaveLinks, hasOverflowPages } of pages) {
+      if (mayHaveLinks)
         this.unlink(slot, valueId, pagesBelow(this.page(slot, valueId, page) as Uint8Array, hasOverflowPages));
       this.putPage(slot, valueId, page, null);
     }

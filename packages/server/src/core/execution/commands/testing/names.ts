@@ -1,5 +1,5 @@
 import { databaseOf, latin1, latin1Bytes, type Slot } from "../../../base/index.ts";
-import type { FoundKey, Row } from "../../../storage/store/index.ts";
+import type { Row, ScannedKey } from "../../../storage/store/index.ts";
 import { slotOfKey } from "../index.ts";
 
 /** Returns the name of a row in a test's map. Outside database 0, a character above 0xff is prepended to the key. */
@@ -13,8 +13,8 @@ export const databaseIn = (name: string): number => (name.charCodeAt(0) > 0xff ?
 export const keyIn = (name: string): string => (databaseIn(name) === 0 ? name : name.slice(1));
 
 /** Implements `CommandContext.keysOf` for rows that are stored in a map. */
-export function keysInMap(rows: ReadonlyMap<string, Row>, slot: Slot): FoundKey[] {
-  const keys: FoundKey[] = [];
+export function keysInMap(rows: ReadonlyMap<string, Row>, slot: Slot): ScannedKey[] {
+  const keys: ScannedKey[] = [];
   for (const [name, { expiresAtMs }] of rows) {
     if (databaseIn(name) !== databaseOf(slot)) continue;
     const key = keyIn(name);

@@ -1,6 +1,5 @@
 import {
   COMMAND_WORK_BYTES_MAX,
-  inDatabase,
   LEVEL_3,
   LEVEL_NEWEST,
   type Level,
@@ -9,14 +8,15 @@ import {
   REPLY_BYTES_MAX,
   type Slot,
   slot,
+  withDatabaseNumber,
 } from "../../../base/index.ts";
-import { idOf, valuePages } from "../../../storage/btree/index.ts";
-import { type FoundKey, type Row, RowKind } from "../../../storage/store/index.ts";
+import { idOf, topPagesOf } from "../../../storage/btree/index.ts";
+import { type Row, RowKind, type ScannedKey } from "../../../storage/store/index.ts";
 import type { ShardScripts } from "../../scripting/index.ts";
 import { testScripts } from "../../scripting/testing/scripts.ts";
 import {
+  ABORTED,
   array,
-  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   commandByName,
@@ -75,11 +75,11 @@ export class Rows implements CommandContext {
 
   editRow(at: Slot, key: Uint8Array, edit: RowEdit): void {
     const row = this.rows.get(nameOf(at, key)) as Row;
-    if (row.payload.length !== edit.before) throw new Error("a change is of the row as it is");
-    const room = new Uint8Array(Math.max(edit.before, edit.after));
+    if (row.payload.length !== edit.lengthBefore) throw new Error("a change is of the row as it is");
+    const room = new Uint8Array(Math.max(edit.lengthBefore, edit.lengthAfter));
     room.set(row.payload);
     edit.applyInPlace(room);
-    this.rows.set(nameOf(at, key), { ...row, version: this.version, payload: room.slice(0, edit.after) });
+    this.rows.set(nameOf(at, key), { ...row, version: this.version, payload: room.slice(0, edit.lengthAfter) });
   }
 
   change(changes: readonly RowChange[]): void {
@@ -89,7 +89,7 @@ export class Rows implements CommandContext {
     for (const { slot: at, key, row } of changes) {
       const before = this.rows.get(nameOf(at, key));
       const id = idOfRow(before);
-      if (id !== 0 && !stay.has(id)) this.pages.unlink(slot(0), id, valuePages((before as Row).payload));
+      if (id !== 0 && !stay.has(id)) this.pages.unlink(slot(0), id, topPagesOf((before as Row).payload));
       if (row === null) this.rows.delete(nameOf(at, key));
       else this.rows.set(nameOf(at, key), { ...row, payload: row.payload.slice() });
     }
@@ -100,7 +100,7 @@ export class Rows implements CommandContext {
   }
 
   slotIn(database: number, at: Slot): Slot {
-    return inDatabase(database, at);
+    return withDatabaseNumber(database, at);
   }
 
   lastSwapOf(): number {
@@ -118,7 +118,7 @@ export class Rows implements CommandContext {
     return row === undefined ? undefined : (row?.payload.length ?? 0);
   }
 
-  keysOf(at: Slot): readonly FoundKey[] {
+  keysOf(at: Slot): readonly ScannedKey[] {
     return keysInMap(this.rows, at).filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
@@ -131,7 +131,7 @@ export class Rows implements CommandContext {
   }
 
   /** Validates and runs a command as a node does, except that all keys count as being in one slot. */
-  run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof CACHE_MISS {
+  run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof ABORTED {
     const bytes = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
     const admitted = validateCommand(spec, bytes, undefined, this.level < LEVEL_3 ? this.level : undefined);
@@ -139,10 +139,10 @@ export class Rows implements CommandContext {
     this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);
     const at = typeof admitted === "number" ? admitted : slot(0);
-    const reply = spec.run?.(this, at, bytes) as Reply | typeof CACHE_MISS;
-    if (reply !== CACHE_MISS) this.scripts.commit();
+    const reply = spec.run?.(this, at, bytes) as Reply | typeof ABORTED;
+    if (reply !== ABORTED) this.scripts.commit();
     this.#values = undefined;
-    if (reply !== CACHE_MISS && reply.type !== "error" && !spec.replies.includes(reply.type)) {
+    if (reply !== ABORTED && reply.type !== "error" && !spec.replies.includes(reply.type)) {
       throw new Error(`${name} does not declare the reply type ${reply.type}`);
     }
     return reply;
@@ -152,7 +152,7 @@ export class Rows implements CommandContext {
   ask(line: string): string {
     const [name, ...args] = line.split(" ");
     const reply = this.run(name as string, ...args);
-    if (reply === CACHE_MISS) throw new Error(`${line}: a row is not in memory`);
+    if (reply === ABORTED) throw new Error(`${line}: a row is not in memory`);
     return shown(reply);
   }
 }

@@ -47,7 +47,7 @@ export function onWire(reply: Reply): WireReply {
   writer.resp = 3;
   writer.reply(reply);
   let wire = "";
-  writer.drain((bytes) => {
+  writer.sendTo((bytes) => {
     wire += latin1(bytes);
     return true;
   });

@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 import { latin1 } from "../../../base/index.ts";
-import { ScriptEngine } from "../index.ts";
+import { LuaRuntimes } from "../index.ts";
 import { LUA_OF_LEVEL_2 } from "../limits.ts";
 
 export const readModule = (file: string): Uint8Array =>
   readFileSync(new URL(`../../../../../wasm/${file}`, import.meta.url));
 
 /** All tests of a file share one engine. It has the limits of level 2 at all levels, so that tests reach them soon. */
-export const testEngine: ScriptEngine = new ScriptEngine(readModule, latin1, {
+export const testLua: LuaRuntimes = new LuaRuntimes(readModule, latin1, {
   instructionsMax: LUA_OF_LEVEL_2.instructionsMax,
   memoryBytesMax: LUA_OF_LEVEL_2.memoryBytesMax,
 });

@@ -1,7 +1,7 @@
 import { COMMAND_WORK_BYTES_MAX, groupId } from "../../../base/index.ts";
 import { Libraries, type LibraryStore } from "../../commands/index.ts";
 import { ScriptTexts, ShardScripts } from "../index.ts";
-import { testEngine } from "./engine.ts";
+import { testLua } from "./engine.ts";
 
 function librariesInMemory(): LibraryStore {
   let current = Libraries.NONE;
@@ -18,5 +18,5 @@ function librariesInMemory(): LibraryStore {
 /** Returns the fields that a test's command context needs to run scripts. */
 export const testScripts = (): { readonly workLeft: number; readonly scripts: ShardScripts } => ({
   workLeft: COMMAND_WORK_BYTES_MAX,
-  scripts: new ShardScripts({ engine: testEngine, shardOf: () => groupId(1) }, new ScriptTexts(), librariesInMemory()),
+  scripts: new ShardScripts({ engine: testLua, shardOf: () => groupId(1) }, new ScriptTexts(), librariesInMemory()),
 });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { groupId, latin1, type Slot, slot } from "../../../base/index.ts";
-import type { Expiry, ExpiryKind, FetchUrgency, Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
-import { AdmissionControl, SMALL_REQUESTS_MIN } from "../../admission/index.ts";
+import type { Expiry, ExpiryKind, FetchPriority, Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
+import { AdmissionControl, FOREGROUND_REQUESTS_MIN } from "../../admission/index.ts";
 import type { ChangeObserver } from "../change-observer.ts";
 import type { InternalRequest, JobServices } from "../feature.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
@@ -29,7 +29,7 @@ class World {
   readonly fetches: (() => void)[] = [];
   pinned = 0;
   readonly keyspace = {
-    fetch: (needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void => {
+    fetch: (needs: readonly RowToFetch[], done: (pins: Pins) => void, urgency: FetchPriority): void => {
       expect(urgency).toBe("background");
       expect(needs.every(({ metadataOnly = false }) => metadataOnly === (this.what === "keys"))).toBe(true);
       const arrive = (): void => {
@@ -41,7 +41,7 @@ class World {
     },
   } as Keyspace;
   readonly counts = { expiring: 1, hashesWithTtls: 1 };
-  readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowNeed[] => {
+  readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowToFetch[] => {
     this.looked.push(`${latin1(key)} ${membersMax}`);
     return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
   };
@@ -251,7 +251,7 @@ describe("a batch passes admission control like any expensive write", () => {
 
   test("shards are swept one at a time, with pauses under foreground load", () => {
     expect(pass()).toEqual([]);
-    world.admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
+    world.admission.foregroundLoad.reads = FOREGROUND_REQUESTS_MIN;
     world.admission.foregroundLoad.tick(world.nowMs);
     world.applied();
     expect(pass()).toEqual([]);

@@ -1,11 +1,11 @@
-import { latin1Bytes, mark, type Slot } from "../../../base/index.ts";
-import type { Expiry, ExpiryKind, Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
+import { coverageProbe, latin1Bytes, type Slot } from "../../../base/index.ts";
+import type { Expiry, ExpiryKind, Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import type { ScheduledWork } from "../../admission/index.ts";
 import type { Reply } from "../../commands/index.ts";
 import type { KeyCounts } from "../counts.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
-import type { KeyReports } from "../key-reports.ts";
+import type { KeyNotifier } from "../key-reports.ts";
 
 /** A shard's leader looks this often for expired keys that still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;
@@ -38,17 +38,17 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 export interface ExpiryState {
   readonly keyspace: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
-  readonly reports: Pick<KeyReports, "reportsExpiry" | "observer">;
+  readonly reports: Pick<KeyNotifier, "reportsExpiry" | "observer">;
   /**
    * The time at which the key, or its first field, expires now. It is 0 or negative if there is nothing to delete, and
    * undefined if the row is not in memory.
    */
-  expiryOf(what: ExpiryKind, slot: Slot, key: Uint8Array): number | undefined;
+  expiryOf(kind: ExpiryKind, slot: Slot, key: Uint8Array): number | undefined;
   /**
    * A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs`
    * will need.
    */
-  missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowNeed[];
+  missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowToFetch[];
 }
 
 /**
@@ -67,33 +67,33 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   readonly #node: JobServices;
   readonly #replica: JobReplica;
   readonly #state: ExpiryState;
-  readonly #what: ExpiryKind;
+  readonly #kind: ExpiryKind;
   /** Where the running sweep continues. It is undefined between sweeps. */
-  #next: number | Expiry | undefined;
-  #beginMs = 0;
+  #cursor: number | Expiry | undefined;
+  #sweepFromMs = 0;
   /** The log time of the durably flushed state, now and at the start of the running sweep. */
   #flushedMs = 0;
   #flushedAtBeginMs = 0;
   /** A flush has completed since the latest sweep began. */
   #hasFlushed = false;
   /** The time up to which the index was last read. */
-  #untilMs = 0;
+  #scannedUntilMs = 0;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #fullSweepMs = Number.NEGATIVE_INFINITY;
   /** When the oldest key or field of the latest batch has expired. It is infinite once no batch is left. */
   #oldestMs = Number.POSITIVE_INFINITY;
-  #cachesFlushedMs = Number.NEGATIVE_INFINITY;
+  #cachesInvalidatedMs = Number.NEGATIVE_INFINITY;
   /** A batch is being looked up, waits for admission, or is in flight. */
   #busy = false;
   /** The batch that waits for admission. */
-  #batch: Batch | undefined;
+  #batch: ExpiryBatch | undefined;
   /** The hashes that have more expired fields than the last batch deleted. */
   #unfinished: Expiry[] = [];
   /** Counts the losses of leadership, so that callbacks from an earlier one are ignored. */
-  #reign = 0;
+  #leadership = 0;
 
-  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: ExpiryKind) {
-    this.#what = what;
+  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, kind: ExpiryKind) {
+    this.#kind = kind;
     this.#node = node;
     this.#state = state;
     this.#replica = replica;
@@ -106,9 +106,9 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   }
 
   leadershipLost(): void {
-    this.#reign += 1;
-    this.#next = undefined;
-    this.#beginMs = 0;
+    this.#leadership += 1;
+    this.#cursor = undefined;
+    this.#sweepFromMs = 0;
     this.#fullSweepMs = Number.NEGATIVE_INFINITY;
     this.#busy = false;
     this.#unfinished = [];
@@ -117,96 +117,96 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     this.#batch = undefined;
   }
 
-  get #mayRemove(): boolean {
+  get #mayDelete(): boolean {
     const { counts } = this.#state;
-    const count = this.#what === "keys" ? counts.expiring : counts.hashesWithTtls;
+    const count = this.#kind === "keys" ? counts.expiring : counts.hashesWithTtls;
     return this.#node.activeExpiry && this.#replica.accepts && count > 0 && !this.#node.store.full;
   }
 
   tick(nowMs: number): void {
-    this.#flushCachesIfLate(nowMs);
-    if (!this.#mayRemove) return;
-    const isPrompt = this.#what === "keys" && this.#state.reports.reportsExpiry;
-    if (isPrompt) this.#node.store.flushExpiredSoon();
+    this.#invalidateCachesIfLate(nowMs);
+    if (!this.#mayDelete) return;
+    const hasListeners = this.#kind === "keys" && this.#state.reports.reportsExpiry;
+    if (hasListeners) this.#node.store.flushExpiredSoon();
     if (this.#busy) return;
     if (this.#unfinished.length > 0) {
       const expiries = this.#unfinished;
       this.#unfinished = [];
       this.#busy = true;
-      return this.#prepare({ expiries, pins: [] });
+      return this.#filterAndPrefetch({ expiries, pins: [] });
     }
-    if (this.#next === undefined) {
-      if (nowMs - this.#sweptMs < (isPrompt ? EXPIRY_REPORTED_SWEEP_MS : EXPIRY_SWEEP_MS)) return;
-      this.#begin(nowMs, isPrompt);
+    if (this.#cursor === undefined) {
+      if (nowMs - this.#sweptMs < (hasListeners ? EXPIRY_REPORTED_SWEEP_MS : EXPIRY_SWEEP_MS)) return;
+      this.#beginSweep(nowMs, hasListeners);
     }
     this.#busy = true;
-    this.#find();
+    this.#scanIndex();
   }
 
-  #flushCachesIfLate(nowMs: number): void {
+  #invalidateCachesIfLate(nowMs: number): void {
     const { observer } = this.#state.reports;
-    if (observer === undefined || nowMs - this.#cachesFlushedMs < EXPIRY_UNREPORTED_MS_MAX) return;
+    if (observer === undefined || nowMs - this.#cachesInvalidatedMs < EXPIRY_UNREPORTED_MS_MAX) return;
     if (this.#node.env.wallMs() - this.#oldestMs <= EXPIRY_UNREPORTED_MS_MAX) return;
-    mark("tracking: expiry is late");
-    this.#cachesFlushedMs = nowMs;
+    coverageProbe("tracking: expiry is late");
+    this.#cachesInvalidatedMs = nowMs;
     observer.allChanged();
   }
 
   /** Only a flush adds keys to the index. Until the next one, frequent sweeps need not read any part of it twice. */
-  #begin(nowMs: number, isPrompt: boolean): void {
-    const resumeMs = isPrompt && !this.#hasFlushed ? this.#untilMs : 0;
+  #beginSweep(nowMs: number, hasListeners: boolean): void {
+    const resumeMs = hasListeners && !this.#hasFlushed ? this.#scannedUntilMs : 0;
     this.#hasFlushed = false;
     this.#sweptMs = nowMs;
-    this.#next = Math.max(this.#beginMs, resumeMs);
+    this.#cursor = Math.max(this.#sweepFromMs, resumeMs);
     if (nowMs - this.#fullSweepMs >= EXPIRY_FULL_SWEEP_MS) {
       this.#fullSweepMs = nowMs;
-      this.#beginMs = 0;
-      this.#next = 0;
+      this.#sweepFromMs = 0;
+      this.#cursor = 0;
     }
     this.#flushedAtBeginMs = this.#flushedMs;
   }
 
-  #find(): void {
-    const reign = this.#reign;
+  #scanIndex(): void {
+    const leadership = this.#leadership;
     const untilMs = Math.floor(this.#node.env.wallMs());
     const { keyspace } = this.#state;
-    this.#untilMs = untilMs;
-    this.#node.store.findExpired(keyspace, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
-      if (this.#reign === reign) this.#found(keyspace, expiries);
+    this.#scannedUntilMs = untilMs;
+    this.#node.store.findExpired(keyspace, this.#kind, this.#cursor ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
+      if (this.#leadership === leadership) this.#onScanned(keyspace, expiries);
     });
   }
 
-  #found(keyspace: Keyspace, expiries: readonly Expiry[]): void {
-    this.#next = expiries.length < EXPIRY_BATCH_KEYS ? undefined : expiries.at(-1);
-    if (this.#next === undefined) {
-      this.#beginMs = this.#flushedAtBeginMs;
+  #onScanned(keyspace: Keyspace, expiries: readonly Expiry[]): void {
+    this.#cursor = expiries.length < EXPIRY_BATCH_KEYS ? undefined : expiries.at(-1);
+    if (this.#cursor === undefined) {
+      this.#sweepFromMs = this.#flushedAtBeginMs;
       this.#sweptMs = this.#node.env.monotonicMs();
     }
     if (expiries.length === 0) return this.#endBatch();
-    const needs = expiries.map(({ slot, key }) => ({ slot, key, metadataOnly: this.#what === "keys" }));
+    const needs = expiries.map(({ slot, key }) => ({ slot, key, metadataOnly: this.#kind === "keys" }));
     this.#fetch({ expiries, pins: [] }, needs);
   }
 
   #endBatch(): void {
     this.#busy = false;
-    if (this.#next === undefined && this.#unfinished.length === 0) this.#oldestMs = Number.POSITIVE_INFINITY;
+    if (this.#cursor === undefined && this.#unfinished.length === 0) this.#oldestMs = Number.POSITIVE_INFINITY;
   }
 
   /** The index changes only with a flush, so it still lists what earlier sweeps have deleted, and TTLs that have changed. */
   #stillExpired(expiries: readonly Expiry[], clockMs: number): Expiry[] {
     return expiries.flatMap((listed) => {
-      const expiresAtMs = this.#state.expiryOf(this.#what, listed.slot, latin1Bytes(listed.key)) ?? listed.expiresAtMs;
+      const expiresAtMs = this.#state.expiryOf(this.#kind, listed.slot, latin1Bytes(listed.key)) ?? listed.expiresAtMs;
       return expiresAtMs > 0 && expiresAtMs <= clockMs ? [{ ...listed, expiresAtMs }] : [];
     });
   }
 
-  #fetch(batch: Batch, needs: readonly RowNeed[]): void {
-    const reign = this.#reign;
+  #fetch(batch: ExpiryBatch, needs: readonly RowToFetch[]): void {
+    const leadership = this.#leadership;
     this.#state.keyspace.fetch(
       needs,
       (pins) => {
         batch.pins.push(pins);
-        if (this.#reign === reign) this.#prepare(batch);
+        if (this.#leadership === leadership) this.#filterAndPrefetch(batch);
         else release(batch);
       },
       "background",
@@ -214,7 +214,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   }
 
   /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
-  #prepare(batch: Batch): void {
+  #filterAndPrefetch(batch: ExpiryBatch): void {
     const clockMs = Math.floor(this.#node.env.wallMs());
     const expiries = this.#stillExpired(batch.expiries, clockMs);
     batch.expiries = expiries;
@@ -224,10 +224,10 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       return this.#endBatch();
     }
     const missing =
-      this.#what === "keys"
+      this.#kind === "keys"
         ? []
         : expiries.flatMap(({ slot, key }) =>
-            this.#state.missingForFields(slot, latin1Bytes(key), membersOfEach(expiries), clockMs),
+            this.#state.missingForFields(slot, latin1Bytes(key), fieldsPerHash(expiries), clockMs),
           );
     if (missing.length > 0) return this.#fetch(batch, missing);
     this.#batch = batch;
@@ -245,39 +245,40 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     if (batch === undefined) return true;
     const { env, admission } = this.#node;
     const isLate = env.wallMs() - (batch.expiries[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
-    if (!isLate && !admission.begin(this, BATCH_WORK_BYTES)) return true;
+    if (!isLate && !admission.beginWrite(this, BATCH_WORK_BYTES)) return true;
     this.#batch = undefined;
-    this.#remove(batch, isLate ? 0 : BATCH_WORK_BYTES);
+    this.#proposeDeletions(batch, isLate ? 0 : BATCH_WORK_BYTES);
     return true;
   }
 
-  #remove(batch: Batch, workBytes: number): void {
+  #proposeDeletions(batch: ExpiryBatch, workBytes: number): void {
     const { expiries } = batch;
-    const isAboutKeys = this.#what === "keys";
-    mark(isAboutKeys ? "replica: expired keys deleted" : "replica: expired fields deleted");
-    const reign = this.#reign;
-    let open = expiries.length;
-    let all = true;
+    const isAboutKeys = this.#kind === "keys";
+    coverageProbe(isAboutKeys ? "replica: expired keys deleted" : "replica: expired fields deleted");
+    const leadership = this.#leadership;
+    let pending = expiries.length;
+    let allSucceeded = true;
     const answered = (done: boolean): void => {
-      open -= 1;
-      all &&= done;
-      if (open > 0) return;
+      pending -= 1;
+      allSucceeded &&= done;
+      if (pending > 0) return;
       release(batch);
-      if (workBytes > 0) this.#node.admission.end(workBytes);
-      if (this.#reign !== reign) return;
+      if (workBytes > 0) this.#node.admission.endWrite(workBytes);
+      if (this.#leadership !== leadership) return;
       // Some keys may not have been deleted, so the next sweep starts at the beginning.
-      if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
+      if (!allSucceeded) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
       this.#endBatch();
     };
-    const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(expiries))];
-    for (const ending of expiries) {
-      const args = [latin1Bytes(ending.key), ...more];
+    const more = isAboutKeys ? [] : [encodeFieldsMax(fieldsPerHash(expiries))];
+    for (const expiry of expiries) {
+      const args = [latin1Bytes(expiry.key), ...more];
       const complete = (reply?: Reply): void => {
-        if (this.#reign === reign && reply?.type === "integer" && reply.value !== 0) this.#unfinished.push(ending);
+        if (this.#leadership === leadership && reply?.type === "integer" && reply.value !== 0)
+          this.#unfinished.push(expiry);
         answered(reply !== undefined && reply.type !== "error");
       };
       this.#replica.submitWrite(
-        new InternalRequest(isAboutKeys ? EXPIRE_KEY : EXPIRE_FIELDS, args, complete, ending.slot),
+        new InternalRequest(isAboutKeys ? EXPIRE_KEY : EXPIRE_FIELDS, args, complete, expiry.slot),
         args,
       );
     }
@@ -285,14 +286,14 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 }
 
 /** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
-interface Batch {
+interface ExpiryBatch {
   expiries: readonly Expiry[];
   readonly pins: Pins[];
 }
 
-function release({ pins }: Batch): void {
+function release({ pins }: ExpiryBatch): void {
   for (const one of pins.splice(0)) one.release();
 }
 
 /** The number of fields that one batch deletes from each of these hashes. */
-const membersOfEach = ({ length }: readonly Expiry[]): number => Math.floor(EXPIRY_BATCH_FIELDS / length);
+const fieldsPerHash = ({ length }: readonly Expiry[]): number => Math.floor(EXPIRY_BATCH_FIELDS / length);

@@ -1,10 +1,10 @@
 import { DATABASES } from "../../../base/index.ts";
-import { bulk, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
+import { ABORTED, bulk, OK, type Reply } from "../../commands/index.ts";
 import {
+  type ClusterSnapshotStep,
   SHARD_SNAPSHOT_CODEC,
   SNAPSHOT_STEP_CODEC,
   SnapshotAction,
-  type SnapshotStep,
 } from "../cluster-snapshot-format.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
@@ -13,7 +13,7 @@ import { LOCK_CODEC, type Lock } from "../two-phase/operations.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 import type { ParticipantFeature } from "./participant.ts";
 
-const NO_STEPS: readonly SnapshotStep[] = [];
+const NO_STEPS: readonly ClusterSnapshotStep[] = [];
 
 /**
  * A shard's side of a cluster snapshot (docs/inside/cross-shard.md). The only replicated effect is a lock on the whole
@@ -22,7 +22,7 @@ const NO_STEPS: readonly SnapshotStep[] = [];
 export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
   readonly #state: CommandState;
   readonly #participant: ParticipantFeature;
-  #steps: SnapshotStep[] = [];
+  #steps: ClusterSnapshotStep[] = [];
 
   constructor(state: CommandState, participant: ParticipantFeature) {
     this.#state = state;
@@ -37,28 +37,31 @@ export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
    * Returns the steps of the entry that has just been applied. The rows are those of a snapshot only while its lock is
    * held, so a `take` is dropped if the same entry has released the lock.
    */
-  takeSteps(): readonly SnapshotStep[] {
+  takeSteps(): readonly ClusterSnapshotStep[] {
     if (this.#steps.length === 0) return NO_STEPS;
-    const { held } = this.#state.participant;
+    const { lockingBatch } = this.#state.participant;
     const steps = this.#steps;
     this.#steps = [];
     return steps.filter(
-      ({ action, id }) => action !== SnapshotAction.take || (held !== undefined && compareBatchIds(held.id, id) === 0),
+      ({ action, id }) =>
+        action !== SnapshotAction.take || (lockingBatch !== undefined && compareBatchIds(lockingBatch.id, id) === 0),
     );
   }
 
-  #apply(step: SnapshotStep): Reply | typeof CACHE_MISS {
+  #apply(step: ClusterSnapshotStep): Reply | typeof ABORTED {
     const reply = step.action === SnapshotAction.take ? this.#lock(step) : OK;
-    if (reply !== CACHE_MISS && reply.type !== "error") this.#steps.push(step);
+    if (reply !== ABORTED && reply.type !== "error") this.#steps.push(step);
     return reply;
   }
 
-  #lock({ id }: SnapshotStep): Reply | typeof CACHE_MISS {
+  #lock({ id }: ClusterSnapshotStep): Reply | typeof ABORTED {
     const lock: Lock = { batch: id, keys: [], isWholeShard: true, listed: [] };
     const reply = this.#participant.lock(lock, LOCK_CODEC.encode(lock));
-    if (reply === CACHE_MISS || reply.type === "error") return reply;
+    if (reply === ABORTED || reply.type === "error") return reply;
     const { keyspace, context, counts, databases, ownership } = this.#state;
-    const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
+    const keyCounts = Array.from({ length: DATABASES }, (_, database) =>
+      counts.keysIn(databases.physicalNumberOf(database)),
+    );
     const part = { group: keyspace.group, logTimeMs: context.nowMs, slots: ownership.report.owned, keyCounts };
     return bulk(SHARD_SNAPSHOT_CODEC.encode(part));
   }

@@ -1,4 +1,4 @@
-import { databaseOf, isInAnySlots, LEVEL_1 } from "../../../base/index.ts";
+import { databaseOf, hasMultiSlotFlag, LEVEL_1 } from "../../../base/index.ts";
 import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
@@ -7,7 +7,7 @@ import type { ShardFeature } from "../feature.ts";
  * Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its
  * reply.
  */
-export function flushDatabase(
+export function clearDatabase(
   { keyspace, counts, context, ownership }: CommandState,
   database: number | undefined,
 ): void {
@@ -15,8 +15,8 @@ export function flushDatabase(
   keyspace.clear(database);
   counts.clear(database);
   context.pages.clear(database);
-  context.history?.flushed();
-  context.watch?.allWritten();
+  context.history?.recordUnknownDeletions();
+  context.readyKeys?.allWritten();
 }
 
 export function swapDatabases(
@@ -27,7 +27,7 @@ export function swapDatabases(
 ): void {
   ownership.cancelImport();
   databases.swap(one, other, lsn, context.level);
-  context.watch?.allWritten();
+  context.readyKeys?.allWritten();
 }
 
 /**
@@ -37,17 +37,17 @@ export function swapDatabases(
 export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flush"> => ({
   operations: {
     swap({ args }, lsn) {
-      if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
+      if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
       const [one, other] = args[0] as Uint8Array;
-      state.context.reports.observer?.allChanged();
+      state.context.notifier.observer?.allChanged();
       swapDatabases(state, one as number, other as number, lsn);
       return OK;
     },
     flush({ slot }) {
-      if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
-      const isAll = !isInAnySlots(slot) || state.context.level === LEVEL_1;
-      state.context.reports.observer?.allChanged();
-      flushDatabase(state, isAll ? undefined : state.databases.numberOf(databaseOf(slot)));
+      if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
+      const isAll = !hasMultiSlotFlag(slot) || state.context.level === LEVEL_1;
+      state.context.notifier.observer?.allChanged();
+      clearDatabase(state, isAll ? undefined : state.databases.physicalNumberOf(databaseOf(slot)));
       return OK;
     },
   },

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, type GroupId } from "../../../base/index.ts";
 import { FIRST_COORDINATOR_VALUE_ID } from "../../../storage/btree/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
-import type { CommandOrigin } from "../entry.ts";
+import type { SessionHeader } from "../entry.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { RECOVERY_NUMBER_CODEC } from "../moves/recovery-format.ts";
 import { withDecoded } from "../two-phase/handler.ts";
@@ -29,7 +29,7 @@ export interface Decisions {
    * Returns the reply for a forwarded write that must not run, such as the stored reply of a retry. `pending` is the
    * number of earlier writes of its session that will be committed first.
    */
-  replyWithoutRunning(origin: CommandOrigin, pending: number): Reply | undefined;
+  replyWithoutRunning(sessionHeader: SessionHeader, pending: number): Reply | undefined;
 }
 
 /**
@@ -68,8 +68,8 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
     return this.#lastCommits.get(group) ?? NO_BATCH;
   }
 
-  replyWithoutRunning(origin: CommandOrigin, pending: number): Reply | undefined {
-    return this.#sessions.peekForNode(origin, pending);
+  replyWithoutRunning(sessionHeader: SessionHeader, pending: number): Reply | undefined {
+    return this.#sessions.peekForNode(sessionHeader, pending);
   }
 
   decide({ batch, participants, nextValueId, replies }: Decision): Reply {

@@ -2,7 +2,7 @@ import { ByteReader } from "../../../base/index.ts";
 import { nextExpiryOf } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
-  CACHE_MISS,
+  ABORTED,
   deleteExpiredFields,
   EXPIRED_FIELDS,
   NEEDS_COORDINATOR,
@@ -24,7 +24,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
     keyspace,
     counts,
     get reports() {
-      return context.reports;
+      return context.notifier;
     },
     expiryOf(what, slot, key) {
       if (state.ownership.excludes(slot)) return 0;
@@ -36,7 +36,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
       context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
       context.begin(limits);
       prefetchExpiredFields(context, slot, key, fieldsMax);
-      return context.missing;
+      return context.missingRows;
     },
   };
   return {
@@ -44,21 +44,21 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
       time: () => OK,
       expireKey({ slot, args }) {
         if (state.ownership.excludes(slot)) return OK;
-        if (state.participant.held?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
+        if (state.participant.lockingBatch?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
-        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : CACHE_MISS);
+        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : ABORTED);
         // The recorder emits `expired` itself, for any command that removes an expired row.
-        return context.reports.runOperation(context, { run, events: NO_EVENTS }, slot);
+        return context.notifier.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
       expireFields({ slot, args }, lsn) {
         if (state.ownership.excludes(slot)) return OK;
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
         context.version = lsn;
         context.begin(limits);
-        context.locks = state.participant.held;
+        context.locks = state.participant.lockingBatch;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
-        const reply = context.reports.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
-        return reply === CACHE_MISS ? context.outcomeOfAbort() : reply;
+        const reply = context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
+        return reply === ABORTED ? context.outcomeOfAbort() : reply;
       },
     },
     leaderJobs: (node, replica) => [

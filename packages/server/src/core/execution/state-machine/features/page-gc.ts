@@ -1,5 +1,5 @@
-import { mark } from "../../../base/index.ts";
-import { CACHE_MISS, OK } from "../../commands/index.ts";
+import { coverageProbe } from "../../../base/index.ts";
+import { ABORTED, OK } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import {
   InternalRequest,
@@ -21,9 +21,9 @@ export const pageGcFeature = ({ context, participant }: ShardState): ShardFeatur
   operations: {
     collectPages() {
       // A handover has read the queue, and relies on it and on the pages staying as they are.
-      if (participant.held?.range !== undefined) return OK;
+      if (participant.lockingBatch?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
-      return context.pages.collectSome() ? OK : CACHE_MISS;
+      return context.pages.collectSome() ? OK : ABORTED;
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),
@@ -36,7 +36,7 @@ function pageCollector(pages: ShardPages, { store }: JobServices, replica: JobRe
   return {
     tick() {
       if (inFlight !== undefined || !replica.accepts || !pages.hasUnlinkedPages || store.full) return;
-      mark("replica: unlinked pages collected");
+      coverageProbe("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {
         if (inFlight === request) inFlight = undefined;

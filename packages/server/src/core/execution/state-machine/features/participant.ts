@@ -1,13 +1,13 @@
-import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
-import type { FoundKey } from "../../../storage/store/index.ts";
-import { bulk, CACHE_MISS, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
-import { updateTo } from "../../scripting/index.ts";
+import { coverageProbe, DATABASES, handlingWorkOf, slot as toSlot, twoPhaseCommitWorkOf } from "../../../base/index.ts";
+import type { ScannedKey } from "../../../storage/store/index.ts";
+import { ABORTED, bulk, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
+import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
-import type { CommandView } from "../entry.ts";
+import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
 import { withDecoded } from "../two-phase/handler.ts";
-import { HeldBatch } from "../two-phase/held-batch.ts";
+import { LockingBatch } from "../two-phase/held-batch.ts";
 import {
   type AnsweredWrite,
   FINISH_CODEC,
@@ -26,7 +26,7 @@ import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
 
 type Operation = "lock" | "prepare" | "prepareGrowing" | "finish";
-type Result = Reply | typeof CACHE_MISS;
+type Result = Reply | typeof ABORTED;
 
 const OUTDATED = errorReply("CONFLICT", "the batch has been finished, or another one holds locks");
 const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
@@ -59,16 +59,18 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
   };
 
-  #onPrepare({ args }: CommandView): Result {
+  #onPrepare({ args }: DecodedCommand): Result {
     const bytes = (args[0] as Uint8Array).slice();
     this.#state.context.meter.add(handlingWorkOf(bytes.length));
     return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
   }
 
   /** A client's retry must not run here while a prepared batch is going to take its number. */
-  before(command: CommandView): Reply | undefined {
-    const { held } = this.#state.participant;
-    return held !== undefined && command.isFromClient && held.hasSequence(command) ? NEEDS_COORDINATOR : undefined;
+  before(command: DecodedCommand): Reply | undefined {
+    const { lockingBatch } = this.#state.participant;
+    return lockingBatch !== undefined && command.isFromClient && lockingBatch.hasSequence(command)
+      ? NEEDS_COORDINATOR
+      : undefined;
   }
 
   after(): void {}
@@ -76,7 +78,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   /** The batch has judged expiry by its own time. What it has seen as expired must not be alive here afterwards. */
   endEntry(): void {
     const { applied, participant } = this.#state;
-    applied.logTimeMs = Math.max(applied.logTimeMs, participant.held?.prepared?.timeMs ?? 0);
+    applied.logTimeMs = Math.max(applied.logTimeMs, participant.lockingBatch?.prepared?.timeMs ?? 0);
   }
 
   save({ put, remove }: SystemRowWriter): void {
@@ -87,18 +89,20 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const { context, counts, databases, limits } = this.#state;
     if (!this.mayJoin(lock.batch)) return OUTDATED;
     context.begin(limits);
-    const lists: (readonly FoundKey[] | null)[] = [];
+    const lists: (readonly ScannedKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (context.keysNeeded !== undefined) return CACHE_MISS;
+      if (context.missingKeyList !== undefined) return ABORTED;
       lists.push(keys ?? null);
     }
     const held = this.#join(lock.batch);
     if (held.prepared === undefined) held.lock(lock, bytes);
-    const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
+    const keyCounts = Array.from({ length: DATABASES }, (_, database) =>
+      counts.keysIn(databases.physicalNumberOf(database)),
+    );
     const scriptBytesLeft = this.#state.texts.pinnableBytes;
     const { current } = this.#state.libraries;
-    const ofLibraries = { libraryVersion: current.version, libraries: lock.wantsLibraries && updateTo(current) };
+    const ofLibraries = { libraryVersion: current.version, libraries: lock.wantsLibraries && libraryUpdateTo(current) };
     return bulk(
       LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...ofLibraries }),
     );
@@ -106,38 +110,38 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   prepare(prepare: Prepare, bytes: Uint8Array): Result {
     if (!this.mayJoin(prepare.batch)) return NO;
-    if (this.#state.participant.held?.prepared !== undefined) return YES;
-    this.#state.context.meter.add(batchWorkOf(prepare.reads.length));
+    if (this.#state.participant.lockingBatch?.prepared !== undefined) return YES;
+    this.#state.context.meter.add(twoPhaseCommitWorkOf(prepare.reads.length));
     const isUnchanged = this.areUnchanged(prepare.reads);
-    if (isUnchanged === undefined) return CACHE_MISS;
+    if (isUnchanged === undefined) return ABORTED;
     if (!isUnchanged || this.mayHaveExpired(prepare) || !this.#moves.mayHandOver(prepare.changes)) {
-      mark("participant: votes no");
+      coverageProbe("participant: votes no");
       return NO;
     }
     const answered = this.answeredWrites(prepare);
     if (answered.length > 0) return bulk(VOTE_CODEC.encode({ isYes: false, answered }));
     this.#join(prepare.batch).prepare(prepare, bytes);
-    this.#state.context.reports.prepared(prepare.changes);
+    this.#state.context.notifier.prepared(prepare.changes);
     return YES;
   }
 
   finish({ upTo, committed, otherCommits = [] }: Finish, lsn: number): Result {
     const { context, limits, participant } = this.#state;
-    const { held } = participant;
-    if (held !== undefined && compareBatchIds(held.id, upTo) <= 0) {
-      if (held.prepared !== undefined && compareBatchIds(held.id, committed) === 0) {
-        const { changes } = held.prepared;
+    const { lockingBatch } = participant;
+    if (lockingBatch !== undefined && compareBatchIds(lockingBatch.id, upTo) <= 0) {
+      if (lockingBatch.prepared !== undefined && compareBatchIds(lockingBatch.id, committed) === 0) {
+        const { changes } = lockingBatch.prepared;
         context.begin(limits);
-        context.meter.add(batchWorkOf(changes.rows.length));
-        if (!applyChanges(this.#state, changes, lsn)) return CACHE_MISS;
+        context.meter.add(twoPhaseCommitWorkOf(changes.rows.length));
+        if (!applyChanges(this.#state, changes, lsn)) return ABORTED;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
-        context.reports.committed(changes);
-        participant.applied = held.id;
+        context.notifier.committed(changes);
+        participant.applied = lockingBatch.id;
         participant.appliedVersion = lsn;
         participant.otherCommits = otherCommits;
       }
-      participant.held = undefined;
+      participant.lockingBatch = undefined;
     }
     if (compareBatchIds(upTo, participant.finished) > 0) participant.finished = upTo;
     participant.isDirty = true;
@@ -147,8 +151,11 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   /** A delayed message must not lock keys for a batch whose `finish` has come and will not come again. */
   mayJoin(batch: BatchId): boolean {
-    const { finished, held } = this.#state.participant;
-    return compareBatchIds(batch, finished) > 0 && (held === undefined || compareBatchIds(batch, held.id) === 0);
+    const { finished, lockingBatch } = this.#state.participant;
+    return (
+      compareBatchIds(batch, finished) > 0 &&
+      (lockingBatch === undefined || compareBatchIds(batch, lockingBatch.id) === 0)
+    );
   }
 
   /** Returns undefined if rows are not in memory. All are looked up, so the result does not depend on the cache. */
@@ -157,12 +164,12 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     context.begin(limits);
     let isUnchanged = true;
     for (const { slot: given, key, version } of reads) {
-      const slot = databases.storedSlotOf(given);
-      const head = keyspace.metadata(slot, key);
-      if (head === undefined) context.missing.push({ slot, key: context.latin1(key), metadataOnly: true });
-      else isUnchanged &&= versionOf(context, slot, head) === version && !this.#state.ownership.excludes(slot);
+      const slot = databases.physicalSlotOf(given);
+      const metadata = keyspace.metadata(slot, key);
+      if (metadata === undefined) context.missingRows.push({ slot, key: context.latin1(key), metadataOnly: true });
+      else isUnchanged &&= versionOf(context, slot, metadata) === version && !this.#state.ownership.excludes(slot);
     }
-    return context.missing.length > 0 ? undefined : isUnchanged;
+    return context.missingRows.length > 0 ? undefined : isUnchanged;
   }
 
   /**
@@ -171,20 +178,20 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
    */
   mayHaveExpired({ validUntilMs, reads }: Prepare): boolean {
     const { context, participant } = this.#state;
-    return context.nowMs >= validUntilMs && !reads.every((key) => participant.held?.isLocked(key) === true);
+    return context.nowMs >= validUntilMs && !reads.every((key) => participant.lockingBatch?.isLocked(key) === true);
   }
 
   answeredWrites({ changes }: Prepare): AnsweredWrite[] {
     return changes.replies.flatMap((write, index) => {
-      const reply = this.#sessions.admitForClient(write);
+      const reply = this.#sessions.checkForClient(write);
       return reply === undefined ? [] : [{ index, reply }];
     });
   }
 
-  #join(batch: BatchId): HeldBatch {
+  #join(batch: BatchId): LockingBatch {
     const { context, databases, participant } = this.#state;
-    participant.held ??= new HeldBatch(batch, databases, context.latin1);
+    participant.lockingBatch ??= new LockingBatch(batch, databases, context.latin1);
     participant.isDirty = true;
-    return participant.held;
+    return participant.lockingBatch;
   }
 }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { slot } from "../../../base/index.ts";
 import { NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
-import { type CommandView, NO_PIPELINE } from "../entry.ts";
+import { type DecodedCommand, NO_PIPELINE } from "../entry.ts";
 import { Replica } from "../testing/replica.ts";
 import { PipelineOrderFeature } from "./pipelines.ts";
 
 /** Applies a command of the pipeline as the apply loop would. `reply` is what the command answers if it runs. */
 function apply(pipelines: PipelineOrderFeature, pipelineId: number, reply: Reply = OK): Reply {
-  const origin = { session: 0, sequence: 0, ackedBelow: 0, isFromClient: false };
-  const command: CommandView = { opcode: 2, slot: slot(0), ...origin, pipelineId, args: [] };
+  const sessionHeader = { session: 0, sequence: 0, ackedBelow: 0, isFromClient: false };
+  const command: DecodedCommand = { opcode: 2, slot: slot(0), ...sessionHeader, pipelineId, args: [] };
   const refusal = pipelines.before(command);
   if (refusal === undefined) pipelines.after(command, reply);
   return refusal ?? reply;

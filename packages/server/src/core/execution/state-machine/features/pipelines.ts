@@ -1,6 +1,6 @@
-import { ByteWriter, mark, u32At } from "../../../base/index.ts";
+import { ByteWriter, coverageProbe, u32At } from "../../../base/index.ts";
 import { NEEDS_COORDINATOR, needsCoordinator, type Reply } from "../../commands/index.ts";
-import { type CommandView, NO_PIPELINE } from "../entry.ts";
+import { type DecodedCommand, NO_PIPELINE } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 
 /**
@@ -38,13 +38,13 @@ export class PipelineOrderFeature implements ShardFeature, CommandGuard {
     if (row !== undefined) for (let at = 0; at < row.length; at += 4) this.#remember(u32At(row, at));
   }
 
-  before({ pipelineId }: CommandView): Reply | undefined {
+  before({ pipelineId }: DecodedCommand): Reply | undefined {
     if (this.#ring.length === 0 || pipelineId === NO_PIPELINE || !this.#escalated.has(pipelineId)) return undefined;
-    mark("pipeline: later write escalated");
+    coverageProbe("pipeline: later write escalated");
     return NEEDS_COORDINATOR;
   }
 
-  after({ pipelineId }: CommandView, reply: Reply): void {
+  after({ pipelineId }: DecodedCommand, reply: Reply): void {
     if (pipelineId === NO_PIPELINE || !needsCoordinator(reply)) return;
     this.#remember(pipelineId);
     this.#isDirty = true;
@@ -56,7 +56,7 @@ export class PipelineOrderFeature implements ShardFeature, CommandGuard {
       this.#ring.push(pipelineId);
       return;
     }
-    mark("pipeline: forgotten");
+    coverageProbe("pipeline: forgotten");
     this.#escalated.delete(this.#ring[this.#oldest] as number);
     this.#ring[this.#oldest] = pipelineId;
     this.#oldest = (this.#oldest + 1) % this.#pipelinesMax;

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, type Term } from "../../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
-import type { CommandView } from "../entry.ts";
+import type { DecodedCommand } from "../entry.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 
 const ROW = "read-leases";
@@ -20,7 +20,7 @@ export function encodeLeases(areAllowed: boolean, term: Term): Uint8Array {
  * for certain whether its predecessor may have one (see `ReadLease`).
  */
 export class ReadLeaseFeature implements ShardFeature<"leases"> {
-  readonly operations = { leases: (command: CommandView): Reply => this.#set(command) };
+  readonly operations = { leases: (command: DecodedCommand): Reply => this.#set(command) };
   areAllowed: boolean;
   readonly #applied: ShardState["applied"];
   #isStored: boolean;
@@ -31,7 +31,7 @@ export class ReadLeaseFeature implements ShardFeature<"leases"> {
     this.areAllowed = this.#isStored;
   }
 
-  #set({ args: [argument] }: CommandView): Reply {
+  #set({ args: [argument] }: DecodedCommand): Reply {
     if (argument?.length !== ARGUMENT_BYTES) return OTHER_TERM;
     const input = new ByteReader(argument);
     const areAllowed = input.u8() === 1;

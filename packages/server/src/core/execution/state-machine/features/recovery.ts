@@ -1,6 +1,6 @@
-import { databaseOf, isInRange, mark } from "../../../base/index.ts";
-import { bulk, CACHE_MISS, errorReply, OK, type Reply } from "../../commands/index.ts";
-import { updateTo } from "../../scripting/index.ts";
+import { coverageProbe, databaseOf, isInRange } from "../../../base/index.ts";
+import { ABORTED, bulk, errorReply, OK, type Reply } from "../../commands/index.ts";
+import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 import {
@@ -33,29 +33,36 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
   describe(withLibraries: boolean): ShardDescription {
     const { ownership, participant } = this.#state;
     const { current } = this.#state.libraries;
-    const { finished, applied, otherCommits, held } = participant;
-    const changes = held?.prepared?.changes;
-    const prepared = held &&
-      changes && { id: held.id, releases: changes.release !== undefined, acquires: changes.acquisition?.slots ?? [] };
-    const ofLibraries = { libraryVersion: current.version, libraries: withLibraries ? updateTo(current) : undefined };
+    const { finished, applied, otherCommits, lockingBatch } = participant;
+    const changes = lockingBatch?.prepared?.changes;
+    const prepared = lockingBatch &&
+      changes && {
+        id: lockingBatch.id,
+        releases: changes.release !== undefined,
+        acquires: changes.acquisition?.slots ?? [],
+      };
+    const ofLibraries = {
+      libraryVersion: current.version,
+      libraries: withLibraries ? libraryUpdateTo(current) : undefined,
+    };
     const ofSlots = { slots: ownership.report, released: ownership.released };
     return { finished, applied, otherCommits, prepared, ...ofSlots, ...ofLibraries };
   }
 
-  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof CACHE_MISS {
+  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof ABORTED {
     const { context, counts, limits, ownership, participant } = this.#state;
     const isSame = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
-    if (!isSame || participant.held !== undefined) return CHANGED;
+    if (!isSame || participant.lockingBatch !== undefined) return CHANGED;
     context.begin(limits);
-    if (!this.leaveGarbageOutside(owned)) return CACHE_MISS;
-    mark("recovery: slots reassigned");
+    if (!this.emptyGcItemsOutside(owned)) return ABORTED;
+    coverageProbe("recovery: slots reassigned");
     ownership.reassign(owned);
     if (libraries !== undefined) this.#state.libraries.update(libraries);
     // A seal would reject the cleanups of a shard that has slots again.
     const { mapVersion, isSealed } = this.#seal.state;
     if (isSealed && owned.length > 0) this.#seal.set({ mapVersion: mapVersion + 1, isSealed: false });
     counts.recount();
-    context.history?.flushed();
+    context.history?.recordUnknownDeletions();
     return OK;
   }
 
@@ -63,10 +70,10 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
    * The cleanup deletes all pages of the slots that the shard loses, so garbage collection must not look for them.
    * Returns false, without effect, if items of its queues are not in memory.
    */
-  leaveGarbageOutside(owned: Reassignment["owned"]): boolean {
+  emptyGcItemsOutside(owned: Reassignment["owned"]): boolean {
     const { context } = this.#state;
     const items = context.pages.gcItems().filter(({ slot }) => !owned.some((range) => isInRange(range, slot)));
-    if (context.missing.length > 0) return false;
+    if (context.missingRows.length > 0) return false;
     for (const { slot, number } of items) context.pages.emptyGcItem(databaseOf(slot), number);
     return true;
   }

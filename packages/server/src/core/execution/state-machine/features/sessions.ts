@@ -7,13 +7,13 @@ import {
   type ClientSessionLimits,
   ClientSessions,
   decodeSessionNumber,
-  NOT_KEPT,
+  REPLY_NOT_KEPT,
 } from "../client-sessions.ts";
-import { type CommandOrigin, type CommandView, NO_SESSION } from "../entry.ts";
+import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { KeptReplies } from "../kept-replies.ts";
 import type { LevelState } from "../level-state.ts";
-import { SESSION_ERROR, type SessionLimits, Sessions } from "../sessions.ts";
+import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../sessions.ts";
 import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";
@@ -23,15 +23,15 @@ const numbersIn = (args: readonly Uint8Array[]): [number, number] => args.map(de
 /**
  * Deduplicates retried writes (Raft thesis, section 6.3). A command with a session runs once, and a retry gets the
  * stored reply. Nodes forward their clients' writes in ordered sessions. Client libraries have unordered sessions of
- * their own. In place of a large reply a session stores NOT_KEPT, which `KeptReplies` overrides while it has the reply.
+ * their own. In place of a large reply a session stores REPLY_NOT_KEPT, which `KeptReplies` overrides while it has the reply.
  */
 export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
   readonly #state: ShardState;
   readonly #level: LevelState;
-  readonly #ofNodes: Sessions;
-  readonly #ofClients: ClientSessions;
-  readonly #kept: KeptReplies;
+  readonly #nodeSessions: NodeSessions;
+  readonly #clientSessions: ClientSessions;
+  readonly #keptReplies: KeptReplies;
   readonly #largeBytes: number;
 
   constructor(
@@ -47,14 +47,14 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const row = (name: string): Uint8Array | undefined => keyspace.system(name);
     this.#state = state;
     this.#level = level;
-    this.#ofNodes = new Sessions(limits.sessions);
-    this.#ofNodes.load(keyspace.systemNames(Sessions.rowPrefix), row);
-    this.#ofClients = new ClientSessions(applied.logTimeMs, limits.clientSessions ?? CLIENT_SESSION_LIMITS);
-    this.#ofClients.load(keyspace.systemNames(ClientSessions.rowPrefix), row);
+    this.#nodeSessions = new NodeSessions(limits.sessions);
+    this.#nodeSessions.load(keyspace.systemNames(NodeSessions.rowPrefix), row);
+    this.#clientSessions = new ClientSessions(applied.logTimeMs, limits.clientSessions ?? CLIENT_SESSION_LIMITS);
+    this.#clientSessions.load(keyspace.systemNames(ClientSessions.rowPrefix), row);
     const replyLimits = limits.replies ?? LARGE_REPLY_LIMITS;
     this.#largeBytes = replyLimits.largeBytes;
-    this.#kept = new KeptReplies(replyLimits);
-    this.#kept.load(keyspace.systemNames(KeptReplies.rowPrefix), row);
+    this.#keptReplies = new KeptReplies(replyLimits);
+    this.#keptReplies.load(keyspace.systemNames(KeptReplies.rowPrefix), row);
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
@@ -62,24 +62,24 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
       const openedMs = this.#level.current >= LEVEL_3 ? nowMs : 0;
-      if (base !== undefined) return this.#ofClients.open(lsn, decodeSessionNumber(base), openedMs);
-      this.#ofNodes.open(lsn, nowMs);
+      if (base !== undefined) return this.#clientSessions.open(lsn, decodeSessionNumber(base), openedMs);
+      this.#nodeSessions.open(lsn, nowMs);
       return integer(lsn);
     },
     sessionClose: ({ args }) => {
       const [id, base] = numbersIn(args);
-      const wasOpen = this.#ofClients.has(id);
-      this.#ofClients.close(id, base);
-      if (wasOpen && !this.#ofClients.has(id)) this.#kept.acknowledge(id, Number.POSITIVE_INFINITY);
+      const wasOpen = this.#clientSessions.has(id);
+      this.#clientSessions.close(id, base);
+      if (wasOpen && !this.#clientSessions.has(id)) this.#keptReplies.acknowledge(id, Number.POSITIVE_INFINITY);
       return OK;
     },
     takeReply: ({ args }) => {
-      const reply = this.#kept.get(...numbersIn(args));
-      this.#kept.drop(...numbersIn(args));
-      return reply ?? NOT_KEPT;
+      const reply = this.#keptReplies.get(...numbersIn(args));
+      this.#keptReplies.drop(...numbersIn(args));
+      return reply ?? REPLY_NOT_KEPT;
     },
     releaseReply: ({ args }) => {
-      this.#kept.drop(...numbersIn(args));
+      this.#keptReplies.drop(...numbersIn(args));
       return OK;
     },
     refuse: ({ args: [kind, text] }) =>
@@ -87,51 +87,55 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   };
 
   get size(): number {
-    return this.#ofNodes.size + this.#ofClients.size;
+    return this.#nodeSessions.size + this.#clientSessions.size;
   }
 
   beginEntry(logTimeMs: number): void {
-    this.#ofNodes.expire(logTimeMs);
-    this.#ofClients.begin(logTimeMs);
-    if (this.#kept.size > 0) this.#kept.expire(logTimeMs);
+    this.#nodeSessions.expire(logTimeMs);
+    this.#clientSessions.expire(logTimeMs);
+    if (this.#keptReplies.size > 0) this.#keptReplies.expire(logTimeMs);
   }
 
-  before(command: CommandView): Reply | undefined {
-    return command.session === NO_SESSION ? undefined : this.#admit(command, command.slot, this.#isOfClient(command));
+  before(command: DecodedCommand): Reply | undefined {
+    return command.session === NO_SESSION
+      ? undefined
+      : this.#check(command, command.slot, this.#isClientSession(command));
   }
 
-  #idOf({ session, sequence }: CommandOrigin, isOfClient: boolean): number {
-    return isOfClient && this.#level.current >= LEVEL_3 ? this.#ofClients.resolve(session, sequence) : session;
+  #localIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
+    return isClientSession && this.#level.current >= LEVEL_3
+      ? this.#clientSessions.localIdOf(session, sequence)
+      : session;
   }
 
-  #admit(origin: CommandOrigin, slot: Slot, isOfClient: boolean): Reply | undefined {
-    const { sequence, ackedBelow } = origin;
-    const session = this.#idOf(origin, isOfClient);
-    const reply = isOfClient
-      ? this.#ofClients.admit(session, sequence, ackedBelow, slot)
-      : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
-    if (this.#kept.size === 0) return reply;
+  #check(sessionHeader: SessionHeader, slot: Slot, isClientSession: boolean): Reply | undefined {
+    const { sequence, ackedBelow } = sessionHeader;
+    const session = this.#localIdOf(sessionHeader, isClientSession);
+    const reply = isClientSession
+      ? this.#clientSessions.check(session, sequence, ackedBelow, slot)
+      : this.#nodeSessions.check(session, sequence, ackedBelow, this.#state.context.nowMs);
+    if (this.#keptReplies.size === 0) return reply;
     const isUnknown = reply?.type === "error" && reply.kind === SESSION_ERROR.unknown;
     // A node acknowledges a write before it has received the large reply, and releases the reply separately.
-    if (isOfClient && !isUnknown) this.#kept.acknowledge(session, Math.min(ackedBelow, sequence));
-    return this.#orKept(reply, session, sequence);
+    if (isClientSession && !isUnknown) this.#keptReplies.acknowledge(session, Math.min(ackedBelow, sequence));
+    return this.#withKeptReply(reply, session, sequence);
   }
 
   /** Replaces a session's placeholder by the large reply, if that is still kept. */
-  #orKept(reply: Reply | undefined, session: number, sequence: number): Reply | undefined {
+  #withKeptReply(reply: Reply | undefined, session: number, sequence: number): Reply | undefined {
     const mayBeKept = reply?.type === "error" && reply.kind === SESSION_ERROR.acknowledged;
-    return mayBeKept ? (this.#kept.get(session, sequence) ?? reply) : reply;
+    return mayBeKept ? (this.#keptReplies.get(session, sequence) ?? reply) : reply;
   }
 
-  after(command: CommandView, reply: Reply): void {
+  after(command: DecodedCommand, reply: Reply): void {
     const { sequence, slot } = command;
     if (command.session === NO_SESSION) return;
-    const session = this.#idOf(command, this.#isOfClient(command));
+    const session = this.#localIdOf(command, this.#isClientSession(command));
     // The coordinator runs a refused command under the same sequence number, so the refusal must not take it.
-    if (needsCoordinator(reply) && this.#isOfClient(command)) return;
+    if (needsCoordinator(reply) && this.#isClientSession(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
-    if (this.#isOfClient(command)) this.#ofClients.store(session, sequence, stored);
-    else this.#ofNodes.store(session, sequence, slot, stored);
+    if (this.#isClientSession(command)) this.#clientSessions.storeReply(session, sequence, stored);
+    else this.#nodeSessions.storeReply(session, sequence, slot, stored);
   }
 
   /** Returns what the session must store for this reply. */
@@ -139,49 +143,49 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const bytes = replyBytes(reply);
     const { level, nowMs } = this.#state.context;
     if (bytes <= this.#largeBytes || level < LEVEL_3) return reply;
-    this.#kept.keep(session, sequence, reply, bytes, nowMs);
-    return NOT_KEPT;
+    this.#keptReplies.keep(session, sequence, reply, bytes, nowMs);
+    return REPLY_NOT_KEPT;
   }
 
   // The coordinator runs a write outside the log. The write's session is checked before its batch is decided, and the
   // reply is stored afterwards, unconditionally.
 
-  peekForNode({ session, sequence, ackedBelow }: CommandOrigin, pending: number): Reply | undefined {
-    return this.#orKept(this.#ofNodes.peek(session, sequence, ackedBelow, pending), session, sequence);
+  peekForNode({ session, sequence, ackedBelow }: SessionHeader, pending: number): Reply | undefined {
+    return this.#withKeptReply(this.#nodeSessions.peek(session, sequence, ackedBelow, pending), session, sequence);
   }
 
-  recordForNode({ origin: { session, sequence, ackedBelow }, slot, reply }: SessionReply): void {
+  recordForNode({ sessionHeader: { session, sequence, ackedBelow }, slot, reply }: SessionReply): void {
     const stored = this.keepIfLarge(session, sequence, reply);
-    this.#ofNodes.record(session, sequence, ackedBelow, slot, stored, this.#state.context.nowMs);
+    this.#nodeSessions.record(session, sequence, ackedBelow, slot, stored, this.#state.context.nowMs);
   }
 
-  admitForClient({ origin, slot }: SessionReply): Reply | undefined {
-    return this.#admit(origin, slot, true);
+  checkForClient({ sessionHeader, slot }: SessionReply): Reply | undefined {
+    return this.#check(sessionHeader, slot, true);
   }
 
   clientSessionRows(): Uint8Array[] {
-    return this.#ofClients.rows();
+    return this.#clientSessions.rows();
   }
 
   adoptClientSessions(rows: readonly Uint8Array[], range: SlotRange): void {
-    this.#ofClients.adopt(rows, range, this.#state.context.nowMs);
+    this.#clientSessions.adopt(rows, range, this.#state.context.nowMs);
   }
 
-  recordForClient({ origin, reply }: SessionReply): void {
-    const [session, sequence] = [this.#idOf(origin, true), origin.sequence];
-    if (this.#ofClients.has(session))
-      this.#ofClients.store(session, sequence, this.keepIfLarge(session, sequence, reply));
+  recordForClient({ sessionHeader, reply }: SessionReply): void {
+    const [session, sequence] = [this.#localIdOf(sessionHeader, true), sessionHeader.sequence];
+    if (this.#clientSessions.has(session))
+      this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply));
   }
 
   /** Below level 3 an entry does not say who named the session. */
-  #isOfClient({ isFromClient, session }: CommandView): boolean {
-    return isFromClient || this.#ofClients.has(session);
+  #isClientSession({ isFromClient, session }: DecodedCommand): boolean {
+    return isFromClient || this.#clientSessions.has(session);
   }
 
   save({ put, remove }: SystemRowWriter): void {
-    this.#ofNodes.writeChanges(put, remove);
-    this.#ofClients.writeChanges(put, remove);
-    this.#kept.save({ put, remove });
-    if (this.#level.current >= LEVEL_3) this.#ofClients.removeUnusedClock(remove);
+    this.#nodeSessions.writeChanges(put, remove);
+    this.#clientSessions.writeChanges(put, remove);
+    this.#keptReplies.save({ put, remove });
+    if (this.#level.current >= LEVEL_3) this.#clientSessions.removeUnusedClock(remove);
   }
 }

@@ -1,9 +1,17 @@
-import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
-import type { RowNeed } from "../../../storage/store/index.ts";
-import { bulk, CACHE_MISS, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
-import { updateTo } from "../../scripting/index.ts";
+import {
+  coverageProbe,
+  DATABASES,
+  databaseOf,
+  hashSlotOf,
+  isInRange,
+  type SlotRange,
+  withDatabaseNumber,
+} from "../../../base/index.ts";
+import type { RowToFetch } from "../../../storage/store/index.ts";
+import { ABORTED, bulk, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
+import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
-import type { CommandView } from "../entry.ts";
+import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
 import { SLOT_REPORT_CODEC, TRANSFER_STEP_CODEC, type TransferStep } from "../moves/format.ts";
@@ -51,10 +59,10 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   get isEmpty(): boolean {
     const { owned, foreign } = this.ownership.report;
-    return owned.length === 0 && foreign.length === 0 && this.#state.participant.held === undefined;
+    return owned.length === 0 && foreign.length === 0 && this.#state.participant.lockingBatch === undefined;
   }
 
-  #onImport({ args }: CommandView, lsn: number): Reply | typeof CACHE_MISS {
+  #onImport({ args }: DecodedCommand, lsn: number): Reply | typeof ABORTED {
     return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
       withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, lsn)),
     );
@@ -64,8 +72,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
    * A command belongs to the shard of its first key, even if it never touches that key. Otherwise the session of a
    * client could store the reply here while a retry runs at the slot's new owner.
    */
-  before({ opcode, slot }: CommandView): Reply | undefined {
-    const locked = this.#state.participant.held?.range;
+  before({ opcode, slot }: DecodedCommand): Reply | undefined {
+    const locked = this.#state.participant.lockingBatch?.range;
     const isElsewhere = this.ownership.excludes(slot) || (locked !== undefined && isInRange(locked, slot));
     return isElsewhere && isClientCommand(opcode) ? NEEDS_COORDINATOR : undefined;
   }
@@ -79,21 +87,21 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   // --- The destination
 
-  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply | typeof CACHE_MISS {
+  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply | typeof ABORTED {
     const { context, limits, participant } = this.#state;
     const { ownership } = this;
     // The rows must stay as they are from the vote for a handover until its end.
-    if (participant.held?.prepared?.changes.acquisition !== undefined) return NOT_IMPORTING;
+    if (participant.lockingBatch?.prepared?.changes.acquisition !== undefined) return NOT_IMPORTING;
     if (step.chunk === 0 && this.#mayBegin(step)) ownership.beginImport(step.transfer, step.range);
     const progress = compareBatchIds(step.transfer, ownership.transfer) === 0 ? ownership.import : undefined;
     if (progress === undefined || step.chunk > progress.chunks + 1 || !isWithin(progress.range, changes)) {
-      mark("move: import rejected");
+      coverageProbe("move: import rejected");
       return NOT_IMPORTING;
     }
     if (step.chunk === progress.chunks + 1) {
       context.begin(limits);
       const rows = { ...NO_CHANGES, rows: changes.rows, values: changes.values };
-      if (!applyChanges(this.#state, rows, lsn)) return CACHE_MISS;
+      if (!applyChanges(this.#state, rows, lsn)) return ABORTED;
       ownership.countChunk(progress);
       if (step.isCleanup && step.isFinal) ownership.endCleanup(progress.range);
     }
@@ -113,7 +121,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   /** Whether the shard may vote for these changes. */
   mayHandOver({ release, acquisition }: ShardChanges): boolean {
     const { ownership } = this;
-    const locked = this.#state.participant.held?.range;
+    const locked = this.#state.participant.lockingBatch?.range;
     if (release !== undefined) return locked?.from === release.range.from && locked.to === release.range.to;
     if (acquisition === undefined) return true;
     const isSameTransfer = compareBatchIds(acquisition.transfer, ownership.transfer) === 0;
@@ -131,33 +139,33 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
       this.ownership.acquire(acquisition.slots);
       context.pages.adoptCounters(acquisition);
       // The slots may have been here before, and their keys may have been deleted elsewhere since.
-      context.history?.flushed();
+      context.history?.recordUnknownDeletions();
       this.#sessions.adoptClientSessions(acquisition.sessions, range);
     } else return;
-    mark("move: slots handed over");
+    coverageProbe("move: slots handed over");
     counts.recount();
     // Blocked clients must wait at the new owner.
-    context.watch?.allWritten();
+    context.readyKeys?.allWritten();
   }
 
   // --- The source
 
   get databaseNumbers(): readonly number[] {
-    return Array.from({ length: DATABASES }, (_, database) => this.#state.databases.numberOf(database));
+    return Array.from({ length: DATABASES }, (_, database) => this.#state.databases.physicalNumberOf(database));
   }
 
   get gcItemCount(): number {
     return this.#state.context.pages.gcItemCount;
   }
 
-  handoverOf({ transfer, range, chunk }: TransferStep): Handover | RowNeed[] {
+  handoverOf({ transfer, range, chunk }: TransferStep): Handover | RowToFetch[] {
     const { context, limits, texts } = this.#state;
     context.begin(limits);
     const items = context.pages.gcItems().filter(({ slot }) => isInRange(range, slot));
-    if (context.missing.length > 0) return context.missing;
+    if (context.missingRows.length > 0) return context.missingRows;
     const numbers = this.databaseNumbers;
     const values = items.map(({ slot, valueId, pages }) => ({
-      slot: inDatabase(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot)),
+      slot: withDatabaseNumber(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot)),
       valueId,
       pages: [],
       unlinked: pages,
@@ -176,7 +184,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
         ...NO_CHANGES,
         values,
         scripts,
-        libraries: updateTo(this.#state.libraries.current),
+        libraries: libraryUpdateTo(this.#state.libraries.current),
         acquisition: { transfer, chunks: chunk, slots, sessions, ...context.pages.counters },
       },
     };

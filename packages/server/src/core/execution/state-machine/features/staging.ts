@@ -1,8 +1,8 @@
-import { ByteReader, ByteWriter, bytesEqual, handlingWorkOf, mark } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, bytesEqual, coverageProbe, handlingWorkOf } from "../../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import { type CommandPart, decodeAssembledCommand, decodeCommandPart } from "../command-parts.ts";
-import type { CommandView } from "../entry.ts";
+import type { DecodedCommand } from "../entry.ts";
 import {
   InternalRequest,
   type JobReplica,
@@ -39,7 +39,7 @@ export class StagingFeature implements ShardFeature<Operation> {
   readonly #state: ShardState;
   #staged: Staged | undefined;
   /** The command that `resolve` has replaced by the staged one, until it is done. */
-  #running: CommandView | undefined;
+  #running: DecodedCommand | undefined;
 
   constructor(state: ShardState) {
     const { keyspace } = state;
@@ -53,7 +53,7 @@ export class StagingFeature implements ShardFeature<Operation> {
       staged.bytes.set(part, Number(name.slice(PART_PREFIX.length)));
       staged.receivedBytes += part.length;
     }
-    mark("staging: parts loaded");
+    coverageProbe("staging: parts loaded");
     this.#staged = staged;
   }
 
@@ -62,7 +62,7 @@ export class StagingFeature implements ShardFeature<Operation> {
     // This handler runs only if `resolve` has found no complete command.
     runStaged: () => PART_MISSING,
     dropStaged: ({ args: [id] }) => {
-      if (this.#withId(id as Uint8Array) !== undefined) this.#drop();
+      if (this.#stagedWithId(id as Uint8Array) !== undefined) this.#drop();
       return OK;
     },
   };
@@ -71,10 +71,10 @@ export class StagingFeature implements ShardFeature<Operation> {
    * Replaces the opcode and the arguments of a `runStaged` operation by those of the staged command. The apply loop
    * calls this before the guards, so nothing else can tell that the command came in parts.
    */
-  resolve(command: CommandView): void {
-    const staged = this.#withId(command.args[0] as Uint8Array);
+  substituteStagedCommand(command: DecodedCommand): void {
+    const staged = this.#stagedWithId(command.args[0] as Uint8Array);
     if (staged === undefined || staged.receivedBytes < staged.bytes.length) return;
-    mark("staging: command assembled");
+    coverageProbe("staging: command assembled");
     this.#state.context.meter.add(handlingWorkOf(staged.bytes.length));
     const { opcode, args } = decodeAssembledCommand(staged.bytes);
     command.opcode = opcode;
@@ -92,13 +92,13 @@ export class StagingFeature implements ShardFeature<Operation> {
     this.#drop();
   }
 
-  #withId(id: Uint8Array): Staged | undefined {
+  #stagedWithId(id: Uint8Array): Staged | undefined {
     return this.#staged !== undefined && bytesEqual(this.#staged.id, id) ? this.#staged : undefined;
   }
 
   #stage({ id, totalBytes, offset, bytes }: CommandPart): Reply {
-    if (offset === 0) this.#begin(id.slice(), totalBytes);
-    const staged = this.#withId(id);
+    if (offset === 0) this.#beginStaging(id.slice(), totalBytes);
+    const staged = this.#stagedWithId(id);
     if (staged?.receivedBytes !== offset) return PART_MISSING;
     staged.bytes.set(bytes, offset);
     staged.receivedBytes += bytes.length;
@@ -106,7 +106,7 @@ export class StagingFeature implements ShardFeature<Operation> {
     return OK;
   }
 
-  #begin(id: Uint8Array, totalBytes: number): void {
+  #beginStaging(id: Uint8Array, totalBytes: number): void {
     if (this.#staged !== undefined) this.#drop();
     this.#staged = { id, bytes: new Uint8Array(totalBytes), receivedBytes: 0 };
     const out = new ByteWriter();
@@ -126,7 +126,7 @@ export class StagingFeature implements ShardFeature<Operation> {
     let inFlight: InternalRequest | undefined;
     const tick = (): void => {
       if (this.#staged === undefined || inFlight !== undefined || !replica.accepts || replica.isStaging) return;
-      mark("staging: abandoned parts dropped");
+      coverageProbe("staging: abandoned parts dropped");
       // The outcome does not matter, because the next tick looks at the state again.
       const request = new InternalRequest(DROP_STAGED, [this.#staged.id], () => {
         if (inFlight === request) inFlight = undefined;

@@ -1,5 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
-import { type CommandSpec, keysOf, lastKey, level1 } from "../../commands/index.ts";
+import { type CommandSpec, keysOf, lastKeyIndex, level1 } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import { EntryDecoder } from "../entry.ts";
 import { operationTraits } from "../internal-commands.ts";
@@ -10,7 +10,7 @@ import type { RowContext } from "../row-context.ts";
 /** Checks an entry of level 1 before its first command runs. */
 export class Level1Check {
   readonly #context: RowContext;
-  readonly #scout: EntryDecoder = new EntryDecoder();
+  readonly #lookahead: EntryDecoder = new EntryDecoder();
   /** The positions of the commands that are refused because their values are too large together. */
   readonly #refused: number[] = [];
 
@@ -24,13 +24,13 @@ export class Level1Check {
    * be completed. `where` names the entry in that error.
    */
   scanEntry(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
-    const scout = this.#scout;
+    const lookahead = this.#lookahead;
     const context = this.#context;
     this.#refused.length = 0;
     context.begin(NO_LIMITS);
-    scout.open(data, where);
-    for (let position = 0; scout.next(); position += 1) {
-      const { opcode, slot, args } = scout.command;
+    lookahead.open(data, where);
+    for (let position = 0; lookahead.next(); position += 1) {
+      const { opcode, slot, args } = lookahead.command;
       if (opcode === Opcode.expireKey) context.metadata(slot, args[0] as Uint8Array);
       else if (opcode === Opcode.level) decodeLevel(args[0], where);
       if (operationTraits(opcode) !== undefined) continue;
@@ -54,8 +54,8 @@ function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: r
   const { keys } = spec;
   if (keys.first === 0) return true;
   const values = level1.valuePositions(spec, args);
-  const lastValue = values.first === 0 ? -1 : lastKey(values, args.length);
-  for (let at = keys.first - 1, last = lastKey(keys, args.length); at <= last; at += keys.step) {
+  const lastValue = values.first === 0 ? -1 : lastKeyIndex(values, args.length);
+  for (let at = keys.first - 1, last = lastKeyIndex(keys, args.length); at <= last; at += keys.step) {
     const key = args[at] as Uint8Array;
     if (at < values.first - 1 || at > lastValue) context.metadata(slot, key);
     else context.get(slot, key);

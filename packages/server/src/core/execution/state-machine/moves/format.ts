@@ -103,13 +103,13 @@ export const TRANSFER_STEP_CODEC: Codec<TransferStep> = codec<TransferStep>(
 );
 
 /** An item of the garbage collection queue of the database with this store number. */
-export type GcItem = readonly [database: number, number: number];
+export type GcItemId = readonly [database: number, number: number];
 
 /** The source's part of the batch that changes the owner of a range. */
 export interface Release {
   readonly range: SlotRange;
   /** These items name pages of the range. The destination collects the pages instead. */
-  readonly gcItems: readonly GcItem[];
+  readonly gcItems: readonly GcItemId[];
 }
 
 /** The destination's part of that batch. */

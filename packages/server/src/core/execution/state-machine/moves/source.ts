@@ -1,4 +1,4 @@
-import type { RowNeed } from "../../../storage/store/index.ts";
+import type { RowToFetch } from "../../../storage/store/index.ts";
 import type { Handover } from "./export-format.ts";
 import type { TransferStep } from "./format.ts";
 import type { SlotOwnership } from "./ownership.ts";
@@ -18,5 +18,5 @@ export interface SlotSource {
    * Describes everything of the range other than its rows. The range must be locked. If rows are not in memory, the
    * result lists them instead.
    */
-  handoverOf(step: TransferStep): Handover | RowNeed[];
+  handoverOf(step: TransferStep): Handover | RowToFetch[];
 }

@@ -1,5 +1,5 @@
 import type { Entry } from "../../../raft/index.ts";
-import type { Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
+import type { Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import type { ReplySink, StateMachine } from "../types.ts";
 
 /** As a replica does: what the next command misses is fetched and kept until the entry is in the state. */
@@ -8,12 +8,12 @@ export function applyEntry(
   keyspace: Keyspace,
   entry: Entry,
   replies: ReplySink | undefined,
-  fetch: (rows: readonly RowNeed[]) => Pins,
+  fetch: (rows: readonly RowToFetch[]) => Pins,
 ): void {
   const pins: Pins[] = [];
   for (;;) {
     const missing = machine.apply(entry, replies);
-    keyspace.applied(machine.applied.index);
+    keyspace.setAppliedIndex(machine.applied.index);
     if (missing === undefined) break;
     pins.push(fetch(missing));
   }

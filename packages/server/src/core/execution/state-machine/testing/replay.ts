@@ -3,10 +3,10 @@ import { ByteWriter, groupId, index, replicaId } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
-import { keyspaceStart } from "../../../storage/store/layout.ts";
+import { prefixStart } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { commandByOpcode, type Reply } from "../../commands/index.ts";
-import { testEngine } from "../../scripting/testing/engine.ts";
+import { testLua } from "../../scripting/testing/engine.ts";
 import { initialSystemRows } from "../applied.ts";
 import { encodeReply } from "../reply.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
@@ -27,13 +27,13 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
   const keyspace = world.get<Keyspace>((done) =>
     store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
   );
-  const dependencies = { engine: testEngine, shardOf: () => groupId(1), onEffect: () => undefined };
+  const dependencies = { engine: testLua, shardOf: () => groupId(1), onEffect: () => undefined };
   const machine = new ShardStateMachine(world.env, keyspace, commandByOpcode, undefined, limits, dependencies);
   const ignore = (): void => undefined;
   keyspace.setOwner({
     hasRows: true,
     isOnlyCopy: false,
-    onFreeze: () => machine.freeze(),
+    onFreeze: () => machine.saveSystemRows(),
     onDurable: ignore,
     onFlushedToTables: ignore,
     onCorruption: (error) => {
@@ -49,7 +49,7 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
       const needs = missing;
       pins.push(world.get<Pins>((arrived) => keyspace.fetch(needs, arrived)));
     }
-    keyspace.applied(entry.index);
+    keyspace.setAppliedIndex(entry.index);
     for (const each of pins) each.release();
     const hash = createHash("sha256").update(out.view());
     if ((at + 1) % ROWS_EVERY === 0 || at === entries.length - 1) {
@@ -64,9 +64,9 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
 /** The keys are returned without the id of their keyspace, which each node chooses for itself. */
 function* storedRows(world: World, keyspace: Keyspace): Generator<Uint8Array> {
   for (let database = 0; database < 16; database += 1) {
-    const id = keyspace.database(database)?.id;
+    const id = keyspace.database(database)?.prefix;
     if (id === undefined) continue;
-    const all = { from: keyspaceStart(id), to: keyspaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: true };
+    const all = { from: prefixStart(id), to: prefixStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: true };
     for (const [key, value] of world.get<RangeResult>((done) => world.engine.range(all, done)).rows) {
       if (REPLICATED_CLASSES.includes(key[6] as number)) yield* [Uint8Array.of(database), key.subarray(4), value];
     }

@@ -2,8 +2,8 @@ import { expect } from "vitest";
 import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId, type Slot, slot } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
-import type { Keyspace, Pins, Stage } from "../../../storage/store/index.ts";
-import { keyClass, keyspaceStart } from "../../../storage/store/layout.ts";
+import type { IncomingSnapshot, Keyspace, Pins } from "../../../storage/store/index.ts";
+import { keyClass, prefixStart } from "../../../storage/store/layout.ts";
 import { chunksOf } from "../../../storage/store/testing/steps.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import {
@@ -23,7 +23,7 @@ import { EntryEncoder } from "../entry.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
-import type { Restarts } from "../restarts.ts";
+import type { RestartTracker } from "../restarts.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
@@ -152,7 +152,7 @@ export class Replica {
         return machine.hasRows;
       },
       isOnlyCopy: false,
-      onFreeze: () => machine.freeze(),
+      onFreeze: () => machine.saveSystemRows(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -178,7 +178,7 @@ export class Replica {
     this.world = new World();
     this.#open();
     const { world } = this;
-    const stage = world.get<Stage>((done) => world.store?.stage(this.keyspace, "snapshot", done));
+    const stage = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(this.keyspace, "snapshot", done));
     for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
     world.done((done) => stage.commit(done));
     this.#begin(stage.keyspace);
@@ -196,7 +196,7 @@ export class Replica {
       const { commandsApplied: done } = this.machine.applied;
       const sink = { reply: (n: number, reply: Reply) => this.#said(`${at} ${n}`, this.#give(reply)) };
       const missing = this.machine.apply(next, sink, () => true);
-      this.keyspace.applied(this.machine.applied.index);
+      this.keyspace.setAppliedIndex(this.machine.applied.index);
       if (missing === undefined || this.machine.applied.commandsApplied > done) release();
       if (between()) pins.length = 0;
       else if (missing !== undefined && missing.length > 0) {
@@ -233,15 +233,15 @@ export class Replica {
 
   #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
     const pins: Pins[] = [];
-    let restarts: Restarts | undefined;
+    let restarts: RestartTracker | undefined;
     for (;;) {
       const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1, undefined, restarts);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return this.#give(reply);
       }
-      const missing = this.machine.reads.missing;
-      restarts = this.machine.reads.noteRestart?.(restarts);
+      const missing = this.machine.reads.missingRows;
+      restarts = this.machine.reads.recordCacheMiss?.(restarts);
       pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(missing, done)));
     }
   }
@@ -249,8 +249,8 @@ export class Replica {
   /** Rows of this class that the engine has, of databases 0 and 1. */
   rowsOf(rowClass: number): number {
     const spaces = [0, 1].flatMap((database) => this.keyspace.database(database) ?? []);
-    return spaces.reduce((sum, { id }) => {
-      const [from, to] = [0, 1].map((more) => keyspaceStart(id + more)) as [Uint8Array, Uint8Array];
+    return spaces.reduce((sum, { prefix }) => {
+      const [from, to] = [0, 1].map((more) => prefixStart(prefix + more)) as [Uint8Array, Uint8Array];
       const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: false };
       const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(all, done));
       return sum + rows.filter(([key]) => keyClass(key) === rowClass).length;

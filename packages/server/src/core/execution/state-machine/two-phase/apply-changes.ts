@@ -2,7 +2,7 @@ import { newRow } from "../../../storage/store/index.ts";
 import type { RowChange } from "../../commands/index.ts";
 import type { ScriptTexts } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
-import { flushDatabase, swapDatabases } from "../features/databases.ts";
+import { clearDatabase, swapDatabases } from "../features/databases.ts";
 import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
 
 /**
@@ -13,19 +13,19 @@ export function applyChanges(state: CommandState, changes: ShardChanges, lsn: nu
   const { context, databases, texts } = state;
   const rows = changes.rows.map(
     ({ slot, key, row }): RowChange => ({
-      slot: databases.storedSlotOf(slot),
+      slot: databases.physicalSlotOf(slot),
       key,
       row: row && newRow(row.kind, row.expiresAtMs, lsn, row.payload),
     }),
   );
   if (!context.areCached(rows)) return false;
-  for (const database of changes.flushes) flushDatabase(state, databases.numberOf(database));
+  for (const database of changes.clearedDatabases) clearDatabase(state, databases.physicalNumberOf(database));
   for (const { slot: given, valueId, pages, unlinked } of changes.values) {
-    const slot = databases.storedSlotOf(given);
+    const slot = databases.physicalSlotOf(given);
     for (const [number, bytes] of pages) context.pages.putPage(slot, valueId, number, bytes);
     context.pages.unlink(slot, valueId, unlinked);
   }
-  context.install(rows);
+  context.applyRemoteChanges(rows);
   for (const [one, other] of changes.swaps) swapDatabases(state, one, other, lsn);
   for (const change of changes.scripts) applyScriptChange(texts, change);
   if (changes.libraries !== undefined) state.libraries.update(changes.libraries);

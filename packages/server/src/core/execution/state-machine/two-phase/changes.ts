@@ -4,7 +4,7 @@ import { newRow, type RowKind } from "../../../storage/store/index.ts";
 import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { NO_WRITER, type WriterId } from "../change-observer.ts";
-import type { CommandOrigin } from "../entry.ts";
+import type { SessionHeader } from "../entry.ts";
 import { readKeyEvents, writeKeyEvents } from "../key-event-format.ts";
 import {
   type Acquisition,
@@ -52,7 +52,7 @@ export interface ScriptChange {
 
 /** A reply that a session keeps for retries. */
 export interface SessionReply {
-  readonly origin: CommandOrigin;
+  readonly sessionHeader: SessionHeader;
   readonly slot: Slot;
   readonly reply: Reply;
 }
@@ -62,7 +62,7 @@ export interface SessionReply {
  * numbers from before the swaps. Rows get their version when they are applied.
  */
 export interface ShardChanges {
-  readonly flushes: readonly number[];
+  readonly clearedDatabases: readonly number[];
   /** These include the unlinking of the pages of replaced and deleted values. */
   readonly values: readonly ValueChange[];
   readonly rows: readonly RowChange[];
@@ -80,7 +80,14 @@ export interface ShardChanges {
   readonly events?: readonly KeyEvent[] | undefined;
 }
 
-export const NO_CHANGES: ShardChanges = { flushes: [], values: [], rows: [], swaps: [], scripts: [], replies: [] };
+export const NO_CHANGES: ShardChanges = {
+  clearedDatabases: [],
+  values: [],
+  rows: [],
+  swaps: [],
+  scripts: [],
+  replies: [],
+};
 
 const DELETED = 0;
 const REPLY_PIECE_BYTES: number = 64 * 1024;
@@ -103,9 +110,9 @@ function writeValue(out: ByteWriter, { slot, valueId, pages, unlinked }: ValueCh
   out.u32(slot);
   out.u64(valueId);
   writeList(out, pages, writePage);
-  writeList(out, unlinked, (_, { page, hasMore, hasOverflowPages }) => {
+  writeList(out, unlinked, (_, { page, mayHaveLinks, hasOverflowPages }) => {
     out.u32(page);
-    writeFlag(out, hasMore);
+    writeFlag(out, mayHaveLinks);
     writeFlag(out, hasOverflowPages);
   });
 }
@@ -114,7 +121,11 @@ const readValue = (input: ByteReader): ValueChange => ({
   slot: readSlot(input),
   valueId: input.u64(),
   pages: readList(input, readPage),
-  unlinked: readList(input, () => ({ page: input.u32(), hasMore: readFlag(input), hasOverflowPages: readFlag(input) })),
+  unlinked: readList(input, () => ({
+    page: input.u32(),
+    mayHaveLinks: readFlag(input),
+    hasOverflowPages: readFlag(input),
+  })),
 });
 
 function writeScript(out: ByteWriter, { action, sha, text }: ScriptChange): void {
@@ -129,10 +140,10 @@ const readScript = (input: ByteReader): ScriptChange => ({
   text: readOptionalBlock(input),
 });
 
-export function writeSessionReply(out: ByteWriter, { origin, slot, reply }: SessionReply): void {
-  out.u64(origin.session);
-  out.u64(origin.sequence);
-  out.u64(origin.ackedBelow);
+export function writeSessionReply(out: ByteWriter, { sessionHeader, slot, reply }: SessionReply): void {
+  out.u64(sessionHeader.session);
+  out.u64(sessionHeader.sequence);
+  out.u64(sessionHeader.ackedBelow);
   out.u32(slot);
   // The pieces of a long reply keep its elements packed.
   const isLong = replyBytes(reply) > REPLY_PIECE_BYTES;
@@ -149,7 +160,7 @@ function readPieces(input: ByteReader): Reply {
 }
 
 export const readSessionReply = (input: ByteReader): SessionReply => ({
-  origin: { session: input.u64(), sequence: input.u64(), ackedBelow: input.u64() },
+  sessionHeader: { session: input.u64(), sequence: input.u64(), ackedBelow: input.u64() },
   slot: input.u32() as Slot,
   reply: readFlag(input) ? readPieces(input) : decodeReply(input),
 });
@@ -173,7 +184,7 @@ function readWriters(input: ByteReader): WriterId[] {
 }
 
 export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
-  writeList(out, changes.flushes, (_, database) => out.u8(database));
+  writeList(out, changes.clearedDatabases, (_, database) => out.u8(database));
   writeList(out, changes.values, writeValue);
   writeList(out, changes.rows, writeRow);
   writeList(out, changes.swaps, (_, pair) => out.bytes(Uint8Array.from(pair)));
@@ -188,7 +199,7 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
 
 /** The result holds views of the input. */
 export const readChanges = (input: ByteReader): ShardChanges => ({
-  flushes: readList(input, readDatabase),
+  clearedDatabases: readList(input, readDatabase),
   values: readList(input, readValue),
   rows: readList(input, readRow),
   swaps: readList(input, () => [readDatabase(input), readDatabase(input)] as const),

@@ -1,7 +1,7 @@
-import { EMPTY_BYTES, HEAD_VALUE_BYTES_MAX, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, type Slot, SMALL_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { idOf } from "../../../storage/btree/index.ts";
 import { newRow, RowKind } from "../../../storage/store/index.ts";
-import { bulk, CACHE_MISS, type Reply, versionOf } from "../../commands/index.ts";
+import { ABORTED, bulk, type Reply, versionOf } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { FETCH_REPLY_CODEC, type Fetch, type FetchedKey, type KeyQuery } from "./fetch-format.ts";
 import type { NumberedPage } from "./wire.ts";
@@ -24,14 +24,14 @@ export class FetchRun {
     this.#state = state;
   }
 
-  run(fetch: Fetch): Reply | typeof CACHE_MISS {
+  run(fetch: Fetch): Reply | typeof ABORTED {
     const { applied, context, texts } = this.#state;
     const keys: FetchedKey[] = [];
     for (const query of fetch.keys) {
       if (this.#isFull()) break;
       keys.push(this.#fetchKey(query));
     }
-    if (context.missing.length > 0) return CACHE_MISS;
+    if (context.missingRows.length > 0) return ABORTED;
     const scripts = fetch.scripts.map(({ sha, hasText }) => {
       const text = texts.get(sha) ?? null;
       return text !== null && hasText ? EMPTY_BYTES : text;
@@ -40,32 +40,35 @@ export class FetchRun {
   }
 
   #isFull(): boolean {
-    return this.#bytes >= FETCH_REPLY_BYTES || this.#state.context.missing.length >= FETCH_MISSES_MAX;
+    return this.#bytes >= FETCH_REPLY_BYTES || this.#state.context.missingRows.length >= FETCH_MISSES_MAX;
   }
 
   /** If something is not in memory, this records the miss, and the result is meaningless. */
   #fetchKey(query: KeyQuery): FetchedKey {
     const { keyspace, databases, context } = this.#state;
     const { key } = query;
-    const slot = databases.storedSlotOf(query.slot);
-    const head = keyspace.metadata(slot, key);
-    if (head === undefined) context.missing.push({ slot, key: context.latin1(key), metadataOnly: true });
-    if (!head) return { row: query.version === 0 ? undefined : null, pages: [] };
+    const slot = databases.physicalSlotOf(query.slot);
+    const metadata = keyspace.metadata(slot, key);
+    if (metadata === undefined) context.missingRows.push({ slot, key: context.latin1(key), metadataOnly: true });
+    if (!metadata) return { row: query.version === 0 ? undefined : null, pages: [] };
 
-    const version = versionOf(context, slot, head);
+    const version = versionOf(context, slot, metadata);
     const isUnchanged = version === query.version;
     const wantsPayload =
-      query.needsValue || head.kind !== RowKind.string || head.payload.length <= HEAD_VALUE_BYTES_MAX;
+      query.needsValue || metadata.kind !== RowKind.string || metadata.payload.length <= SMALL_VALUE_BYTES_MAX;
     const sendsPayload = wantsPayload && !(isUnchanged && query.hasValue);
     const sendsPages = isUnchanged && query.pages.length > 0;
     if (!sendsPayload && !sendsPages) {
-      const lengthOnly = { length: head.payload.length };
-      return { row: isUnchanged ? undefined : newRow(head.kind, head.expiresAtMs, version, lengthOnly), pages: [] };
+      const lengthOnly = { length: metadata.payload.length };
+      return {
+        row: isUnchanged ? undefined : newRow(metadata.kind, metadata.expiresAtMs, version, lengthOnly),
+        pages: [],
+      };
     }
-    this.#bytes += head.payload.length;
+    this.#bytes += metadata.payload.length;
     const row = keyspace.get(slot, key, false);
     if (!row) {
-      context.missing.push({ slot, key: context.latin1(key) });
+      context.missingRows.push({ slot, key: context.latin1(key) });
       return { row: undefined, pages: [] };
     }
     return {

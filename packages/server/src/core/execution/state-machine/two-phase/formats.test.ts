@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { groupId, inDatabase, ShortInput, slot, utf8Bytes } from "../../../base/index.ts";
+import { groupId, ShortInput, slot, utf8Bytes, withDatabaseNumber } from "../../../base/index.ts";
 import { newRow, RowKind } from "../../../storage/store/index.ts";
 import { bulk, integer } from "../../commands/index.ts";
 import type { ShardChanges } from "./changes.ts";
@@ -11,11 +11,11 @@ import { type Codec } from "./wire.ts";
 
 const golden = fileURLToPath(new URL("golden/operations.hex", import.meta.url));
 const batch = { term: 7, counter: 2 ** 33 };
-const key = { slot: inDatabase(3, slot(16_383)), key: utf8Bytes("key") };
-const stored = { origin: { session: 8_192, sequence: 5, ackedBelow: 4 }, slot: slot(9), reply: integer(1) };
+const key = { slot: withDatabaseNumber(3, slot(16_383)), key: utf8Bytes("key") };
+const stored = { sessionHeader: { session: 8_192, sequence: 5, ackedBelow: 4 }, slot: slot(9), reply: integer(1) };
 const row = newRow(RowKind.hash, 1_700_000_000_000, 0, utf8Bytes("payload"));
 const changes: ShardChanges = {
-  flushes: [2],
+  clearedDatabases: [2],
   values: [
     {
       slot: key.slot,
@@ -24,7 +24,7 @@ const changes: ShardChanges = {
         [16, utf8Bytes("page")],
         [17, null],
       ],
-      unlinked: [{ page: 18, hasMore: true, hasOverflowPages: false }],
+      unlinked: [{ page: 18, mayHaveLinks: true, hasOverflowPages: false }],
     },
   ],
   rows: [

@@ -1,5 +1,5 @@
 import { ShortInput } from "../../../base/index.ts";
-import { type CACHE_MISS, err, type Reply } from "../../commands/index.ts";
+import { type ABORTED, err, type Reply } from "../../commands/index.ts";
 import type { Codec } from "./wire.ts";
 
 const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes run incompatible versions");
@@ -11,8 +11,8 @@ const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes
 export function withDecoded<Message>(
   codec: Codec<Message>,
   bytes: Uint8Array,
-  handle: (message: Message) => Reply | typeof CACHE_MISS,
-): Reply | typeof CACHE_MISS {
+  handle: (message: Message) => Reply | typeof ABORTED,
+): Reply | typeof ABORTED {
   const message = tryDecode(codec, bytes);
   return message === undefined ? MALFORMED : handle(message);
 }

@@ -8,7 +8,7 @@ import {
   type SlotRange,
 } from "../../../base/index.ts";
 import type { Databases } from "../databases.ts";
-import type { CommandOrigin } from "../entry.ts";
+import type { SessionHeader } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
 import type { BatchId, SlotKey } from "./wire.ts";
 
@@ -23,11 +23,11 @@ export interface LockCheck {
 
 /** The lock check of reads. It records what the running read has met. */
 export class ReadLockCheck implements LockCheck {
-  readonly #batch: HeldBatch;
+  readonly #batch: LockingBatch;
   #hasMetChange = false;
   #hasMetLock = false;
 
-  constructor(batch: HeldBatch) {
+  constructor(batch: LockingBatch) {
     this.#batch = batch;
   }
 
@@ -72,7 +72,7 @@ const RecordKind = { lock: 1, prepare: 2 } as const;
  * The batch that holds locks on a shard. A write must not touch any of its keys, even one that does not exist. A read
  * must not see the old state of a key that the batch changes, because the clients may already have their replies.
  */
-export class HeldBatch implements LockCheck {
+export class LockingBatch implements LockCheck {
   readonly id: BatchId;
   readonly reads: ReadLockCheck = new ReadLockCheck(this);
   prepared: Prepare | undefined;
@@ -124,12 +124,12 @@ export class HeldBatch implements LockCheck {
 
   /** The slot has the clients' number of its database. */
   isLocked({ slot, key }: SlotKey): boolean {
-    return this.blocksKey(this.#databases.storedSlotOf(slot), key);
+    return this.blocksKey(this.#databases.physicalSlotOf(slot), key);
   }
 
   /** Whether the batch may be going to take this number. The session's id is ignored, because a move gives it several. */
-  hasSequence({ sequence }: Pick<CommandOrigin, "sequence">): boolean {
-    return this.prepared?.changes.replies.some(({ origin }) => origin.sequence === sequence) === true;
+  hasSequence({ sequence }: Pick<SessionHeader, "sequence">): boolean {
+    return this.prepared?.changes.replies.some(({ sessionHeader }) => sessionHeader.sequence === sequence) === true;
   }
 
   /** `lock` is the decoded form of `bytes`, which this object keeps. */
@@ -149,13 +149,13 @@ export class HeldBatch implements LockCheck {
     const { reads, changes } = prepare;
     for (const key of reads) this.#add(key, "read");
     for (const key of changes.rows) this.#add(key, "changed");
-    this.#changesAll = changes.flushes.length > 0 || changes.swaps.length > 0;
+    this.#changesAll = changes.clearedDatabases.length > 0 || changes.swaps.length > 0;
     this.prepared = prepare;
     this.#records.push([RecordKind.prepare, bytes]);
   }
 
   #add({ slot: given, key }: SlotKey, lock: KeyLock): void {
-    const slot = this.#databases.storedSlotOf(given);
+    const slot = this.#databases.physicalSlotOf(given);
     this.#slots.add(slot);
     this.#keys.set(this.#nameOf(slot, key), lock);
   }

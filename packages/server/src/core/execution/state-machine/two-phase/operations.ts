@@ -12,7 +12,7 @@ import {
   latin1Bytes,
   type SlotRange,
 } from "../../../base/index.ts";
-import type { FoundKey } from "../../../storage/store/index.ts";
+import type { ScannedKey } from "../../../storage/store/index.ts";
 import type { Reply } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
@@ -83,18 +83,18 @@ export interface LockReply {
   /** The bytes of scripts that SCRIPT LOAD may still store. */
   readonly scriptBytesLeft: number;
   /** The keys of each listed database that have not expired by log time, or null if too many of them are long. */
-  readonly lists: readonly (readonly FoundKey[] | null)[];
+  readonly lists: readonly (readonly ScannedKey[] | null)[];
   readonly libraryVersion: number;
   /** All function libraries, if the lock wants them. */
   readonly libraries?: LibraryUpdate | undefined;
 }
 
-function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: FoundKey): void {
+function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: ScannedKey): void {
   writeSlotKey(out, { slot, key: latin1Bytes(key) });
   out.u64(expiresAtMs);
 }
 
-const readFoundKey = (input: ByteReader): FoundKey => ({
+const readFoundKey = (input: ByteReader): ScannedKey => ({
   slot: readSlot(input),
   key: latin1(input.block()),
   expiresAtMs: input.u64(),

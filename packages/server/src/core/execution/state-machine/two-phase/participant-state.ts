@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, concatBytes } from "../../../base/index.ts";
 import type { Keyspace } from "../../../storage/store/index.ts";
-import type { HeldBatch } from "./held-batch.ts";
+import type { LockingBatch } from "./held-batch.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, readBatchIdsToEnd, writeBatchId } from "./wire.ts";
 
 const ROW = "batch";
@@ -18,11 +18,11 @@ export class ParticipantState {
   appliedVersion = 0;
   /** The `otherCommits` of the `finish` that applied it. */
   otherCommits: readonly BatchId[] = [];
-  held: HeldBatch | undefined;
+  lockingBatch: LockingBatch | undefined;
   isDirty = false;
   #storedChunks = 0;
 
-  constructor(keyspace: Pick<Keyspace, "system">, createBatch: (id: BatchId) => HeldBatch) {
+  constructor(keyspace: Pick<Keyspace, "system">, createBatch: (id: BatchId) => LockingBatch) {
     const row = keyspace.system(ROW);
     if (row === undefined) return;
     const input = new ByteReader(row);
@@ -34,14 +34,14 @@ export class ParticipantState {
     this.otherCommits = readBatchIdsToEnd(input);
     if (compareBatchIds(heldId, NO_BATCH) === 0) return;
     const chunks = Array.from({ length: this.#storedChunks }, (_, at) => keyspace.system(chunkRow(at)) as Uint8Array);
-    this.held = createBatch(heldId);
-    this.held.load(concatBytes(chunks));
+    this.lockingBatch = createBatch(heldId);
+    this.lockingBatch.load(concatBytes(chunks));
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
     if (!this.isDirty) return;
     this.isDirty = false;
-    const encoded = this.held?.encode();
+    const encoded = this.lockingBatch?.encode();
     const chunks = Math.ceil((encoded?.length ?? 0) / CHUNK_BYTES);
     for (let at = 0; encoded !== undefined && at < chunks; at += 1) {
       put(chunkRow(at), encoded.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES));
@@ -52,7 +52,7 @@ export class ParticipantState {
     writeBatchId(out, this.finished);
     writeBatchId(out, this.applied);
     out.u64(this.appliedVersion);
-    writeBatchId(out, this.held?.id ?? NO_BATCH);
+    writeBatchId(out, this.lockingBatch?.id ?? NO_BATCH);
     out.u32(chunks);
     for (const batch of this.otherCommits) writeBatchId(out, batch);
     put(ROW, out.copy());

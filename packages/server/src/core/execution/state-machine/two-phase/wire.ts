@@ -5,7 +5,7 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  isInAnySlots,
+  hasMultiSlotFlag,
   ShortInput,
   type Slot,
   slot as toSlot,
@@ -44,7 +44,7 @@ export function writeSlotKey(out: ByteWriter, { slot, key }: SlotKey): void {
 
 export function readSlot(input: ByteReader): Slot {
   const slot = input.u32() as Slot;
-  if (databaseOf(slot) >= DATABASES || isInAnySlots(slot)) throw new ShortInput(`${slot} is not a slot.`);
+  if (databaseOf(slot) >= DATABASES || hasMultiSlotFlag(slot)) throw new ShortInput(`${slot} is not a slot.`);
   return toSlot(slot);
 }
 

@@ -20,17 +20,17 @@ import {
   validateCommand,
 } from "../../../execution/commands/index.ts";
 import { shown } from "../../../execution/commands/testing/rows.ts";
-import { testEngine } from "../../../execution/scripting/testing/engine.ts";
+import { testLua } from "../../../execution/scripting/testing/engine.ts";
 import {
   COMMAND_LIMITS,
-  type CommandOrigin,
   EXPORT_ROWS,
   FETCH,
   Opcode,
+  type SessionHeader,
   SLOT_STATS,
 } from "../../../execution/state-machine/index.ts";
 import { type ClusterMap, editMap, layoutOf, type MapEdit, type SlotAssignment } from "../../cluster/index.ts";
-import { MOVE_LIMITS, type MoveLimits, type Request, type Rerouted } from "../../replica/index.ts";
+import { MOVE_LIMITS, type MoveLimits, type PendingRequest, type Request } from "../../replica/index.ts";
 import { Coordinator } from "../coordinator.ts";
 import type { CoordinatorDependencies } from "../types.ts";
 import { TestShard } from "./shard.ts";
@@ -91,7 +91,7 @@ export class TestCluster {
     recordsMisses: false,
     send: () => undefined,
   };
-  readonly #rerouted: Rerouted[] = [];
+  readonly #rerouted: PendingRequest[] = [];
   readonly #replica: { term: number };
   #random = 0;
 
@@ -133,10 +133,10 @@ export class TestCluster {
       replicas: new Map([[own.group, replica]]),
       requests: () => ({
         route: send,
-        reroute: (_: GroupId, items: Rerouted[]) => this.#rerouted.unshift(...items),
+        reroute: (_: GroupId, items: PendingRequest[]) => this.#rerouted.unshift(...items),
         retry: () => undefined,
       }),
-      scripts: () => ({ engine: testEngine, onEffect: () => undefined, events: this.events }),
+      scripts: () => ({ engine: testLua, onEffect: () => undefined, events: this.events }),
       proposeEdit: (edit: MapEdit, complete: () => void) => {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();
@@ -147,7 +147,7 @@ export class TestCluster {
       moveLimits: this.moveLimits,
       warnings: { log: () => undefined },
     } as unknown as CoordinatorDependencies);
-    this.settle();
+    this.runUntilIdle();
   }
 
   /** The owner according to the map. */
@@ -170,12 +170,12 @@ export class TestCluster {
       if (ticks > 100) throw new Error("the slots do not arrive");
       this.clock.nowMs += 100;
       this.coordinator.tick();
-      this.settle();
+      this.runUntilIdle();
     }
   }
 
-  submit(parsed: Parsed, complete: (reply: Reply) => void, origin?: CommandOrigin): void {
-    const request = { ...parsed, origin, redirect: false, stale: false, complete };
+  submit(parsed: Parsed, complete: (reply: Reply) => void, sessionHeader?: SessionHeader): void {
+    const request = { ...parsed, sessionHeader, redirect: false, stale: false, complete };
     this.#rerouted.push({ request, args: parsed.args, arrivedMs: this.clock.nowMs });
   }
 
@@ -203,7 +203,7 @@ export class TestCluster {
   }
 
   /** Runs until no message is in flight, or until the next one is one of `before`. */
-  settle(before?: CommandSpec): void {
+  runUntilIdle(before?: CommandSpec): void {
     for (let idle = 0; idle < 3; ) {
       this.work();
       idle = this.messages.length === 0 ? idle + 1 : 0;
@@ -224,23 +224,23 @@ export class TestCluster {
   }
 
   /** Runs a job on the coordinator. */
-  run(job: Job | string, origin?: CommandOrigin): string {
+  run(job: Job | string, sessionHeader?: SessionHeader): string {
     let reply = "no reply";
     this.submit(
       parse(typeof job === "string" ? job.split(" ") : job) as Parsed,
       (given) => (reply = shown(given)),
-      origin,
+      sessionHeader,
     );
-    this.settle();
+    this.runUntilIdle();
     return reply;
   }
 
   /** Runs a command on the shard of its first key. */
-  direct(job: readonly string[] | string, origin?: CommandOrigin): string {
+  direct(job: readonly string[] | string, sessionHeader?: SessionHeader): string {
     const { spec, slot: at, args } = parse(typeof job === "string" ? job.split(" ") : job) as Parsed;
     const shard = this.shardOf(at);
     const reply = spec.flags.includes("write")
-      ? shard.apply(spec.opcode, at, args, origin)
+      ? shard.apply(spec.opcode, at, args, sessionHeader)
       : shard.read(spec, at, args);
     return reply === undefined ? "waits" : shown(reply);
   }

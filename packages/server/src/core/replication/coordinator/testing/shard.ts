@@ -1,20 +1,20 @@
 import { type GroupId, index, LEVEL_NEWEST, replicaId, type Slot, slot, term } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { type CommandSpec, commandByOpcode, type Reply, type ShardOf } from "../../../execution/commands/index.ts";
-import { testEngine } from "../../../execution/scripting/testing/engine.ts";
+import { testLua } from "../../../execution/scripting/testing/engine.ts";
 import {
-  type CommandOrigin,
   decodeLastSlot,
   EntryEncoder,
   encodeLevel,
   initialSystemRows,
   Opcode,
+  type SessionHeader,
   ShardStateMachine,
   TRANSFER_STEP_CODEC,
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
-import type { FoundKey, Keyspace, Pins } from "../../../storage/store/index.ts";
-import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout.ts";
+import type { Keyspace, Pins, ScannedKey } from "../../../storage/store/index.ts";
+import { keyClass, prefixStart, RowClass } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { readAllKeys } from "../../replica/all-keys.ts";
 import { MOVE_LIMITS, type MoveLimits, SlotLoad } from "../../replica/index.ts";
@@ -61,7 +61,7 @@ export class TestShard {
     const keyspace =
       store.keyspaces[0] ??
       this.world.get<Keyspace>((done) => store.createKeyspace(this.group, replicaId(1), system, done));
-    const scripts = { engine: testEngine, shardOf: this.#shardOf, onEffect: () => undefined };
+    const scripts = { engine: testLua, shardOf: this.#shardOf, onEffect: () => undefined };
     const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
     this.#keyspace = keyspace;
     this.machine = machine;
@@ -71,7 +71,7 @@ export class TestShard {
         return machine.hasRows;
       },
       isOnlyCopy: false,
-      onFreeze: () => machine.freeze(),
+      onFreeze: () => machine.saveSystemRows(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -116,15 +116,21 @@ export class TestShard {
   /** The number of B+tree pages in database 0 of the engine. */
   storedPages(): number {
     this.restart();
-    const { id } = this.#keyspace;
-    const range = { from: keyspaceStart(id), to: keyspaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: false };
+    const { prefix } = this.#keyspace;
+    const range = {
+      from: prefixStart(prefix),
+      to: prefixStart(prefix + 1),
+      rowsMax: 1e9,
+      bytesMax: 1e12,
+      values: false,
+    };
     const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(range, done));
     return rows.filter(([key]) => keyClass(key) === RowClass.page).length;
   }
 
-  apply(opcode: number, at: Slot, args: readonly Uint8Array[], origin?: CommandOrigin, writer?: string): Reply {
+  apply(opcode: number, at: Slot, args: readonly Uint8Array[], sessionHeader?: SessionHeader, writer?: string): Reply {
     const encoder = new EntryEncoder();
-    encoder.add(opcode, at, origin, args);
+    encoder.add(opcode, at, sessionHeader, args);
     const { machine } = this;
     const data = encoder.finish(this.#clock.nowMs);
     const entry = { index: index(machine.applied.index + 1), term: term(this.term), kind: EntryKind.normal, data };
@@ -132,9 +138,9 @@ export class TestShard {
     const pins: Pins[] = [];
     for (;;) {
       const missing = machine.apply(entry, { reply: (_, given) => (reply = given), writerAt: () => writer });
-      this.#keyspace.applied(machine.applied.index);
+      this.#keyspace.setAppliedIndex(machine.applied.index);
       if (missing === undefined) break;
-      if (machine.keysNeeded !== undefined) this.#listKeys(machine.keysNeeded);
+      if (machine.missingKeyList !== undefined) this.#listKeys(machine.missingKeyList);
       else pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missing, done)));
     }
     for (const each of pins) each.release();
@@ -144,8 +150,8 @@ export class TestShard {
   #listKeys(number: number): void {
     const { store } = this.world;
     const options = { database: number, withExpiries: true, isOver: () => false };
-    const keys = this.world.get<readonly FoundKey[]>((done) => readAllKeys(store!, this.#keyspace, options, done));
-    this.machine.takeKeys(number, keys);
+    const keys = this.world.get<readonly ScannedKey[]>((done) => readAllKeys(store!, this.#keyspace, options, done));
+    this.machine.provideKeyList(number, keys);
   }
 
   exportRows(args: readonly Uint8Array[]): Reply {
@@ -168,12 +174,12 @@ export class TestShard {
         undefined,
         true,
       );
-      if (typeof reply !== "symbol" || reads.locked) {
+      if (typeof reply !== "symbol" || reads.isBlockedByLock) {
         for (const each of pins) each.release();
         return typeof reply === "symbol" ? undefined : reply;
       }
-      const { missing } = reads;
-      pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missing, done)));
+      const { missingRows } = reads;
+      pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missingRows, done)));
     }
   }
 }

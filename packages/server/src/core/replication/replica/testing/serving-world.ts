@@ -14,22 +14,29 @@ import type { Env } from "../../../env/index.ts";
 import { AdmissionControl, WorkMeter } from "../../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
 import {
-  decodeKeyPageReply,
+  decodeKeyScanReply,
   EntryEncoder,
-  encodeKeyPageRequest,
+  encodeKeyScanRequest,
   encodeLevel,
   initialSystemRows,
-  KEY_PAGE,
+  KEY_SCAN,
   KeyspaceStatistics,
   Opcode,
   ShardStateMachine,
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
-import { type KeyPage, type Keyspace, NO_ROW, type Pins, type Row, type RowKey } from "../../../storage/store/index.ts";
-import type { PinnedSnapshots } from "../pinned-snapshots.ts";
+import {
+  type Keyspace,
+  NO_ROW,
+  type Pins,
+  type Row,
+  type RowKey,
+  type ScannedKeys,
+} from "../../../storage/store/index.ts";
+import type { ClusterSnapshotPins } from "../pinned-snapshots.ts";
 import { ReadServer } from "../read-server.ts";
 import { SlotLoad } from "../slot-load.ts";
-import type { NodeServices, Request, Rerouted } from "../types.ts";
+import type { NodeServices, PendingRequest, Request } from "../types.ts";
 
 const SLOT = slot(7);
 const shown = (reply: Reply): string => {
@@ -45,7 +52,7 @@ const spec = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as 
 /** A leader's state, a clock beside its log time, and what the leader puts in the log. */
 export class ServingWorld {
   /** These tests read no pinned snapshot. */
-  declare readonly pinnedSnapshots: PinnedSnapshots;
+  declare readonly pinnedSnapshots: ClusterSnapshotPins;
   clockMs = 1_000;
   /** How far the clock goes between two looks at it. */
   clockStepMs = 0;
@@ -122,13 +129,13 @@ export class ServingWorld {
         },
       },
       store: {
-        keys: (_: Keyspace, __: unknown, done: (page: KeyPage) => void) => {
+        scanKeys: (_: Keyspace, __: unknown, done: (page: ScannedKeys) => void) => {
           const keys = [...this.#rows].map(([key, { expiresAtMs }]) => ({ slot: SLOT, key, expiresAtMs }));
           done({ keys, complete: true, upTo: { slot: SLOT, key: undefined } });
         },
       },
       admission: this.admission,
-      reroute: (_: unknown, items: readonly Rerouted[]) =>
+      reroute: (_: unknown, items: readonly PendingRequest[]) =>
         this.rerouted.push(...items.map(({ args }) => latin1(args[0] as Uint8Array))),
     };
     this.serving = new ReadServer(dependencies as unknown as NodeServices, this, this);
@@ -174,7 +181,7 @@ export class ServingWorld {
     this.serving.serve([this.read(key, stale)], stale);
   }
 
-  read(key: string, stale = false, command = "get", rest: Partial<Request> = {}): Rerouted {
+  read(key: string, stale = false, command = "get", rest: Partial<Request> = {}): PendingRequest {
     const args = [latin1Bytes(key)];
     let late = "";
     const complete = (reply: Reply): void => {
@@ -188,11 +195,11 @@ export class ServingWorld {
 
   /** A page of all keys, of which only the number is noted. */
   page(stale = false): void {
-    const args = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
+    const args = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
     const complete = (reply: Reply): void => {
-      this.answered.push(`page=${decodeKeyPageReply(reply)?.keys.length}`);
+      this.answered.push(`page=${decodeKeyScanReply(reply)?.keys.length}`);
     };
-    const request = { spec: KEY_PAGE, args, slot: slot(0), redirect: false, stale, complete };
+    const request = { spec: KEY_SCAN, args, slot: slot(0), redirect: false, stale, complete };
     this.serving.serve([{ request, args, arrivedMs: 0 }], stale);
   }
 

@@ -3,13 +3,13 @@ import { groupId, index, latin1Bytes, type ReplicaId, replicaId, slot, utf8Bytes
 import { WorkMeter } from "../../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
 import {
-  decodeKeyPageReply,
+  decodeKeyScanReply,
   EntryEncoder,
-  encodeKeyPageRequest,
+  encodeKeyScanRequest,
   initialSystemRows,
-  KEY_PAGE,
-  type KeyPageReply,
-  type KeyPageRequest,
+  KEY_SCAN,
+  type KeyScanReply,
+  type KeyScanRequest,
   Opcode,
   ShardStateMachine,
 } from "../../../execution/state-machine/index.ts";
@@ -18,7 +18,7 @@ import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { KeyReads } from "../key-reads.ts";
-import type { PinnedSnapshots } from "../pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "../pinned-snapshots.ts";
 import type { NodeServices, Request } from "../types.ts";
 
 const GROUP = groupId(1);
@@ -52,7 +52,7 @@ export class ShardLog {
 /** One replica's state on a store that can crash, without Raft: its entries come from a `ShardLog`. */
 export class ShardReplica {
   /** These tests read no pinned snapshot. */
-  declare readonly pinnedSnapshots: PinnedSnapshots;
+  declare readonly pinnedSnapshots: ClusterSnapshotPins;
   world: World;
   stateMachine: ShardStateMachine;
   keyspace: Keyspace;
@@ -73,7 +73,7 @@ export class ShardReplica {
     this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
-      onFreeze: () => this.stateMachine.freeze(),
+      onFreeze: () => this.stateMachine.saveSystemRows(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -116,9 +116,9 @@ export class ShardReplica {
     );
   }
 
-  page(at: number, request: Partial<KeyPageRequest> = {}): KeyPageReply & { readonly texts: string[] } {
-    const whole: KeyPageRequest = { cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined, ...request };
-    const page = decodeKeyPageReply(this.read(KEY_PAGE, at, encodeKeyPageRequest(whole)).reply);
+  page(at: number, request: Partial<KeyScanRequest> = {}): KeyScanReply & { readonly texts: string[] } {
+    const whole: KeyScanRequest = { cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined, ...request };
+    const page = decodeKeyScanReply(this.read(KEY_SCAN, at, encodeKeyScanRequest(whole)).reply);
     if (page === undefined) throw new Error("no page of keys");
     return { ...page, texts: page.keys.map((key) => Buffer.from(key).toString("latin1")) };
   }

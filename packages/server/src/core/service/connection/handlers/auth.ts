@@ -60,7 +60,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     }
   }
   // While the ACL users are loading, a client may already negotiate the protocol, as it may while Redis is loading.
-  if (user === undefined && !shared.access.mayBeOpen) return HELLO_UNAUTHENTICATED;
+  if (user === undefined && !shared.access.isAnonymousAccessUnknown) return HELLO_UNAUTHENTICATED;
   // The connection changes only after all arguments have been validated.
   client.user = user;
   client.resp = version;
@@ -84,7 +84,8 @@ function auth(args: readonly Uint8Array[], client: Client, shared: SharedState):
   const { access } = shared;
   const [first, second] = args as [Uint8Array, Uint8Array | undefined];
   // A client that uses the one-argument form expects the default user to have a password.
-  if (second === undefined && access.current && access.users.get(DEFAULT_USER)?.nopass === true) return NO_PASSWORD;
+  if (second === undefined && access.areUsersLoaded && access.users.get(DEFAULT_USER)?.nopass === true)
+    return NO_PASSWORD;
   const name = second === undefined ? latin1Bytes(DEFAULT_USER) : first;
   const result = authenticate(client, shared, name, second ?? first);
   if (isRefusal(result)) return result;

@@ -179,7 +179,7 @@ test("overlapping pauses use the stricter mode and the later deadline; shutdown 
   client.send("PING");
   after(2_000);
   expect(client.take()).toEqual([]);
-  client.connection.beginDrain();
+  client.connection.beginShutdown();
   node.pass();
   expect(client.take()).toEqual(["PONG"]);
 });
@@ -211,7 +211,7 @@ test("CLIENT UNBLOCK unblocks a client without losing an element that was alread
   expect(answered()).toEqual([[]]);
   expect(unblock()).toBe(0);
   // The reply may be large, and the client may stay idle from now on.
-  expect([...connections.all].map(({ deferredReply }) => deferredReply)).toEqual([undefined, undefined]);
+  expect([...connections.all].map(({ asyncReply }) => asyncReply)).toEqual([undefined, undefined]);
 });
 
 test("CLIENT UNBLOCK ends WAIT like a timeout", () => {

@@ -36,12 +36,12 @@ const CONNECTION_BYTES = 4_096;
  * Redis' client flags: O for MONITOR, P for subscriptions, x for MULTI, b for blocked, t for tracking, R for a
  * broken redirect, B for BCAST, r for READONLY, and N for none.
  */
-function flagsOf({ load, subscriber, monitors, isReadOnly, blockedBy, tracker }: Client): string {
+function flagsOf({ usage, subscriber, isMonitor, isReadOnly, blockedBy, tracker }: Client): string {
   const listens = (subscriber?.total ?? 0) > 0;
   const letters = {
-    O: monitors,
+    O: isMonitor,
     P: listens,
-    x: load.queued >= 0,
+    x: usage.queued >= 0,
     b: blockedBy !== undefined,
     t: tracker !== undefined,
     R: tracker?.isRedirectBroken === true,
@@ -54,16 +54,16 @@ function flagsOf({ load, subscriber, monitors, isReadOnly, blockedBy, tracker }:
 
 /** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
 function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
-  const { load } = client;
+  const { usage } = client;
   const { pendingBytes } = client.socket;
   const seconds = (ms: number): number => Math.max(0, Math.floor(ms / 1000));
   const memory =
     CONNECTION_BYTES +
-    load.bufferedBytes +
-    load.spareBytes +
-    load.transactionBytes +
-    load.outputCapacityBytes +
-    load.waitingBytes +
+    usage.bufferedBytes +
+    usage.spareBytes +
+    usage.transactionBytes +
+    usage.outputCapacityBytes +
+    usage.waitingBytes +
     pendingBytes;
   const fields: readonly (readonly [string, string | number])[] = [
     ["id", client.id],
@@ -78,15 +78,15 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     ["sub", client.subscriber?.names.channel.size ?? 0],
     ["psub", client.subscriber?.names.pattern.size ?? 0],
     ["ssub", client.subscriber?.names.shardChannel.size ?? 0],
-    ["multi", load.queued],
-    ["watch", load.watched],
-    ["qbuf", load.bufferedBytes],
-    ["qbuf-free", load.spareBytes],
-    ["multi-mem", load.transactionBytes],
-    ["rbs", load.outputCapacityBytes],
-    ["obl", load.outputBytes],
-    ["oll", load.pendingReplies],
-    ["omem", pendingBytes + load.waitingBytes],
+    ["multi", usage.queued],
+    ["watch", usage.watched],
+    ["qbuf", usage.bufferedBytes],
+    ["qbuf-free", usage.spareBytes],
+    ["multi-mem", usage.transactionBytes],
+    ["rbs", usage.outputCapacityBytes],
+    ["obl", usage.outputBytes],
+    ["oll", usage.pendingReplies],
+    ["omem", pendingBytes + usage.waitingBytes],
     ["tot-mem", memory],
     ["events", "r"],
     ["cmd", client.lastCommand?.name ?? "NULL"],
@@ -144,7 +144,7 @@ function kill(args: readonly Uint8Array[], client: Client, shared: SharedState):
   if (old && chosen.length === 0) return err("No such client");
   for (const each of chosen) {
     // A client that kills itself gets the reply first.
-    if (each === client) each.finish();
+    if (each === client) each.closeAfterReplies();
     else each.kill();
   }
   return old ? OK : integer(chosen.length);
@@ -164,14 +164,14 @@ function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState
 function reply([mode]: readonly Uint8Array[], { replies }: Client): Reply {
   switch (word(mode as Uint8Array)) {
     case "on":
-      replies.silence(0);
+      replies.suppressReplies(0);
       return OK;
     case "off":
-      replies.silence(Number.POSITIVE_INFINITY);
+      replies.suppressReplies(Number.POSITIVE_INFINITY);
       return OK;
     case "skip":
       // Skip the reply to this command and to the next.
-      if (!replies.isSilent) replies.silence(2);
+      if (!replies.isReplyOff) replies.suppressReplies(2);
       return OK;
     default:
       return SYNTAX_ERROR;

@@ -19,7 +19,7 @@ function select([arg]: readonly Uint8Array[], client: Client): Reply {
 }
 
 function reset(client: Client, { access, pubsub, monitors, tracking }: SharedState): Reply {
-  client.user = access.initial;
+  client.user = access.anonymousUser;
   client.resp = 2;
   client.name = "";
   client.isReadOnly = false;
@@ -28,12 +28,12 @@ function reset(client: Client, { access, pubsub, monitors, tracking }: SharedSta
   client.redirect = client.isOnClusterPort;
   client.selectFailed = false;
   client.database = 0;
-  client.replies.silence(0);
+  client.replies.suppressReplies(0);
   client.transaction?.end();
-  if (client.subscriber !== undefined) pubsub.end(client.subscriber);
+  if (client.subscriber !== undefined) pubsub.unsubscribeAll(client.subscriber);
   tracking.disable(client);
   monitors.remove(client);
-  client.monitors = false;
+  client.isMonitor = false;
   return RESET;
 }
 
@@ -41,7 +41,7 @@ export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> =>
   asking: () => OK,
   echo: ([text]) => ({ type: "bulk", bytes: text as Uint8Array }),
   monitor(_, client) {
-    client.monitors = true;
+    client.isMonitor = true;
     shared.monitors.add(client);
     return OK;
   },
@@ -53,7 +53,7 @@ export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> =>
     return args[0] === undefined ? PONG : { type: "bulk", bytes: args[0] };
   },
   quit(_, client) {
-    client.finish();
+    client.closeAfterReplies();
     return OK;
   },
   readonly(_, client) {

@@ -12,7 +12,7 @@ import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts
 import { pubsubHandlers } from "../../pubsub/index.ts";
 import { trackingHandlers } from "../../tracking/index.ts";
 import { subcommandOrArityError } from "../refusals/index.ts";
-import { DeferredReply } from "../requests/index.ts";
+import { PendingLocalCommand } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { authHandlers } from "./auth.ts";
 import { clientHandlers } from "./client.ts";
@@ -46,7 +46,7 @@ export class LocalCommands {
   }
 
   /** Executes a local command. */
-  execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
+  execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
     const name = args[0];
     const inside = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
     const named = inside ?? spec;
@@ -56,7 +56,7 @@ export class LocalCommands {
   }
 
   /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
-  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
+  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
     const { timer } = this.#shared;
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
@@ -67,7 +67,7 @@ export class LocalCommands {
       timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
       return result;
     }
-    if (result.reply === undefined) return new DeferredReply(result, command, fromUs ?? timer.nowUs());
+    if (result.reply === undefined) return new PendingLocalCommand(result, command, fromUs ?? timer.nowUs());
     timer.countLocal(spec, result.reply);
     return result.reply;
   }

@@ -155,9 +155,9 @@ export function migrate(given: readonly Uint8Array[], client: Client, shared: Sh
   if (transfers === undefined) return err("this node cannot connect to other servers");
   const connect = (): RemoteServer => transfers.connect(options.host, options.port, options.timeoutMs);
   const migration = new Migration(options, node, client, connect);
-  const later = new AsyncReply(() => {
+  const asyncReply = new AsyncReply(() => {
     migration.isAbandoned = true;
   });
-  drive(migration.run((reply) => later.complete(reply)));
-  return later;
+  drive(migration.run((reply) => asyncReply.complete(reply)));
+  return asyncReply;
 }

@@ -59,14 +59,14 @@ export function syncHandlers({ serverInfo, settings }: SharedState): NodeHandler
       },
       done(failure) {
         isSending = false;
-        if (!hasBegun) return later.complete(err(`the export failed: ${failure}`));
+        if (!hasBegun) return asyncReply.complete(err(`the export failed: ${failure}`));
         // The protocol has no way to report an error now. A file without the marker is incomplete.
         if (failure === undefined) socket.write(marker);
         socket.close();
       },
     });
-    const later = new AsyncReply(cancel);
-    return later;
+    const asyncReply = new AsyncReply(cancel);
+    return asyncReply;
   }
 
   return { replconf, sync: (_, client) => sync(client) };

@@ -40,19 +40,19 @@ function waitFor(
   replyOf: (...known: Parameters<WaitDone>) => Reply,
 ): Reply | AsyncReply {
   // A shard that has been removed would never answer. Its keys have moved long before.
-  const written = order.written.filter((group) => !isShardRemoved(node.map, group));
+  const written = order.writtenShards.filter((group) => !isShardRemoved(node.map, group));
   if (written.length === 0) return replyOf(reachableReplicas(node), true);
   let started: ReplicaWait | undefined;
   const end = (): void => {
     if (started !== undefined) waits.end(started);
   };
-  const later = new AsyncReply(end, (reply) => {
+  const asyncReply = new AsyncReply(end, (reply) => {
     if (reply === undefined) started?.completeIfDue(Number.POSITIVE_INFINITY);
-    else later.complete(reply);
+    else asyncReply.complete(reply);
     end();
   });
-  started = waits.begin(written, wanted, forMs, (...known) => later.complete(replyOf(...known)));
-  return later;
+  started = waits.begin(written, wanted, forMs, (...known) => asyncReply.complete(replyOf(...known)));
+  return asyncReply;
 }
 
 export function wait(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {

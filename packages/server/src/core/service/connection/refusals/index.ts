@@ -12,11 +12,11 @@ export { concernsKeys, NO_DATABASE_SELECTED, parseDatabase } from "./database.ts
 export {
   allowsSubscriptions,
   authenticate,
+  checkPermission,
   discardedBecauseOf,
   LOADING,
   MULTI_WHILE_LOADING,
   RULES_CHANGED,
-  refusalOf,
-  requestRefusalOf,
+  recheckPermission,
 } from "./permission.ts";
 export { subcommandOrArityError, unknownCommandError } from "./unknown.ts";

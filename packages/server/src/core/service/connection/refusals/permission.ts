@@ -22,7 +22,7 @@ const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the
 export const MULTI_WHILE_LOADING: ErrorReply = discardedBecauseOf(
   errorReply("LOADING", "the node had not loaded the ACL users when MULTI arrived. Try again"),
 );
-const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
+const TRANSACTION_DELIMITERS: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
 
 const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Array[]): boolean =>
   spec?.name === "cluster" && first !== undefined && findSubcommand(spec, first)?.name === "cluster|recover";
@@ -32,10 +32,10 @@ const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Ar
  * joined and has no cluster map yet does not know them.
  */
 const userForRecovery = (client: Client, { access, node }: SharedState): User | undefined =>
-  client.needsPassword || node.map.nodes.size === 0 ? undefined : access.lastInitial;
+  client.needsPassword || node.map.nodes.size === 0 ? undefined : access.lastKnownAnonymousUser;
 
 /** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
-export function refusalOf(
+export function checkPermission(
   client: Client,
   shared: SharedState,
   spec: CommandSpec | undefined,
@@ -44,9 +44,9 @@ export function refusalOf(
   const user = client.user ?? (isRecoveryStep(spec, args) ? userForRecovery(client, shared) : undefined);
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
-    if (!shared.access.mayBeOpen) return NOT_AUTHENTICATED;
+    if (!shared.access.isAnonymousAccessUnknown) return NOT_AUTHENTICATED;
     // If MULTI were rejected and the users then finished loading, the transaction's commands would run one by one.
-    if (spec !== undefined && FRAMES_TRANSACTION.has(spec.name)) return undefined;
+    if (spec !== undefined && TRANSACTION_DELIMITERS.has(spec.name)) return undefined;
     client.transaction?.abort();
     return LOADING;
   }
@@ -62,18 +62,18 @@ export function refusalOf(
 }
 
 /** Returns an error if the client may no longer run a request that was built earlier. */
-export function requestRefusalOf(
+export function recheckPermission(
   request: InFlightRequest,
   client: Client,
   shared: SharedState,
 ): ErrorReply | undefined {
   // A transaction's commands were checked when they were queued, against rules that may have changed since.
-  const { checkedFor } = request;
-  if (checkedFor !== undefined) {
-    if (checkedFor === client.user) return undefined;
+  const { checkedForUser } = request;
+  if (checkedForUser !== undefined) {
+    if (checkedForUser === client.user) return undefined;
     return request.spec.commandsIn === undefined ? SCRIPT_RULES_CHANGED : RULES_CHANGED;
   }
-  return refusalOf(client, shared, request.sent, request.args);
+  return checkPermission(client, shared, request.clientSpec, request.args);
 }
 
 /** Whether the user's rules still allow all of the subscriptions. If not, the connection is closed, as in Redis. */
@@ -100,9 +100,9 @@ export function authenticate(
   const user = shared.access.authenticate(name, password);
   if (user !== undefined && !(client.needsPassword && user.nopass)) return user;
   client.authFailures += 1;
-  if (client.authFailures >= AUTH_FAILURES_MAX) client.finish();
+  if (client.authFailures >= AUTH_FAILURES_MAX) client.closeAfterReplies();
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
-  if (!shared.access.current) return LOADING;
+  if (!shared.access.areUsersLoaded) return LOADING;
   const userName = latin1(name.subarray(0, NAME_SHOWN_BYTES_MAX));
   logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
   const address = client.socket.remoteAddress.replace(/:\d+$/, "");

@@ -1,17 +1,17 @@
 import type { AsyncReply } from "../../../execution/commands/index.ts";
 import type { TimedCommand } from "../../statistics/index.ts";
-import { ReplyEntry } from "./in-flight-request.ts";
+import { QueuedReply } from "./in-flight-request.ts";
 
 /** The reply queue entry of a local command whose reply is deferred. */
-export class DeferredReply extends ReplyEntry {
-  readonly later: AsyncReply;
+export class PendingLocalCommand extends QueuedReply {
+  readonly asyncReply: AsyncReply;
   readonly command: TimedCommand;
   /** The start time, on the clock of `CommandTimer`. */
   readonly fromUs: number;
 
-  constructor(later: AsyncReply, command: TimedCommand, fromUs: number) {
+  constructor(asyncReply: AsyncReply, command: TimedCommand, fromUs: number) {
     super(undefined);
-    this.later = later;
+    this.asyncReply = asyncReply;
     this.command = command;
     this.fromUs = fromUs;
   }

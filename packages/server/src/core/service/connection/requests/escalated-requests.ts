@@ -1,7 +1,7 @@
-import { type GroupId, mark } from "../../../base/index.ts";
+import { coverageProbe, type GroupId } from "../../../base/index.ts";
 import { errorReply, NIL } from "../../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../../execution/state-machine/index.ts";
-import { InFlightRequest, type ReplyEntry } from "./in-flight-request.ts";
+import { InFlightRequest, type QueuedReply } from "./in-flight-request.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ShardOrder } from "./shard-order.ts";
 
@@ -27,7 +27,7 @@ export class EscalatedRequests {
   readonly #order: ShardOrder;
   #isClosed = false;
   /** The first entry of the reply queue at the time when the client disconnected. */
-  #abandoned: ReplyEntry | undefined;
+  #firstAtDisconnect: QueuedReply | undefined;
 
   constructor(replies: ReplyQueue, order: ShardOrder) {
     this.#replies = replies;
@@ -35,7 +35,7 @@ export class EscalatedRequests {
   }
 
   add(request: InFlightRequest): void {
-    if (!request.write && !this.#isClosed) this.#replies.escalate(request);
+    if (!request.isWrite && !this.#isClosed) this.#replies.onReadEscalated(request);
     request.isEscalated = true;
     this.count += 1;
   }
@@ -43,7 +43,7 @@ export class EscalatedRequests {
   /** Call before the reply queue is cleared. The writes of a client that has disconnected still execute. */
   close(): void {
     this.#isClosed = true;
-    this.#abandoned = this.#replies.first;
+    this.#firstAtDisconnect = this.#replies.first;
   }
 
   /** Passes to `send` the oldest escalated requests that may run concurrently, if nothing else is running. */
@@ -51,18 +51,18 @@ export class EscalatedRequests {
     const requests = this.#pending();
     if (requests.some(isRunning)) return;
     const overtaken = overtakenAmong(requests);
-    const due = this.#dueAmong(requests);
+    const due = this.#nextToSend(requests);
     this.count -= due.length;
     for (const request of due) {
       request.isEscalated = false;
       request.pipelineId = NO_PIPELINE;
       this.#order.moveToCoordinator(request);
       if (overtaken.has(request)) {
-        mark("connection: escalated request overtaken");
+        coverageProbe("connection: escalated request overtaken");
         request.complete(OVERTAKEN);
-      } else if (this.#isClosed && !request.write) request.complete(NIL);
+      } else if (this.#isClosed && !request.isWrite) request.complete(NIL);
       else {
-        mark("connection: escalated request coordinated");
+        coverageProbe("connection: escalated request coordinated");
         send(request);
       }
     }
@@ -71,8 +71,8 @@ export class EscalatedRequests {
   /** The requests whose replies have not been written, oldest first. */
   #pending(): InFlightRequest[] {
     const requests: InFlightRequest[] = [];
-    for (let entry = this.#abandoned ?? this.#replies.first; entry !== undefined; entry = entry.next) {
-      if (entry instanceof InFlightRequest) requests.push(entry);
+    for (let item = this.#firstAtDisconnect ?? this.#replies.first; item !== undefined; item = item.next) {
+      if (item instanceof InFlightRequest) requests.push(item);
     }
     return requests;
   }
@@ -82,20 +82,20 @@ export class EscalatedRequests {
    * and a write could overtake each other. The list ends before any read that waits to be repeated, because that read
    * must run first.
    */
-  #dueAmong(requests: readonly InFlightRequest[]): InFlightRequest[] {
+  #nextToSend(requests: readonly InFlightRequest[]): InFlightRequest[] {
     const due: InFlightRequest[] = [];
     for (const request of requests) {
-      if (request.droppedBytes !== undefined && !this.#isClosed) break;
+      if (request.droppedReplyBytes !== undefined && !this.#isClosed) break;
       if (!request.isEscalated) continue;
-      if (request.write !== (due[0] ?? request).write) break;
+      if (request.isWrite !== (due[0] ?? request).isWrite) break;
       due.push(request);
     }
     return due;
   }
 }
 
-const isRunning = ({ reply, isEscalated, droppedBytes }: InFlightRequest): boolean =>
-  reply === undefined && !isEscalated && droppedBytes === undefined;
+const isRunning = ({ reply, isEscalated, droppedReplyBytes }: InFlightRequest): boolean =>
+  reply === undefined && !isEscalated && droppedReplyBytes === undefined;
 
 /**
  * Returns the escalated writes that can no longer run in order, because a later write to their shard may have taken
@@ -109,9 +109,9 @@ function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightReque
   const written = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
-    const { group, reply, pipelineId, isEscalated, origin } = request;
+    const { group, reply, pipelineId, isEscalated, sessionHeader } = request;
     if (reply !== undefined && pipelineId !== NO_PIPELINE) written.add(group);
-    if (isEscalated && origin === undefined && written.has(group)) overtaken.add(request);
+    if (isEscalated && sessionHeader === undefined && written.has(group)) overtaken.add(request);
   }
   return overtaken;
 }

@@ -1,9 +1,9 @@
 import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
-import { type CommandOrigin, NO_PIPELINE, type WriterId } from "../../../execution/state-machine/index.ts";
+import { NO_PIPELINE, type SessionHeader, type WriterId } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
-import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
+import { type CommandClient, type CommandStatistics, recordReply, type TimedRequest } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
 
 /**
@@ -14,9 +14,9 @@ import type { TrackedRead } from "../../tracking/index.ts";
 export const COORDINATOR: GroupId = META_GROUP;
 
 /** An entry in a connection's reply queue, which is a linked list. */
-export class ReplyEntry {
+export class QueuedReply {
   reply: Reply | undefined;
-  next: ReplyEntry | undefined;
+  next: QueuedReply | undefined;
   /** Set if the client may cache the reply. */
   tracked: TrackedRead | undefined;
 
@@ -28,7 +28,7 @@ export class ReplyEntry {
 }
 
 /** The client that sent a request, and that is notified of its outcome. */
-export interface RequestOwner extends Sender {
+export interface RequestOwner extends CommandClient {
   readonly id: number;
   /** The client has disconnected. */
   readonly closed: boolean;
@@ -46,7 +46,7 @@ export interface RequestOwner extends Sender {
 }
 
 /** A command in flight to a shard. The object is also its own entry in the reply queue, which saves an allocation. */
-export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedRequest {
+export class InFlightRequest extends QueuedReply implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
@@ -54,20 +54,20 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   readonly stale: boolean;
   /** The shard of `slot`, or COORDINATOR. */
   group: GroupId;
-  readonly write: boolean;
+  readonly isWrite: boolean;
   /**
    * The id that a connection's pipelined writes share. A shard that escalates one of them also escalates the later ones
    * (see `Request.pipelineId`).
    */
   pipelineId: number = NO_PIPELINE;
   /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
-  script: number = NO_SCRIPT;
+  scriptId: number = NO_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
-  isExclusive = false;
+  isBarrier = false;
   /** The shard has escalated the request, and it has not been sent to the coordinator yet. */
   isEscalated = false;
   /** The session and sequence number of a write that the client may safely resend. */
-  origin: CommandOrigin | undefined = undefined;
+  sessionHeader: SessionHeader | undefined = undefined;
   /** The arrival time, on the clock of `CommandTimer`. */
   readonly arrivedUs: number;
   /** The estimated cost of an expensive write: see `NodeApi.costOf`. */
@@ -80,7 +80,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
    */
   mustRepeat = false;
   /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
-  droppedBytes: number | undefined;
+  droppedReplyBytes: number | undefined;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
   traced = false;
   readonly owner: RequestOwner;
@@ -91,7 +91,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
     args: readonly Uint8Array[],
     slot: Slot,
     group: GroupId,
-    write: boolean,
+    isWrite: boolean,
     arrivedUs: number,
   ) {
     super(undefined);
@@ -101,9 +101,9 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
     this.redirect = owner.redirect;
     this.stale = owner.stale;
     this.group = group;
-    this.write = write;
+    this.isWrite = isWrite;
     this.arrivedUs = arrivedUs;
-    this.droppedBytes = undefined;
+    this.droppedReplyBytes = undefined;
     this.owner = owner;
   }
 
@@ -125,19 +125,19 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   }
 
   /** The command that the client sent, which is the one that ACL rules refer to. */
-  get sent(): CommandSpec {
+  get clientSpec(): CommandSpec {
     return this.spec;
   }
 
   /** For a script or transaction, the user whose ACL rules were applied when the request was built. */
-  get checkedFor(): User | undefined {
+  get checkedForUser(): User | undefined {
     return undefined;
   }
 
   /** Discards the reply of a read. The request stays in the queue, to be repeated. */
-  drop(): void {
-    assert(!this.write && this.reply !== undefined, "only a read can be repeated");
-    this.droppedBytes = replyBytes(this.reply);
+  dropReply(): void {
+    assert(!this.isWrite && this.reply !== undefined, "only a read can be repeated");
+    this.droppedReplyBytes = replyBytes(this.reply);
     this.reply = undefined;
   }
 
@@ -145,18 +145,18 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
    * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
    */
   markPostponed(bytes: number): void {
-    assert(!this.write && this.reply === undefined, "only a read without a reply can be postponed");
-    this.droppedBytes = bytes;
+    assert(!this.isWrite && this.reply === undefined, "only a read without a reply can be postponed");
+    this.droppedReplyBytes = bytes;
   }
 
   /** Records the reply in the command statistics. */
-  count(statistics: CommandStatistics, durationUs: number): void {
+  recordStatistics(statistics: CommandStatistics, durationUs: number): void {
     recordReply(statistics, this.spec, this.reply as Reply, durationUs);
   }
 
   /** Must be called before the read is repeated. */
-  resume(): void {
-    this.droppedBytes = undefined;
+  prepareRepeat(): void {
+    this.droppedReplyBytes = undefined;
     this.mustRepeat = false;
   }
 

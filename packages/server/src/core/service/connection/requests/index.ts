@@ -12,7 +12,7 @@
  * This folder does not parse commands or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
-export { DeferredReply } from "./deferred-reply.ts";
+export { PendingLocalCommand } from "./deferred-reply.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";
 export { COORDINATOR, InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";

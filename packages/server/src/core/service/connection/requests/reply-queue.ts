@@ -5,8 +5,8 @@ import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { DeferredReply } from "./deferred-reply.ts";
-import { COORDINATOR, InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
+import { PendingLocalCommand } from "./deferred-reply.ts";
+import { COORDINATOR, InFlightRequest, QueuedReply } from "./in-flight-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
 
@@ -38,17 +38,17 @@ export class ReplyQueue {
   /** The client has too much unread output. No command starts until the client has read it. */
   isBackedUp = false;
   /** The entries whose replies have not been written, oldest first. */
-  #first: ReplyEntry | undefined;
-  #last: ReplyEntry | undefined;
+  #first: QueuedReply | undefined;
+  #last: QueuedReply | undefined;
   /** The bytes that the kernel had not accepted at the last flush. */
   #pendingBytes = 0;
   /** The number of replies that CLIENT REPLY still suppresses. */
-  #silent = 0;
+  #repliesToSuppress = 0;
   /**
    * Pub/sub messages wait until this entry is written. The entry is either the latest command that may publish, or the
    * latest message that is already waiting.
    */
-  #messagesAfter: ReplyEntry | undefined;
+  #messagesAfter: QueuedReply | undefined;
   /** The messages that the running command has published to its own client. */
   readonly #ownMessages: Reply[] = [];
   readonly #socket: ClientSocket;
@@ -66,7 +66,7 @@ export class ReplyQueue {
     this.#order = order;
   }
 
-  get empty(): boolean {
+  get isEmpty(): boolean {
     return this.#first === undefined;
   }
 
@@ -76,35 +76,35 @@ export class ReplyQueue {
   }
 
   /** The oldest entry. The others follow by `next`. */
-  get first(): ReplyEntry | undefined {
+  get first(): QueuedReply | undefined {
     return this.#first;
   }
 
   /** Whether CLIENT REPLY OFF is in effect. */
-  get isSilent(): boolean {
-    return this.#silent === Number.POSITIVE_INFINITY;
+  get isReplyOff(): boolean {
+    return this.#repliesToSuppress === Number.POSITIVE_INFINITY;
   }
 
-  silence(replies: number): void {
-    this.#silent = replies;
+  suppressReplies(replies: number): void {
+    this.#repliesToSuppress = replies;
   }
 
-  enqueue(entry: ReplyEntry): void {
-    if (this.#last === undefined) this.#first = entry;
-    else this.#last.next = entry;
-    this.#last = entry;
+  enqueue(item: QueuedReply): void {
+    if (this.#last === undefined) this.#first = item;
+    else this.#last.next = item;
+    this.#last = item;
     this.length += 1;
   }
 
   /** Adds a reply that is already known, after the replies of all earlier commands. */
   add(reply: Reply): void {
-    if (this.#first === undefined) this.#write(reply);
-    else this.#wait(reply);
+    if (this.#first === undefined) this.#encode(reply);
+    else this.#enqueueReply(reply);
   }
 
   /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
-  holdMessagesAfter(entry: ReplyEntry): void {
-    this.#messagesAfter = entry;
+  holdMessagesAfter(item: QueuedReply): void {
+    this.#messagesAfter = item;
   }
 
   /**
@@ -123,7 +123,7 @@ export class ReplyQueue {
   }
 
   /** Keeps a message that the client's running command has published, until `endCommand`. */
-  pushOwn({ reply }: PushedMessage): void {
+  pushAfterReply({ reply }: PushedMessage): void {
     this.#countWaiting(reply, 1);
     this.#ownMessages.push(reply);
   }
@@ -134,13 +134,13 @@ export class ReplyQueue {
     for (const reply of this.#ownMessages.splice(0)) {
       this.#countWaiting(reply, -1);
       // Nothing may be queued after a blocking command.
-      if (this.#first === undefined || this.#first instanceof DeferredReply) this.#write(reply);
+      if (this.#first === undefined || this.#first instanceof PendingLocalCommand) this.#encode(reply);
       else this.#holdMessage(reply);
     }
   }
 
   #holdMessage(reply: Reply): void {
-    this.#wait(reply);
+    this.#enqueueReply(reply);
     this.#messagesAfter = this.#last;
   }
 
@@ -148,18 +148,18 @@ export class ReplyQueue {
    * Drops the reply of a completed read if it was overtaken or is too large to buffer. Returns true if the read must be
    * repeated.
    */
-  dropIfNeeded(request: InFlightRequest): boolean {
+  dropReplyIfNeeded(request: InFlightRequest): boolean {
     if (request.mustRepeat) {
       if (request.reply?.type !== "error") {
-        request.drop();
+        request.dropReply();
         return true;
       }
       // An error reply contains no data, so it cannot be stale, and the read need not be repeated.
       request.mustRepeat = false;
       this.readsToRepeat -= 1;
     } else if (this.#isTooLargeToBuffer(request)) {
-      this.#repeat(request);
-      request.drop();
+      this.#repeatLater(request);
+      request.dropReply();
       return true;
     }
     return false;
@@ -170,7 +170,7 @@ export class ReplyQueue {
    * replies.
    */
   postpone(request: InFlightRequest, bytes: number): void {
-    if (!request.mustRepeat) this.#repeat(request);
+    if (!request.mustRepeat) this.#repeatLater(request);
     request.markPostponed(bytes);
   }
 
@@ -183,39 +183,39 @@ export class ReplyQueue {
       this.#countWaiting(request.reply as Reply, 1);
       return false;
     }
-    let entry: ReplyEntry | undefined = request;
-    while (entry?.reply !== undefined) {
-      if (entry !== request) this.#countWaiting(entry.reply, -1);
-      const bytes = this.#write(entry.reply);
-      if (entry instanceof InFlightRequest) this.#timer.checkReply(entry, bytes);
-      entry.tracked?.replied(entry.reply);
+    let item: QueuedReply | undefined = request;
+    while (item?.reply !== undefined) {
+      if (item !== request) this.#countWaiting(item.reply, -1);
+      const bytes = this.#encode(item.reply);
+      if (item instanceof InFlightRequest) this.#timer.checkReply(item, bytes);
+      item.tracked?.replied(item.reply);
       this.length -= 1;
-      if (entry === this.#messagesAfter) this.#messagesAfter = undefined;
-      const written: ReplyEntry = entry;
-      entry = written.next;
+      if (item === this.#messagesAfter) this.#messagesAfter = undefined;
+      const written: QueuedReply = item;
+      item = written.next;
       // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
       written.next = undefined;
     }
-    this.#first = entry;
-    if (entry === undefined) this.#last = undefined;
+    this.#first = item;
+    if (item === undefined) this.#last = undefined;
     return true;
   }
 
   /**
    * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
    */
-  overtake(request: InFlightRequest): void {
-    for (let entry = request.next; entry !== undefined; entry = entry.next) {
-      if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.mustRepeat) continue;
-      if (entry.reply?.type === "error" || entry.isEscalated) continue;
-      assert(!entry.write, "a write waits for the reads before it");
-      entry.mustRepeat = true;
+  repeatReadsAfter(request: InFlightRequest): void {
+    for (let item = request.next; item !== undefined; item = item.next) {
+      if (!(item instanceof InFlightRequest) || item.group !== request.group || item.mustRepeat) continue;
+      if (item.reply?.type === "error" || item.isEscalated) continue;
+      assert(!item.isWrite, "a write waits for the reads before it");
+      item.mustRepeat = true;
       // A read whose reply was dropped for its size has been counted already.
-      if (entry.droppedBytes === undefined) this.readsToRepeat += 1;
-      if (entry.reply === undefined) continue;
-      this.#countWaiting(entry.reply, -1);
-      this.#order.started(entry);
-      entry.drop();
+      if (item.droppedReplyBytes === undefined) this.readsToRepeat += 1;
+      if (item.reply === undefined) continue;
+      this.#countWaiting(item.reply, -1);
+      this.#order.started(item);
+      item.dropReply();
     }
   }
 
@@ -223,8 +223,8 @@ export class ReplyQueue {
    * A shard has escalated a read, that is, handed it back to be run by the cross-shard coordinator. The later reads of
    * that shard must be repeated after this read.
    */
-  escalate(request: InFlightRequest): void {
-    if (!request.mustRepeat) return this.overtake(request);
+  onReadEscalated(request: InFlightRequest): void {
+    if (!request.mustRepeat) return this.repeatReadsAfter(request);
     request.mustRepeat = false;
     this.readsToRepeat -= 1;
   }
@@ -235,23 +235,23 @@ export class ReplyQueue {
    */
   repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
-    let entry = this.#first;
-    const isCoordinated = entry instanceof InFlightRequest && entry.group === COORDINATOR;
-    while (entry instanceof InFlightRequest && entry.droppedBytes !== undefined) {
-      if ((entry.group === COORDINATOR) !== isCoordinated) return;
-      bytes += entry.droppedBytes;
-      if (bytes > CONNECTION_OUTPUT_BYTES_MAX && entry !== this.#first) return;
-      const { next } = entry;
+    let item = this.#first;
+    const isCoordinated = item instanceof InFlightRequest && item.group === COORDINATOR;
+    while (item instanceof InFlightRequest && item.droppedReplyBytes !== undefined) {
+      if ((item.group === COORDINATOR) !== isCoordinated) return;
+      bytes += item.droppedReplyBytes;
+      if (bytes > CONNECTION_OUTPUT_BYTES_MAX && item !== this.#first) return;
+      const { next } = item;
       this.readsToRepeat -= 1;
-      entry.resume();
-      execute(entry);
-      entry = next;
+      item.prepareRepeat();
+      execute(item);
+      item = next;
     }
   }
 
   /** Removes the only entry. The caller then passes its reply to `add`. */
-  removeOnly(entry: ReplyEntry): void {
-    assert(entry === this.#first && entry === this.#last, "no command starts after a deferred reply");
+  removeOnly(item: QueuedReply): void {
+    assert(item === this.#first && item === this.#last, "no command starts after a deferred reply");
     this.clear();
   }
 
@@ -265,12 +265,12 @@ export class ReplyQueue {
   /**
    * Gives the encoded replies to the socket, and returns their size in bytes. A large reply is sent one piece per call.
    */
-  flush(): number {
+  writeToSocket(): number {
     const { out, streamed } = this;
     let bytes = streamed.sendPiece();
     if (out.length > 0 && streamed.isEmpty) {
       bytes += out.length;
-      out.drain(this.#send);
+      out.sendTo(this.#send);
     }
     this.#pendingBytes = this.#socket.pendingBytes;
     this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE || !streamed.isEmpty;
@@ -278,7 +278,7 @@ export class ReplyQueue {
   }
 
   /** The socket's output buffer has drained. */
-  drained(): void {
+  onSocketDrained(): void {
     this.#pendingBytes = 0;
     this.isBackedUp = !this.streamed.isEmpty;
   }
@@ -289,18 +289,18 @@ export class ReplyQueue {
     else this.waitingBytes += sign * bytes;
   }
 
-  #wait(reply: Reply): void {
+  #enqueueReply(reply: Reply): void {
     this.#countWaiting(reply, 1);
-    this.enqueue(new ReplyEntry(reply));
+    this.enqueue(new QueuedReply(reply));
   }
 
-  #repeat(request: InFlightRequest): void {
+  #repeatLater(request: InFlightRequest): void {
     this.readsToRepeat += 1;
-    this.overtake(request);
+    this.repeatReadsAfter(request);
   }
 
   #isTooLargeToBuffer(request: InFlightRequest): boolean {
-    if (request.write) return false;
+    if (request.isWrite) return false;
     // The oldest reply is dropped only if the client already has too much unread output, because the read would
     // otherwise be repeated immediately. The later replies do not count as unread output here, because they cannot be
     // sent before the oldest one.
@@ -314,14 +314,14 @@ export class ReplyQueue {
   }
 
   /** Returns the `replyBytes` of a command's reply that is sent, and otherwise 0. */
-  #write(reply: Reply): number {
+  #encode(reply: Reply): number {
     // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
     if (reply.type === "push" || reply.type === "several") {
       this.out.reply(reply);
       return 0;
     }
-    if (this.#silent > 0) {
-      this.#silent -= 1;
+    if (this.#repliesToSuppress > 0) {
+      this.#repliesToSuppress -= 1;
       return 0;
     }
     const bytes = replyBytes(reply);

@@ -10,13 +10,13 @@ import { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
  * SHERD.OPEN or SHERD.CLOSE. ACL checks and statistics use the command that the client sent.
  */
 export class RewrittenRequest extends InFlightRequest {
-  readonly #sent: CommandSpec;
+  readonly #clientSpec: CommandSpec;
   readonly #user: User | undefined;
 
   /** `user` is the user whose ACL rules `command` contains, if any. */
   constructor(
     owner: RequestOwner,
-    sent: CommandSpec,
+    clientSpec: CommandSpec,
     command: ShardCommand,
     slot: Slot,
     group: GroupId,
@@ -24,19 +24,19 @@ export class RewrittenRequest extends InFlightRequest {
     user?: User,
   ) {
     super(owner, command.spec, command.args, slot, group, command.spec.flags.includes("write"), arrivedUs);
-    this.#sent = sent;
+    this.#clientSpec = clientSpec;
     this.#user = user;
   }
 
-  override get sent(): CommandSpec {
-    return this.#sent;
+  override get clientSpec(): CommandSpec {
+    return this.#clientSpec;
   }
 
-  override get checkedFor(): User | undefined {
+  override get checkedForUser(): User | undefined {
     return this.#user;
   }
 
-  override count(statistics: CommandStatistics, durationUs: number): void {
-    if (this.reply !== undefined) recordReply(statistics, this.#sent, this.reply, durationUs);
+  override recordStatistics(statistics: CommandStatistics, durationUs: number): void {
+    if (this.reply !== undefined) recordReply(statistics, this.#clientSpec, this.reply, durationUs);
   }
 }

@@ -19,8 +19,8 @@ export class ShardOrder {
   readonly #writes: number[] = [];
   #total = 0;
   /** The number of exclusive requests in flight, and their shard. */
-  #exclusive = 0;
-  #exclusiveGroup: GroupId = COORDINATOR;
+  #barriers = 0;
+  #barrierGroup: GroupId = COORDINATOR;
   readonly #readWindow: ReadWindow = new ReadWindow();
 
   get isIdle(): boolean {
@@ -28,25 +28,25 @@ export class ShardOrder {
   }
 
   /** With `isOrdered`, every request waits for those in flight to other shards. */
-  mayStart({ group, write }: InFlightRequest, isOrdered: boolean): boolean {
+  mayStart({ group, isWrite }: InFlightRequest, isOrdered: boolean): boolean {
     const reads = this.#reads[group] ?? 0;
     const writes = this.#writes[group] ?? 0;
     if (this.#total > reads + writes) {
       if (isOrdered || group === COORDINATOR) return false;
-      if (this.#exclusive > 0 && group !== this.#exclusiveGroup) return false;
+      if (this.#barriers > 0 && group !== this.#barrierGroup) return false;
     }
-    return write ? reads === 0 : writes === 0 && this.#readWindow.mayStart;
+    return isWrite ? reads === 0 : writes === 0 && this.#readWindow.mayStart;
   }
 
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
   started(request: InFlightRequest): void {
     this.#count(request, 1);
-    if (!request.write) this.#readWindow.started();
+    if (!request.isWrite) this.#readWindow.started();
   }
 
   completed(request: InFlightRequest): void {
     this.#count(request, -1);
-    if (!request.write) this.#readWindow.completed(request.reply as Reply);
+    if (!request.isWrite) this.#readWindow.completed(request.reply as Reply);
   }
 
   /** Moves a request that is in flight from its shard to the coordinator. */
@@ -56,25 +56,25 @@ export class ShardOrder {
     this.#count(request, 1);
   }
 
-  #count({ group, write, isExclusive }: InFlightRequest, sign: 1 | -1): void {
-    const inFlight = write ? this.#writes : this.#reads;
+  #count({ group, isWrite, isBarrier }: InFlightRequest, sign: 1 | -1): void {
+    const inFlight = isWrite ? this.#writes : this.#reads;
     inFlight[group] = (inFlight[group] ?? 0) + sign;
     this.#total += sign;
-    if (!isExclusive && group !== COORDINATOR) return;
-    this.#exclusive += sign;
-    if (sign > 0) this.#exclusiveGroup = group;
+    if (!isBarrier && group !== COORDINATOR) return;
+    this.#barriers += sign;
+    if (sign > 0) this.#barrierGroup = group;
   }
 
   /**
    * Adds the shard to `written` for a write that is part of a multi-shard command. The write is not counted as in
    * flight, because no other command of the client runs meanwhile.
    */
-  wrote(group: GroupId): void {
+  recordWrite(group: GroupId): void {
     this.#writes[group] ??= 0;
   }
 
   /** The shards that the client has written to, for WAIT. */
-  get written(): GroupId[] {
+  get writtenShards(): GroupId[] {
     return [...this.#writes.keys()].filter(
       (group) => group !== COORDINATOR && this.#writes[group] !== undefined,
     ) as GroupId[];

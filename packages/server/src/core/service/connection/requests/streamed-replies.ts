@@ -1,4 +1,4 @@
-import { mark } from "../../../base/index.ts";
+import { coverageProbe } from "../../../base/index.ts";
 import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import { type Reply, replyMemoryBytes } from "../../../execution/commands/index.ts";
 import { ReplyStream, type ReplyWriter } from "../../../execution/resp/index.ts";
@@ -40,10 +40,10 @@ export class StreamedReplies {
 
   /** Adds a reply after the output that `out` holds. */
   add(reply: Reply, out: ReplyWriter): void {
-    mark("connection: large reply streamed");
+    coverageProbe("connection: large reply streamed");
     const before: Uint8Array[] = [];
     let total = replyMemoryBytes(reply);
-    out.drain((part) => {
+    out.sendTo((part) => {
       before.push(part);
       total += part.length;
       return false;

@@ -22,7 +22,7 @@ import {
 import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
 /** A client's queued transaction and watched keys. */
-export interface HeldTransaction {
+export interface TransactionState {
   /** The number of commands queued since MULTI, or -1 outside a transaction. */
   readonly queued: number;
   /** The number of watched keys. */
@@ -37,7 +37,7 @@ export interface HeldTransaction {
 }
 
 /** A client's memory use and queue lengths. */
-export interface ClientLoad {
+export interface ClientUsage {
   /** The input that has not been processed yet. `spareBytes` is the unused capacity of its buffer. */
   readonly bufferedBytes: number;
   readonly spareBytes: number;
@@ -86,7 +86,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   /** The number of failed authentication attempts. */
   authFailures = 0;
   /** The client sent MONITOR. */
-  monitors = false;
+  isMonitor = false;
   /** The monotonic time at which input last arrived. */
   activeMs: number;
   /** The numbers of bytes and commands received. */
@@ -97,13 +97,13 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
    * client may then stay idle for a long time.
    */
-  deferredReply: AsyncReply | undefined;
+  asyncReply: AsyncReply | undefined;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
   /** Undefined unless CLIENT TRACKING is on. */
   tracker: Tracker | undefined;
   /** Undefined until the first MULTI or WATCH. */
-  transaction: HeldTransaction | undefined;
+  transaction: TransactionState | undefined;
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   closed = false;
 
@@ -130,7 +130,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
       readonly input: InputBudget;
       readonly backlogs: Backlogs<Client>;
     },
-    access: AuthState & { readonly initial: User | undefined },
+    access: AuthState & { readonly anonymousUser: User | undefined },
     openedMs: number,
     nowMs: number,
   ) {
@@ -143,7 +143,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access, node);
     this.replies = new ReplyQueue(socket, this.order, replyMemory, timer);
-    this.user = access.initial;
+    this.user = access.anonymousUser;
   }
 
   /** Any replica may serve the present command. A tracked read must not be older than the last invalidation. */
@@ -175,11 +175,11 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
 
   /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
   get blockedBy(): AsyncReply | undefined {
-    return this.deferredReply?.unblock === undefined ? undefined : this.deferredReply;
+    return this.asyncReply?.unblock === undefined ? undefined : this.asyncReply;
   }
 
-  wrote(group: GroupId): void {
-    this.order.wrote(group);
+  recordWrite(group: GroupId): void {
+    this.order.recordWrite(group);
   }
 
   /** The bytes of replies and messages that the kernel has not accepted yet. Large replies are counted apart. */
@@ -189,15 +189,15 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
 
   /** Whether the client is expected to be silent, because it uses MONITOR or has subscriptions. */
   get isListening(): boolean {
-    return this.monitors || (this.subscriber !== undefined && this.subscriber.total > 0);
+    return this.isMonitor || (this.subscriber !== undefined && this.subscriber.total > 0);
   }
 
   /** Whether input has arrived that has not been parsed into a complete command. */
   get hasPartialInput(): boolean {
-    return !this.parser.empty || this.backlog.bytes > 0;
+    return !this.parser.isEmpty || this.backlog.bytes > 0;
   }
 
-  get load(): ClientLoad {
+  get usage(): ClientUsage {
     const { parser, transaction, replies } = this;
     return {
       bufferedBytes: parser.bufferedBytes + this.backlog.bytes,
@@ -213,7 +213,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   }
 
   /** Whether a command is in flight or held. */
-  abstract get busy(): boolean;
+  abstract get hasPendingCommands(): boolean;
   /** Schedules the client to process its input at the end of this event-loop iteration. */
   abstract wake(): void;
   /** Called at the end of an event-loop iteration for which the client was scheduled. */
@@ -224,7 +224,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   /** Sends output that is not the reply to a command, such as a MONITOR line. */
   abstract sendUnsolicited(reply: Reply): void;
   /** Accepts no further commands, and closes the connection once all replies are sent. */
-  abstract finish(): void;
+  abstract closeAfterReplies(): void;
   /** Closes the connection immediately. Commands in flight still execute, and their replies are discarded. */
   abstract kill(): void;
   /**

@@ -6,7 +6,7 @@ export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
  * Any stalled client may have this backlog immediately, outside the node's limit. An unauthenticated client gets no
  * more.
  */
-export const BACKLOG_BYTES_FREE: number = 64 * KIB;
+export const BACKLOG_BYTES_EXEMPT: number = 64 * KIB;
 /**
  * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only
  * briefly, so it keeps a small backlog and feels backpressure. A client that reads nothing reaches BACKLOG_BYTES_MAX in
@@ -27,7 +27,7 @@ interface BacklogOwner {
 /** The backlogs of all clients of a node. */
 export class Backlogs<Owner> {
   readonly bytesMax: number;
-  /** The sum of what each backlog holds beyond BACKLOG_BYTES_FREE. */
+  /** The sum of what each backlog holds beyond BACKLOG_BYTES_EXEMPT. */
   bytes = 0;
   /** The clients that are stalled and have a backlog. */
   readonly stalled: Set<Owner> = new Set();
@@ -78,13 +78,13 @@ export class InputBacklog {
 
   /** The backlog has reached the limit of its own client. */
   get isFull(): boolean {
-    return this.#bytes > (this.#owner.isAuthenticated ? BACKLOG_BYTES_MAX : BACKLOG_BYTES_FREE);
+    return this.#bytes > (this.#owner.isAuthenticated ? BACKLOG_BYTES_MAX : BACKLOG_BYTES_EXEMPT);
   }
 
   /** Whether the socket should be read. */
   get acceptsMore(): boolean {
     if (!this.#isStalled) return this.#bytes === 0;
-    if (this.#bytes <= BACKLOG_BYTES_FREE) return true;
+    if (this.#bytes <= BACKLOG_BYTES_EXEMPT) return true;
     return !this.isFull && !this.#all.isFull && this.#bytes < (this.stalledMs / 1000) * BACKLOG_BYTES_PER_SECOND;
   }
 
@@ -143,7 +143,7 @@ export class InputBacklog {
   }
 
   #resize(bytes: number): void {
-    this.#all.bytes += Math.max(bytes, BACKLOG_BYTES_FREE) - Math.max(this.#bytes, BACKLOG_BYTES_FREE);
+    this.#all.bytes += Math.max(bytes, BACKLOG_BYTES_EXEMPT) - Math.max(this.#bytes, BACKLOG_BYTES_EXEMPT);
     this.#bytes = bytes;
   }
 }

@@ -1,4 +1,4 @@
-import { type MemoryBudget, ROOMY_MEMORY_BUDGET } from "../../../base/index.ts";
+import { LARGE_MEMORY_BUDGET, type MemoryBudget } from "../../../base/index.ts";
 import { Access } from "../../../execution/acl/index.ts";
 import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
@@ -21,9 +21,9 @@ export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boole
   !flags.includes("fast") || (name === "publish" && pubsub.publishIsSlow);
 
 /** The memory budget for the partial commands of all clients. */
-class SharedInput implements InputBudget {
+class SharedInputBudget implements InputBudget {
   readonly bytesMax: number;
-  takenBytes = 0;
+  reservedBytes = 0;
   readonly #pending: Set<{ readonly bytes: number; readonly isOver: () => boolean }> = new Set();
 
   constructor(bytesMax: number) {
@@ -31,13 +31,13 @@ class SharedInput implements InputBudget {
   }
 
   reserve(bytes: number): boolean {
-    if (this.takenBytes + bytes > this.bytesMax) return false;
-    this.takenBytes += bytes;
+    if (this.reservedBytes + bytes > this.bytesMax) return false;
+    this.reservedBytes += bytes;
     return true;
   }
 
   release(bytes: number): void {
-    this.takenBytes -= bytes;
+    this.reservedBytes -= bytes;
   }
 
   /** Releases the memory at the first tick at which `isOver` returns true. */
@@ -62,7 +62,7 @@ export class SharedState {
   readonly pubsub: PubSub;
   readonly tracking: Tracking;
   readonly budget: MemoryBudget;
-  readonly input: SharedInput;
+  readonly input: SharedInputBudget;
   readonly backlogs: Backlogs<Client>;
   readonly statistics: CommandStatistics = new CommandStatistics();
   readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
@@ -81,7 +81,7 @@ export class SharedState {
   /** The number of requests in flight, including those of clients that have disconnected. */
   requestsInFlight = 0;
   /** The node is shutting down, so connections close when they are idle. */
-  draining = false;
+  isShuttingDown = false;
   protected readonly clients: Map<number, Client> = new Map();
   /** The clients that have work to do at the end of this event-loop iteration. */
   protected scheduled: Client[] = [];
@@ -89,8 +89,8 @@ export class SharedState {
   constructor(node: NodeApi, serverInfo: ServerInfo) {
     this.node = node;
     this.serverInfo = serverInfo;
-    this.budget = serverInfo.budget ?? ROOMY_MEMORY_BUDGET;
-    this.input = new SharedInput(this.budget.inputBytes);
+    this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
+    this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
@@ -146,7 +146,7 @@ export class SharedState {
 
   /** Stops waiting for the ACL users to load. From now on, unauthenticated clients get replies either way. */
   stopAwaitingUsers(): void {
-    if (this.access.giveUp()) this.wakeAll();
+    if (this.access.stopAwaitingUsers()) this.wakeAll();
   }
 
   wakeAll(): void {

@@ -1,5 +1,5 @@
 import { encodeCommand, RespError, RespPush, RespReplyParser, type RespValue } from "@sherd/client/protocol";
-import { latin1Bytes, ROOMY_MEMORY_BUDGET, utf8 } from "../../../base/index.ts";
+import { LARGE_MEMORY_BUDGET, latin1Bytes, utf8 } from "../../../base/index.ts";
 import { testSecrets } from "../../../execution/acl/testing/rules.ts";
 import type { ServerInfo } from "../../admin/index.ts";
 import type { Connection } from "../connection.ts";
@@ -15,7 +15,7 @@ export const testServerInfo: ServerInfo = {
   uptimeMs: () => 5_000,
   memory: () => ({ residentBytes: 64 * 1024 * 1024, heapBytes: 32 * 1024 * 1024 }),
   memoryBytes: 1024 * 1024 * 1024,
-  budget: ROOMY_MEMORY_BUDGET,
+  budget: LARGE_MEMORY_BUDGET,
   secrets: testSecrets,
   cpu: () => ({ userSeconds: 1.5, systemSeconds: 0.5 }),
   directory: "/data/node-1",

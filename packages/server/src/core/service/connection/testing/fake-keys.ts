@@ -1,13 +1,13 @@
 import { keySlot } from "@sherd/client/protocol";
-import { databaseOf, hashSlotOf, isInAnySlots, latin1Bytes } from "../../../base/index.ts";
+import { databaseOf, hashSlotOf, hasMultiSlotFlag, latin1Bytes } from "../../../base/index.ts";
 import { array, bulk, integer, NIL, OK, type Reply } from "../../../execution/commands/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
 import {
-  decodeKeyPageRequest,
+  CLEAR_KEYS,
+  decodeKeyScanRequest,
   decodeLastSlot,
-  encodeKeyPageReply,
-  FLUSH,
-  KEY_PAGE,
+  encodeKeyScanReply,
+  KEY_SCAN,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
@@ -28,8 +28,8 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
   const keys = all.filter((name) => databaseIn(name) === database).map(keyIn);
   const nameOf = (key: string): string => nameIn(database, key);
   switch (request.spec) {
-    case FLUSH:
-      for (const name of isInAnySlots(request.slot) ? keys.map(nameOf) : all) rows.delete(name);
+    case CLEAR_KEYS:
+      for (const name of hasMultiSlotFlag(request.slot) ? keys.map(nameOf) : all) rows.delete(name);
       return OK;
     case SWAP: {
       const pair = [...(request.args[0] as Uint8Array)];
@@ -45,15 +45,15 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
       return countSlots(node, request, keys.map(slotOf));
     case RANDOM_KEY:
       return keys[0] === undefined ? NIL : bulk(latin1Bytes(keys[0]));
-    case KEY_PAGE: {
-      const page = decodeKeyPageRequest(request.args);
+    case KEY_SCAN: {
+      const page = decodeKeyScanRequest(request.args);
       if (page === undefined) return array([]);
       const first = hashSlotOf(request.slot);
       const inOrder = keys.map((key) => ({ key, slot: slotOf(key) })).sort((a, b) => a.slot - b.slot);
       const behind = inOrder.filter(({ slot }) => slot >= first && slot <= page.toSlot).slice(page.cursorId);
       const found = behind.slice(0, page.keysMax);
       const next = behind.length > found.length ? { slot: first, cursorId: page.cursorId + found.length } : undefined;
-      return encodeKeyPageReply({ keys: found.map(({ key }) => latin1Bytes(key)), examined: found.length, next });
+      return encodeKeyScanReply({ keys: found.map(({ key }) => latin1Bytes(key)), examined: found.length, next });
     }
     default:
       return undefined;

@@ -8,7 +8,6 @@ import {
   type GroupId,
   groupId,
   hashSlotOf,
-  inDatabase,
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
   LEVEL_NEWEST,
@@ -23,6 +22,7 @@ import {
   SLOT_COUNT,
   type Slot,
   term,
+  withDatabaseNumber,
 } from "../../../base/index.ts";
 import {
   ADMISSION_LIMITS,
@@ -31,7 +31,7 @@ import {
   type LargeReplyLimits,
   ReplyMemory,
 } from "../../../execution/admission/index.ts";
-import { CACHE_MISS, type CommandContext, movedReply, OK, type Reply } from "../../../execution/commands/index.ts";
+import { ABORTED, type CommandContext, movedReply, OK, type Reply } from "../../../execution/commands/index.ts";
 import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
@@ -50,7 +50,7 @@ import {
   type StatusModel,
   type TickListener,
   toNodeStatus,
-  WriteCosts,
+  WriteCostEstimator,
 } from "../../../node/index.ts";
 import { idleStatusModel } from "../../../node/testing/status-model.ts";
 import { type ClusterMap, type NodeInfo, type ShardInfo } from "../../../replication/cluster/index.ts";
@@ -129,7 +129,7 @@ export class FakeNode implements NodeApi {
     ADMISSION_LIMITS,
     new ReplyMemory(this.replyLimits),
   );
-  readonly #writeCosts: WriteCosts = new WriteCosts({
+  readonly #writeCosts: WriteCostEstimator = new WriteCostEstimator({
     env: { monotonicMs: () => this.nowMs },
     admission: this.admission,
     shardOf: (slot) => this.shardOf(slot),
@@ -171,7 +171,7 @@ export class FakeNode implements NodeApi {
       },
       isUnexpired: () => true,
       pages: new MapPages(),
-      slotIn: inDatabase,
+      slotIn: withDatabaseNumber,
       lastSwapOf: () => 0,
       keysOf: (slot) => keysInMap(rows, slot),
       keyCount: (slot) => keysInMap(rows, slot).length,
@@ -259,7 +259,7 @@ export class FakeNode implements NodeApi {
   }
 
   costOf(request: Request): number {
-    return this.#writeCosts.of(request);
+    return this.#writeCosts.estimate(request);
   }
 
   /** Postpones the waiting read at `position`, as if no buffer had room for its reply. */
@@ -408,7 +408,7 @@ export class FakeNode implements NodeApi {
     this.#version += 1;
     this.#scripts.begin(request.spec.flags.includes("readonly"));
     const reply = request.spec.run?.(this.#context, request.slot, request.args);
-    if (reply === undefined || reply === CACHE_MISS) throw new Error("a Map holds every row");
+    if (reply === undefined || reply === ABORTED) throw new Error("a Map holds every row");
     this.#scripts.commit();
     request.complete(reply);
   }

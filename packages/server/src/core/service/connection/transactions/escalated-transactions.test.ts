@@ -9,8 +9,8 @@ test("a key whose WATCH got MOVED is not watched, so it does not conflict with o
   const { connections, another } = world(two);
   const client = another(true);
   expect(client.ask("WATCH", "foo")).toBe("-MOVED 12182 127.0.0.1:7380");
-  expect(client.connection.load.watched).toBe(0);
-  expect(connections.input.takenBytes).toBe(0);
+  expect(client.connection.usage.watched).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
   expect(client.ask("WATCH", "bar")).toBe("OK");
   client.ask("MULTI");
   client.ask("SET", "bar", "1");
@@ -53,7 +53,7 @@ test("UNWATCH before the reply to a failing WATCH releases the memory only once"
   node.answerAll();
   node.pass();
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "OK"]);
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
 });
 
 test("an EXEC that ACL rules deny ends the transaction, so later commands are not queued", () => {
@@ -73,7 +73,7 @@ test("every rejected EXEC is EXECABORT, and ends the transaction", () => {
   const { client, connections } = world();
   const refused = (): Shown => {
     const reply = client.ask("EXEC");
-    expect(client.connection.load.queued).toBe(-1);
+    expect(client.connection.usage.queued).toBe(-1);
     return reply;
   };
   client.ask("SUBSCRIBE", "c");

@@ -25,7 +25,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #user: User;
   readonly #queue: readonly Queued[];
   /** Admission control. Undefined if the local commands are cheap. */
-  readonly #admission: Pick<AdmissionControl, "run"> | undefined;
+  readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
   #localReplies: readonly Reply[] | undefined;
@@ -41,7 +41,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     group: GroupId,
     arrivedUs: number,
     queue: readonly Queued[],
-    admission: Pick<AdmissionControl, "run"> | undefined,
+    admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined,
   ) {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
     this.#user = user;
@@ -49,7 +49,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     this.#admission = admission;
   }
 
-  override get checkedFor(): User {
+  override get checkedForUser(): User {
     return this.#user;
   }
 
@@ -64,13 +64,13 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
       return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);
     // A shard completes many transactions at once, so each one's local commands are admitted separately.
     if (this.#admission === undefined) this.#localReplies ??= runLocalCommands(this.#queue);
-    else this.#localReplies ??= this.#admission.run(this, () => runLocalCommands(this.#queue));
+    else this.#localReplies ??= this.#admission.runIfAdmitted(this, () => runLocalCommands(this.#queue));
     if (this.#localReplies === undefined) {
       this.#shardReply = reply;
       return;
     }
     const calls = this.traced ? scriptCallsOf(reply) : undefined;
-    super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#localReplies), calls));
+    super.complete(withScriptCalls(mergeReplies(this.#queue, reply.items, this.#localReplies), calls));
   }
 
   /**
@@ -87,8 +87,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   }
 
   /** Each queued command is recorded with the duration of the whole transaction. */
-  override count(statistics: CommandStatistics, durationUs: number): void {
-    super.count(statistics, durationUs);
+  override recordStatistics(statistics: CommandStatistics, durationUs: number): void {
+    super.recordStatistics(statistics, durationUs);
     if (this.reply?.type !== "array" || this.reply.items.length !== this.#queue.length) return;
     for (const [at, queued] of this.#queue.entries()) {
       if (!isLocal(queued)) recordReply(statistics, queued, this.reply.items[at] as Reply, durationUs);
@@ -97,10 +97,10 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
 }
 
 /** Runs the local commands, and merges their replies with the shard's in the order of the transaction. */
-export const merge = (queue: readonly Queued[], shardReplies: readonly Reply[]): Reply =>
-  merged(queue, shardReplies, runLocalCommands(queue));
+export const runLocalAndMerge = (queue: readonly Queued[], shardReplies: readonly Reply[]): Reply =>
+  mergeReplies(queue, shardReplies, runLocalCommands(queue));
 
-function merged(queue: readonly Queued[], shardReplies: readonly Reply[], localReplies: readonly Reply[]): Reply {
+function mergeReplies(queue: readonly Queued[], shardReplies: readonly Reply[], localReplies: readonly Reply[]): Reply {
   let [nextShard, nextLocal] = [0, 0];
   const items = queue.map((queued) => {
     if (isLocal(queued)) nextLocal += 1;

@@ -1,12 +1,12 @@
 import {
   databaseOf,
   hashSlotOf,
+  hasMultiSlotFlag,
   INPUT_MEMORY_FULL_TEXT,
-  inAnySlots,
-  isInAnySlots,
   LEVEL_2_REQUEST_LIMITS,
   type RequestLimits,
   type Slot,
+  withMultiSlotFlag,
 } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import {
@@ -63,7 +63,7 @@ export class Multi {
   /** SELECT is among the queued commands. */
   selects = false;
   /** The memory that the queued commands have reserved from the shared input budget. */
-  takenBytes = 0;
+  reservedBytes = 0;
   /** The number of queued local commands without the `fast` flag. Their replies may be large. */
   expensiveLocalCount = 0;
   /** A command could not be queued, so EXEC will fail. */
@@ -76,8 +76,8 @@ export class Multi {
   /** A queued command needs the coordinator by itself. */
   needsCoordinator = false;
   /** The result of `combinedScriptId` for the queued scripts. */
-  script: number = NO_SCRIPT;
-  #lastScript: number = NO_SCRIPT;
+  scriptId: number = NO_SCRIPT;
+  #lastScriptId: number = NO_SCRIPT;
   /** Each command must name its database, because that of `location` may be another one. */
   namesDatabases = false;
   /** The size and the keys of the queued commands, which the limits refer to. */
@@ -115,8 +115,8 @@ export class Multi {
 
   /** Releases the reserved memory. */
   end(): void {
-    this.#input.release(this.takenBytes);
-    this.takenBytes = 0;
+    this.#input.release(this.reservedBytes);
+    this.reservedBytes = 0;
   }
 
   /** Queues a command for the shard, which names this many keys, or returns an error. */
@@ -126,7 +126,7 @@ export class Multi {
     if (!this.aborted && this.#keys > transactionKeysMax) {
       return err(`the transaction is too large: its commands may name ${transactionKeysMax} keys in total`);
     }
-    const refusal = this.#take(args, 0, spec);
+    const refusal = this.#reserveAndQueue(args, 0, spec);
     if (refusal !== undefined || this.aborted) return refusal;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
@@ -137,15 +137,15 @@ export class Multi {
   }
 
   /** Records a queued script. Repeating a script changes nothing, so that bulk operations of any size share one id. */
-  addScript(script: number): void {
-    if (script === NO_SCRIPT || script === this.#lastScript) return;
-    this.#lastScript = script;
-    this.script = combinedScriptId(this.script, script);
+  addScript(scriptId: number): void {
+    if (scriptId === NO_SCRIPT || scriptId === this.#lastScriptId) return;
+    this.#lastScriptId = scriptId;
+    this.scriptId = combinedScriptId(this.scriptId, scriptId);
   }
 
   /** Queues a local command, or returns an error. */
   addLocal(args: readonly Uint8Array[], runLocally: () => Reply): ErrorReply | undefined {
-    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { runLocally });
+    return this.#reserveAndQueue(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { runLocally });
   }
 
   /**
@@ -156,16 +156,16 @@ export class Multi {
     const { location: first } = this;
     if (first?.key === undefined) this.location = location;
     if (first?.key === undefined || location.key === undefined) return;
-    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !isInAnySlots(location.slot)) return;
+    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !hasMultiSlotFlag(location.slot)) return;
     this.crossSlotError ??= crossKeyError(
       { key: first.key, slot: first.slot },
       { key: location.key, slot: location.slot },
       this.#shardOf,
     );
-    this.location = { ...first, slot: inAnySlots(first.slot) };
+    this.location = { ...first, slot: withMultiSlotFlag(first.slot) };
   }
 
-  #take(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {
+  #reserveAndQueue(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {
     // An aborted transaction keeps nothing, because EXEC will not run it.
     if (this.aborted) return undefined;
     let bytes = overheadBytes * args.length;
@@ -183,7 +183,7 @@ export class Multi {
       this.encoder.bytes > LEVEL_2_REQUEST_LIMITS.transactionBytesMax;
     if (isLong) bytes += COMMAND_OVERHEAD_BYTES + 4 * args.length;
     if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
-    this.takenBytes += bytes;
+    this.reservedBytes += bytes;
     this.queue.push(queued);
     return undefined;
   }

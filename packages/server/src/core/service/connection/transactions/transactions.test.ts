@@ -232,16 +232,16 @@ test("a transaction is limited in size, and counts against the node's input budg
   const value = new Uint8Array(VALUE_BYTES_MAX);
   client.ask("MULTI");
   expect(client.ask("SET", "k", value)).toBe("QUEUED");
-  expect(connections.input.takenBytes).toBe(VALUE_BYTES_MAX + 1);
+  expect(connections.input.reservedBytes).toBe(VALUE_BYTES_MAX + 1);
   expect(client.ask("SET", "k", new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax - VALUE_BYTES_MAX))).toMatch(
     /^-ERR the transaction is too large/,
   );
   expect(client.ask("EXEC")).toBe(ABORTED);
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
   client.ask("MULTI");
   client.ask("SET", "k", value);
   client.connection.onClose();
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
 
   const second = new FakeClient(connections);
   second.ask("MULTI");
@@ -311,9 +311,9 @@ test("empty arguments of queued local commands count against the limit", () => {
   const { connections, client } = world();
   client.ask("MULTI");
   client.ask("PUBSUB", "NUMSUB", ...Array.from({ length: 1_000 }, () => ""));
-  expect(connections.input.takenBytes).toBeGreaterThan(100_000);
+  expect(connections.input.reservedBytes).toBeGreaterThan(100_000);
   client.ask("DISCARD");
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
 });
 
 test("large replies of read-only transactions are dropped and repeated like those of GET", () => {
@@ -372,16 +372,16 @@ test("watched keys count against the node's input budget until they are unwatche
   const key = "k".repeat(1_000);
   for (const end of [["UNWATCH"], ["RESET"], ["EXEC"]]) {
     expect(client.ask("WATCH", key, key)).toBe("OK");
-    expect(connections.input.takenBytes).toBeGreaterThan(2_000);
-    expect(Number(fieldsOf(client.ask("CLIENT", "INFO"))["multi-mem"])).toBe(connections.input.takenBytes);
+    expect(connections.input.reservedBytes).toBeGreaterThan(2_000);
+    expect(Number(fieldsOf(client.ask("CLIENT", "INFO"))["multi-mem"])).toBe(connections.input.reservedBytes);
     if (end[0] === "EXEC") client.ask("MULTI");
     client.ask(...end);
-    expect(connections.input.takenBytes).toBe(0);
+    expect(connections.input.reservedBytes).toBe(0);
   }
   const gone = another();
   gone.ask("WATCH", key);
   gone.connection.onClose();
-  expect(connections.input.takenBytes).toBe(0);
+  expect(connections.input.reservedBytes).toBe(0);
   connections.input.reserve(connections.input.bytesMax);
   expect(client.ask("WATCH", key)).toMatch(/^-ERR the node's memory for client input is full/);
 });
@@ -401,11 +401,11 @@ test("idle transactions that hold most of the input budget are evicted, largest 
   expect(large.ask("PING")).toBe("QUEUED");
   expect(large.ask("EXEC")).toMatch(/^-EXECABORT Transaction discarded: the node needed the memory/);
   expect(client.ask("EXEC")).toEqual(["OK"]);
-  expect(connections.input.takenBytes).toBe(others + 10 * (1_000 + TRANSACTION_ARGUMENT_OVERHEAD_BYTES));
+  expect(connections.input.reservedBytes).toBe(others + 10 * (1_000 + TRANSACTION_ARGUMENT_OVERHEAD_BYTES));
   // A client whose watched keys were evicted must not write as if nothing had changed.
   connections.input.reserve(30_000);
   after(CLIENTS_CHECK_MS);
-  expect(connections.input.takenBytes).toBe(others + 30_000);
+  expect(connections.input.reservedBytes).toBe(others + 30_000);
   watching.ask("MULTI");
   watching.ask("SET", "k", "y");
   expect(watching.ask("EXEC")).toMatch(/^-EXECABORT/);

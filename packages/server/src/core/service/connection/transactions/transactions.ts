@@ -1,4 +1,4 @@
-import { assert, handlingWorkOf, inDatabase, LEVEL_NEWEST } from "../../../base/index.ts";
+import { assert, handlingWorkOf, LEVEL_NEWEST, withDatabaseNumber } from "../../../base/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -17,7 +17,7 @@ import {
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
-import { Coordinated, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
+import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import type { LocalCommands } from "../handlers/index.ts";
 import {
   discardedBecauseOf,
@@ -27,10 +27,10 @@ import {
   subcommandOrArityError,
   unknownCommandError,
 } from "../refusals/index.ts";
-import { COORDINATOR, DeferredReply, type InFlightRequest } from "../requests/index.ts";
-import { type Client, type HeldTransaction, isExpensive, type SharedState } from "../state/index.ts";
+import { COORDINATOR, type InFlightRequest, PendingLocalCommand } from "../requests/index.ts";
+import { type Client, isExpensive, type SharedState, type TransactionState } from "../state/index.ts";
 import { commandOnAllShards } from "./all-shards.ts";
-import { ExecRequest, merge } from "./exec-request.ts";
+import { ExecRequest, runLocalAndMerge } from "./exec-request.ts";
 import { Multi, transactionTooLarge } from "./multi.ts";
 import { isLocal } from "./queued.ts";
 import { Watches } from "./watches.ts";
@@ -43,10 +43,10 @@ export const TRANSACTION_LOCAL_COMMANDS_MAX = 128;
 
 const QUEUED: Reply = { type: "simple", text: "QUEUED" };
 const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
-const NOT_INSIDE = err("Command not allowed inside a transaction");
+const NOT_IN_TRANSACTION = err("Command not allowed inside a transaction");
 /** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
-const TOO_MANY_FOR_NODE = err(
+const TOO_MANY_LOCAL_COMMANDS = err(
   `the transaction is too large: at most ${TRANSACTION_LOCAL_COMMANDS_MAX} server commands such as INFO are allowed, ` +
     "not counting fast ones such as PING",
 );
@@ -61,7 +61,7 @@ const NEVER_QUEUED: ReadonlySet<string> = new Set(["quit", "reset"]);
  * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands as one command to
  * their shard, or to the coordinator if they need several. Until then they have no effect.
  */
-export class Transactions implements HeldTransaction {
+export class Transactions implements TransactionState {
   readonly #client: Client;
   readonly #shared: SharedState;
   readonly #localCommands: LocalCommands;
@@ -110,7 +110,7 @@ export class Transactions implements HeldTransaction {
 
   /** The memory of the queued commands and the watched keys. */
   get heldBytes(): number {
-    return this.#watches.bytes + (this.#multi?.takenBytes ?? 0);
+    return this.#watches.bytes + (this.#multi?.reservedBytes ?? 0);
   }
 
   /** Whether EXEC will send a request to a shard. */
@@ -129,9 +129,9 @@ export class Transactions implements HeldTransaction {
   }
 
   /** Handles one of the five transaction commands. Returns undefined if the command must wait for earlier ones. */
-  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | DeferredReply | undefined {
+  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | PendingLocalCommand | undefined {
     if (spec.name === "exec") return this.#exec(spec, args);
-    if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
+    if (!arityFits(spec, args.length)) return this.#abortWith(wrongArity(spec.name));
     switch (spec.name) {
       case "multi":
         if (this.#multi !== undefined) return err("MULTI calls can not be nested");
@@ -159,15 +159,15 @@ export class Transactions implements HeldTransaction {
   queue(spec: CommandSpec | undefined, name: Uint8Array, args: readonly Uint8Array[]): Reply | undefined {
     const multi = this.#multi;
     if (multi === undefined) return undefined;
-    if (spec === undefined) return this.#refuse(unknownCommandError(name, args));
+    if (spec === undefined) return this.#abortWith(unknownCommandError(name, args));
     if (NEVER_QUEUED.has(spec.name)) return undefined;
     if (spec.family === "transactions" && spec.name !== "unwatch") return undefined;
-    if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
+    if (!arityFits(spec, args.length)) return this.#abortWith(wrongArity(spec.name));
     const refusal = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
-    return refusal === undefined ? QUEUED : this.#refuse(refusal);
+    return refusal === undefined ? QUEUED : this.#abortWith(refusal);
   }
 
-  #refuse(reply: Reply): Reply {
+  #abortWith(reply: Reply): Reply {
     this.abort();
     return reply;
   }
@@ -190,13 +190,13 @@ export class Transactions implements HeldTransaction {
     const named = own[0] === undefined ? undefined : findSubcommand(spec, own[0]);
     const { flags, waits } = named ?? spec;
     if (spec.name === "ssubscribe") return multi.addLocal(own, () => SSUBSCRIBE_INSIDE);
-    if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_INSIDE;
+    if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_IN_TRANSACTION;
     const limited = !flags.includes("fast");
-    if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_FOR_NODE;
+    if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_LOCAL_COMMANDS;
     const { localBudget } = multi;
     const run = (): Reply => {
       const reply = this.#localCommands.execute(spec, own, this.#client);
-      assert(!(reply instanceof DeferredReply), "only commands that set `waits` defer their replies");
+      assert(!(reply instanceof PendingLocalCommand), "only commands that set `waits` defer their replies");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
@@ -213,14 +213,14 @@ export class Transactions implements HeldTransaction {
     const { node, dispatcher } = this.#shared;
     const { redirect, stale, user } = this.#client;
     const route = dispatcher.routeUnsplit(spec, args, multi.database, this.#client);
-    if (typeof route !== "number" && !(route instanceof Coordinated)) return route;
+    if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) return route;
     const slot = typeof route === "number" ? route : route.slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
-    if (route instanceof Coordinated) multi.needsCoordinator = true;
+    if (route instanceof CoordinatorRoute) multi.needsCoordinator = true;
     multi.addScript(scriptIdOf(spec, args));
     const script = withAclRules(user, spec, args);
     const keys = keysOf(spec, args);
@@ -240,19 +240,19 @@ export class Transactions implements HeldTransaction {
     const key = args[spec.keys.first - 1];
     // With SHERD.ONCE the session is in the shard of the first key, and the client cannot know that its command fails.
     if (key !== undefined && multi.location?.key === undefined && this.#shared.dispatcher.mayCoordinate(this.#client)) {
-      multi.addLocation({ key, slot: inDatabase(multi.database, slotOfKey(key)) });
+      multi.addLocation({ key, slot: withDatabaseNumber(multi.database, slotOfKey(key)) });
       multi.namesDatabases = true;
     }
     return multi.addLocal(args, () => this.#shared.countRejected(spec, error));
   }
 
-  #watch(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | DeferredReply | undefined {
+  #watch(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | PendingLocalCommand | undefined {
     if (this.#multi !== undefined) return err("WATCH inside MULTI is not allowed");
     const { node, dispatcher, pause, timer } = this.#shared;
     const client = this.#client;
     const watches = this.#watches;
     const route = dispatcher.routeUnsplit(transactions.watch, args, client.database, client);
-    if (typeof route !== "number" && !(route instanceof Coordinated)) return route;
+    if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) return route;
     const location = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
     const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(location, this.#shardOf);
     const refusal = crossKey ?? watches.limitError(args.length, node.requestLimits);
@@ -262,10 +262,10 @@ export class Transactions implements HeldTransaction {
       const group = node.shardOf(route);
       return group === undefined ? SLOT_NOT_SERVED : watches.add(client, args, route, group, timer.arrivalUs());
     }
-    if (!client.replies.empty || pause.holds(false)) return undefined;
-    const later = watches.addAcrossShards(client, node, args);
-    if ("type" in later) return later;
-    return later.reply ?? new DeferredReply(later, { spec, args, owner: client }, timer.nowUs());
+    if (!client.replies.isEmpty || pause.holds(false)) return undefined;
+    const asyncReply = watches.addAcrossShards(client, node, args);
+    if ("type" in asyncReply) return asyncReply;
+    return asyncReply.reply ?? new PendingLocalCommand(asyncReply, { spec, args, owner: client }, timer.nowUs());
   }
 
   /** If this returns false, the connection is woken when EXEC can be tried again. */
@@ -274,7 +274,7 @@ export class Transactions implements HeldTransaction {
     if (watches.isInFlight) return false;
     if (!watches.needsConfirmation) return true;
     // The confirmation must follow the client's reads.
-    if (!this.#client.replies.empty) return false;
+    if (!this.#client.replies.isEmpty) return false;
     watches.confirmAbsence(this.#shared.node, () => this.#client.wake());
     return !watches.isInFlight;
   }
@@ -300,9 +300,9 @@ export class Transactions implements HeldTransaction {
     for (const keyLocation of locations) multi.addLocation(keyLocation);
     const { node, dispatcher } = this.#shared;
     if (multi.crossSlotError !== undefined && !dispatcher.mayCoordinate(this.#client)) return multi.crossSlotError;
-    if (multi.location === undefined || !needsShard) return merge(multi.queue, []);
+    if (multi.location === undefined || !needsShard) return runLocalAndMerge(multi.queue, []);
     const isCoordinated =
-      multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.script);
+      multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.scriptId);
     const group = isCoordinated ? COORDINATOR : node.shardOf(multi.location.slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     this.#shared.node.meter.add(handlingWorkOf(multi.encoder.bytes));
@@ -325,7 +325,7 @@ export class Transactions implements HeldTransaction {
       admission,
     );
     request.selects = multi.selects;
-    request.script = multi.script;
+    request.scriptId = multi.scriptId;
     return request;
   }
 }

@@ -2,11 +2,11 @@ import {
   assert,
   databaseOf,
   type GroupId,
-  inAnySlots,
-  inDatabase,
   type RequestLimits,
   type Slot,
   utf8Bytes,
+  withDatabaseNumber,
+  withMultiSlotFlag,
 } from "../../../base/index.ts";
 import {
   AsyncReply,
@@ -109,7 +109,7 @@ export class WatchRequest extends InFlightRequest {
     this.#watches = watches;
   }
 
-  override get sent(): CommandSpec {
+  override get clientSpec(): CommandSpec {
     return WATCH;
   }
 
@@ -157,15 +157,15 @@ export class Watches {
    */
   confirmAbsence(node: NodeApi, done: () => void): void {
     const parts = this.#parts.filter(({ absentSince }) => absentSince !== undefined);
-    let open = parts.length;
+    let pending = parts.length;
     for (const part of parts) this.#inFlight.add(part);
     for (const part of parts) {
       readVersions(node, part, (reply) => {
         part.confirm(reply);
         this.#inFlight.delete(part);
         // EXEC must be woken even if the node has discarded the watches meanwhile.
-        open -= 1;
-        if (open === 0) done();
+        pending -= 1;
+        if (pending === 0) done();
       });
     }
   }
@@ -186,9 +186,9 @@ export class Watches {
   }
 
   /** Returns an error if one command cannot use this key together with the watched ones. */
-  crossKeyError(lsn: KeyLocation, shardOf: ShardOf | undefined): Reply | undefined {
+  crossKeyError(location: KeyLocation, shardOf: ShardOf | undefined): Reply | undefined {
     const [first] = this.#parts;
-    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, lsn, shardOf);
+    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, location, shardOf);
   }
 
   /** Returns an error if this many more keys cannot be watched. */
@@ -224,22 +224,26 @@ export class Watches {
       else known.push(key);
     }
     const parts = [...byShard.values()].map((part) =>
-      this.#addPart(part, inDatabase(client.database ?? 0, inAnySlots(slotOfKey(part[0] as Uint8Array))), client.stale),
+      this.#addPart(
+        part,
+        withDatabaseNumber(client.database ?? 0, withMultiSlotFlag(slotOfKey(part[0] as Uint8Array))),
+        client.stale,
+      ),
     );
-    const later = new AsyncReply();
+    const asyncReply = new AsyncReply();
     let failure: Reply | undefined;
-    let open = parts.length;
+    let pending = parts.length;
     for (const part of parts) {
       readVersions(node, part, (reply) => {
         if (reply.type === "array") this.completed(part, reply.items);
         else failure ??= reply;
-        open -= 1;
-        if (open > 0) return;
+        pending -= 1;
+        if (pending > 0) return;
         if (failure !== undefined) for (const failed of parts) this.forget(failed);
-        later.complete(failure ?? OK);
+        asyncReply.complete(failure ?? OK);
       });
     }
-    return later;
+    return asyncReply;
   }
 
   /** The caller has reserved the memory. */

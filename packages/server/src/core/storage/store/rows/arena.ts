@@ -27,7 +27,7 @@ export class Block implements BlockMemory {
   /** The word at which the next row is written. */
   top: number = FIRST_WORD;
   /** The number of words in rows that a key index points to. */
-  live = 0;
+  liveWords = 0;
   /** The number of pins that keep the block in memory. */
   pins = 0;
   /** True if replies, which are sent later, may reference the block's memory. */
@@ -47,8 +47,8 @@ export class Block implements BlockMemory {
  * Allocates blocks and finds them by number. The memory of a freed block is reused, unless replies may still reference
  * it. Allocating new memory for every block would trigger full garbage collections in V8.
  */
-export class Arena {
-  readonly words: number;
+export class BlockPool {
+  readonly blockWords: number;
   readonly #blocks: (Block | undefined)[] = [];
   /** The words of each block, by block number. This saves `touch` one dependent load. */
   readonly #memory: (Int32Array | undefined)[] = [];
@@ -60,28 +60,28 @@ export class Arena {
 
   constructor(words: number, spareBytesMax: number = FLUSH_BYTES) {
     this.#spareWordsMax = spareBytesMax / 4;
-    this.words = words;
+    this.blockWords = words;
   }
 
   /** An upper bound of all block numbers, exclusive. */
-  get end(): number {
+  get blockNumberEnd(): number {
     return this.#blocks.length;
   }
 
-  of(address: number): Block {
+  blockAt(address: number): Block {
     return this.#blocks[blockOf(address)] as Block;
   }
 
-  find(number: number): Block | undefined {
+  blockByNumber(number: number): Block | undefined {
     return this.#blocks[number];
   }
 
-  /** Loads the block objects and the first cache lines of the rows at `count` addresses. See `CachePrefetcher`. */
+  /** Loads the block objects and the first cache lines of the rows at `count` addresses. See `CpuCachePrefetcher`. */
   touch(addresses: Int32Array, count: number): number {
     const memory = this.#memory;
-    const last = this.words - 1;
+    const last = this.blockWords - 1;
     let seen = 0;
-    for (let i = 0; i < count; i += 1) seen ^= this.of(addresses[i] as number).pins;
+    for (let i = 0; i < count; i += 1) seen ^= this.blockAt(addresses[i] as number).pins;
     for (let i = 0; i < count; i += 1) {
       const address = addresses[i] as number;
       const words = memory[blockOf(address)] as Int32Array;
@@ -95,7 +95,7 @@ export class Arena {
   add(flushNumber: number): number {
     const number = this.#free.pop() ?? this.#blocks.length;
     assert(number < BLOCKS_MAX, "the arena stays within its address range");
-    const words = this.#spare.pop() ?? new Int32Array(this.words);
+    const words = this.#spare.pop() ?? new Int32Array(this.blockWords);
     this.#memory[number] = words;
     this.#blocks[number] = new Block(words, flushNumber);
     this.count += 1;
@@ -104,7 +104,7 @@ export class Arena {
 
   remove(number: number): void {
     const { isShared, words } = this.#blocks[number] as Block;
-    if (!isShared && this.#spare.length * this.words < this.#spareWordsMax) this.#spare.push(words);
+    if (!isShared && this.#spare.length * this.blockWords < this.#spareWordsMax) this.#spare.push(words);
     this.#blocks[number] = undefined;
     this.#memory[number] = undefined;
     this.#free.push(number);

@@ -1,28 +1,33 @@
 import { expect, test, vi } from "vitest";
-import { keyspaceId } from "../../../base/index.ts";
+import { prefixId } from "../../../base/index.ts";
 import { RowKind } from "../types.ts";
-import { Arena } from "./arena.ts";
+import { BlockPool } from "./arena.ts";
 import { PREFETCH_KEYS_MAX } from "./cache-prefetcher.ts";
-import { Rows } from "./rows.ts";
+import { MemoryRows } from "./rows.ts";
 
 const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(80) };
 
 test("exactly the rows that lookups will find are prefetched", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30, blockWords: 1_024 });
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+  const rows = new MemoryRows({
+    seeds: [1, 2],
+    smallValueBytesMax: 4_096,
+    keyIndexBytesMax: 2 ** 30,
+    blockWords: 1_024,
+  });
+  const keyIndex = rows.addKeyIndex(prefixId(1), true);
   // Slot 0 has too many keys for one table, and slot 3 has none.
   const slotOf = (key: number): number => (key < 3_000 ? 0 : key % 4);
   for (let key = 0; key < 3_100; key += 1) {
-    rows.key.readText(`${key}`);
+    rows.currentKey.setText(`${key}`);
     if (slotOf(key) === 2) rows.addCold(keyIndex, 2, false);
     else if (slotOf(key) < 2) rows.put(keyIndex, slotOf(key), ROW);
   }
-  const touch = vi.spyOn(Arena.prototype, "touch");
+  const touch = vi.spyOn(BlockPool.prototype, "touch");
   for (let first = 0; first < 3_300; first += 150) {
     const addresses: number[] = [];
     for (let key = first; key < first + 150; key += 1) {
-      rows.key.readText(`${key}`);
-      rows.prefetcher.add(keyIndex, slotOf(key), rows.key.tag);
+      rows.currentKey.setText(`${key}`);
+      rows.prefetcher.add(keyIndex, slotOf(key), rows.currentKey.hashCode);
       if (key - first < PREFETCH_KEYS_MAX) addresses.push(rows.find(keyIndex, slotOf(key)));
     }
     rows.prefetcher.run();

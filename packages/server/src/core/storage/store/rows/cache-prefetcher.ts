@@ -1,4 +1,4 @@
-import type { Arena } from "./arena.ts";
+import type { BlockPool } from "./arena.ts";
 import type { FrequencySketch } from "./frequency-sketch.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { TableMemory } from "./table-memory.ts";
@@ -13,54 +13,54 @@ export const PREFETCH_KEYS_MAX = 128;
  * overlaps independent misses, but only within a tight loop. Each step of the lookup is therefore done for all keys
  * before the next step. The prefetcher changes nothing, and its results are not used.
  */
-export class CachePrefetcher {
+export class CpuCachePrefetcher {
   readonly #tables: TableMemory;
-  readonly #arena: Arena;
+  readonly #arena: BlockPool;
   readonly #frequencies: FrequencySketch;
   readonly #keyIndexes: KeyIndex[] = [];
   readonly #slots: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
-  readonly #tags: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
+  readonly #hashCodes: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** The addresses that the next step reads. */
   readonly #found: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** A value derived from all reads, so that the compiler cannot eliminate them. */
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
 
-  constructor(tables: TableMemory, arena: Arena, frequencies: FrequencySketch) {
+  constructor(tables: TableMemory, arena: BlockPool, frequencies: FrequencySketch) {
     this.#tables = tables;
     this.#arena = arena;
     this.#frequencies = frequencies;
   }
 
   /** Queues a key. Keys beyond PREFETCH_KEYS_MAX are ignored. */
-  add(keyIndex: KeyIndex, slot: number, tag: number): void {
+  add(keyIndex: KeyIndex, slot: number, hashCode: number): void {
     const at = this.#count;
     if (at === PREFETCH_KEYS_MAX) return;
     this.#keyIndexes[at] = keyIndex;
     this.#slots[at] = slot;
-    this.#tags[at] = tag;
+    this.#hashCodes[at] = hashCode;
     this.#count = at + 1;
   }
 
   run(): void {
     let seen = this.#tables.touch(this.#found, this.#findTables());
     seen ^= this.#arena.touch(this.#found, this.#findRows());
-    this.#seen[0] = seen ^ this.#frequencies.touch(this.#tags, this.#count);
+    this.#seen[0] = seen ^ this.#frequencies.touch(this.#hashCodes, this.#count);
     this.#count = 0;
   }
 
   #findTables(): number {
     const found = this.#found;
-    const tags = this.#tags;
+    const hashCodes = this.#hashCodes;
     const keys = this.#count;
     for (let i = 0; i < keys; i += 1) {
-      found[i] = (this.#keyIndexes[i] as KeyIndex).table.tableOf(this.#slots[i] as number, tags[i] as number);
+      found[i] = (this.#keyIndexes[i] as KeyIndex).table.tableOf(this.#slots[i] as number, hashCodes[i] as number);
     }
     let count = 0;
     for (let i = 0; i < keys; i += 1) {
       const table = found[i] as number;
       if (table === 0) continue;
-      found[count] = this.#tables.startOf(table, tags[i] as number);
+      found[count] = this.#tables.startOf(table, hashCodes[i] as number);
       count += 1;
     }
     return count;
@@ -70,7 +70,7 @@ export class CachePrefetcher {
     let count = 0;
     for (let i = 0; i < this.#count; i += 1) {
       const { table } = this.#keyIndexes[i] as KeyIndex;
-      const entry = table.seek(this.#slots[i] as number, this.#tags[i] as number);
+      const entry = table.seek(this.#slots[i] as number, this.#hashCodes[i] as number);
       const address = entry < 0 ? 0 : (table.words[entry + 1] as number);
       if (address <= 0) continue;
       this.#found[count] = address;

@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import { keyspaceId } from "../../../base/index.ts";
+import { prefixId } from "../../../base/index.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { Rows } from "./rows.ts";
+import { MemoryRows } from "./rows.ts";
 
 const PLENTY = 2 ** 30;
 const PAGE_BYTES = 4_096;
 
-const rowsOf = (): Rows =>
-  new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: PAGE_BYTES / 4 });
+const rowsOf = (): MemoryRows =>
+  new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: PAGE_BYTES / 4 });
 
-function put(rows: Rows, keyIndex: KeyIndex, count: number, bytes: number): void {
+function put(rows: MemoryRows, keyIndex: KeyIndex, count: number, bytes: number): void {
   for (let at = 0; at < count; at += 1) {
-    rows.key.readText(`key ${at}`);
+    rows.currentKey.setText(`key ${at}`);
     rows.put(keyIndex, at % 100, { kind: 1, version: 1, expiresAtMs: 0, payload: new Uint8Array(bytes) });
   }
   rows.freeze();
@@ -20,10 +20,10 @@ function put(rows: Rows, keyIndex: KeyIndex, count: number, bytes: number): void
 
 test("memory is freed even if keyspaces are cleared faster than all blocks can be swept", () => {
   const rows = rowsOf();
-  put(rows, rows.addKeyIndex(keyspaceId(1), true), 10_000, 50);
+  put(rows, rows.addKeyIndex(prefixId(1), true), 10_000, 50);
   const before = rows.arena.cacheBytes;
   for (let round = 0; round < 1_000; round += 1) {
-    const keyIndex = rows.addKeyIndex(keyspaceId(2), true);
+    const keyIndex = rows.addKeyIndex(prefixId(2), true);
     put(rows, keyIndex, 50, 50);
     rows.dropKeyIndex(keyIndex);
     rows.evict(50, PLENTY);
@@ -32,8 +32,8 @@ test("memory is freed even if keyspaces are cleared faster than all blocks can b
 });
 
 test("the bytes that one iteration copies are bounded even for large rows", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-  put(rows, rows.addKeyIndex(keyspaceId(1), true), 1_500, 8_000);
+  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  put(rows, rows.addKeyIndex(prefixId(1), true), 1_500, 8_000);
   // The iteration after the writes has a larger allowance, but nothing to do yet.
   expect(rows.evict(1, PLENTY)).toBe(false);
   let passes = 1;
@@ -44,10 +44,10 @@ test("the bytes that one iteration copies are bounded even for large rows", () =
 
 test("the cache keeps its limit even while keyspaces are cleared all the time", () => {
   const rows = rowsOf();
-  put(rows, rows.addKeyIndex(keyspaceId(1), true), 20_000, 50);
+  put(rows, rows.addKeyIndex(prefixId(1), true), 20_000, 50);
   const before = rows.arena.cacheBytes;
   for (let round = 0; round < 100; round += 1) {
-    rows.dropKeyIndex(rows.addKeyIndex(keyspaceId(2), true));
+    rows.dropKeyIndex(rows.addKeyIndex(prefixId(2), true));
     rows.evict(500, before / 2);
   }
   expect(rows.arena.cacheBytes).toBeLessThan(0.6 * before);
@@ -55,12 +55,12 @@ test("the cache keeps its limit even while keyspaces are cleared all the time", 
 
 test("memory keeps its limit even if an iteration writes many more rows than its base allowance moves", () => {
   const rows = rowsOf();
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+  const keyIndex = rows.addKeyIndex(prefixId(1), true);
   let peak = 0;
   for (let round = 0; round < 300; round += 1) {
     for (let at = 0; at < 500; at += 1) {
       const key = ((round * 500 + at) * 7_919) % 20_011;
-      rows.key.readText(`${key}`);
+      rows.currentKey.setText(`${key}`);
       rows.put(keyIndex, key % 100, { kind: 1, version: 1, expiresAtMs: 0, payload: new Uint8Array(50) });
     }
     rows.freeze();
@@ -73,14 +73,14 @@ test("memory keeps its limit even if an iteration writes many more rows than its
 
 test("the memory of a freed block is reused, unless a reply may reference it", () => {
   const rows = rowsOf();
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+  const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const addressOf = (key: string): number => {
-    rows.key.readText(key);
+    rows.currentKey.setText(key);
     return rows.find(keyIndex, 1);
   };
   const fill = (key: string, byte: number): void => {
     const row = { kind: 1, version: 1, expiresAtMs: 0, payload: new Uint8Array(100).fill(byte) } as const;
-    rows.key.readText(key);
+    rows.currentKey.setText(key);
     rows.put(keyIndex, 1, row);
   };
   const buffers = new Set<ArrayBufferLike>();

@@ -5,17 +5,17 @@ import type { KeyIndex } from "./key-index.ts";
 import type { KeyIndexes } from "./key-indexes.ts";
 import type { RowArena } from "./row-arena.ts";
 import {
-  At,
   DELETED,
   expiryAt,
   FIRST_WORD,
   Flag,
-  GONE,
-  HEAD_WORDS,
+  HEADER_WORDS,
   keyBytesAt,
   kindIn,
+  OBSOLETE,
   sizeAt,
   slotIn,
+  Word,
 } from "./row-layout.ts";
 
 /** A block is worth compacting if less than this share of it is live. */
@@ -55,13 +55,13 @@ export class Evictor {
   readonly #keyIndexHasCapacity: () => boolean;
   /** The block that is being emptied, with its number and the next word to visit. */
   #victim: Block | undefined;
-  #number = -1;
-  #at = 0;
+  #victimNumber = -1;
+  #victimWord = 0;
   /** True if the cache is over its limit. */
   #evicting = false;
   #hand = 0;
   /** The arena's version at the last search for sparse blocks. */
-  #version = -1;
+  #changeCountAtSearch = -1;
   #sparse: number[] = [];
   #verySparse: number[] = [];
   /** True while blocks may hold rows of dropped key indexes that still count as live. */
@@ -83,7 +83,7 @@ export class Evictor {
    * so it reaches every block however often indexes are dropped.
    */
   onKeyIndexDropped(): void {
-    this.#sweeping = this.#arena.end > 0;
+    this.#sweeping = this.#arena.blockNumberEnd > 0;
     this.#sweepEnd = this.#swept;
   }
 
@@ -99,7 +99,8 @@ export class Evictor {
     while (left > 0) {
       // Alternate with the sweep, so that the cache keeps its limit even if indexes are dropped all the time.
       if (this.#sweeping) left -= this.#sweep();
-      if (this.#victim !== undefined || this.#choose(cacheBytesMax)) left -= this.#empty(this.#victim as Block, left);
+      if (this.#victim !== undefined || this.#chooseVictim(cacheBytesMax))
+        left -= this.#emptyVictim(this.#victim as Block, left);
       else if (!this.#sweeping) return false;
     }
     return true;
@@ -108,17 +109,17 @@ export class Evictor {
   /** Releases the rows of dropped key indexes in the next block. Returns the cost, as `#empty` does. */
   #sweep(): number {
     const arena = this.#arena;
-    const number = (this.#swept + 1) % arena.end;
-    const block = arena.find(number);
+    const number = (this.#swept + 1) % arena.blockNumberEnd;
+    const block = arena.blockByNumber(number);
     let cost = 1;
     if (block !== undefined) {
       const { words } = block;
       for (let at = FIRST_WORD; at < block.top; at += sizeAt(words, at)) {
         cost += 1;
-        const gone = ((words[at + At.flags] as number) & GONE) !== 0;
-        if (!gone && this.#keyIndexes.of(block, at).dropped) arena.forget(addressOf(number, at));
+        const gone = ((words[at + Word.flags] as number) & OBSOLETE) !== 0;
+        if (!gone && this.#keyIndexes.of(block, at).dropped) arena.release(addressOf(number, at));
       }
-      if (block.live === 0 && arena.idle(number) === block) arena.remove(number);
+      if (block.liveWords === 0 && arena.movableBlock(number) === block) arena.remove(number);
     }
     this.#swept = number;
     this.#sweeping = number !== this.#sweepEnd;
@@ -131,40 +132,41 @@ export class Evictor {
     if (!this.#sweeping) this.#keyIndexes.forgetDropped((droppedIn) => this.#arena.isFlushed(droppedIn));
   }
 
-  #empty(block: Block, costMax: number): number {
+  #emptyVictim(block: Block, costMax: number): number {
     const { words } = block;
     // The block has been pinned or frozen since it was chosen.
-    if (this.#arena.idle(this.#number) !== block) {
+    if (this.#arena.movableBlock(this.#victimNumber) !== block) {
       this.#victim = undefined;
       return 1;
     }
     let cost = 1;
-    while (cost < costMax && this.#at < block.top) {
-      const at = this.#at;
-      this.#at += sizeAt(words, at);
+    while (cost < costMax && this.#victimWord < block.top) {
+      const at = this.#victimWord;
+      this.#victimWord += sizeAt(words, at);
       cost += 1;
-      if (((words[at + At.flags] as number) & GONE) === 0) cost += this.#moveOrDrop(block, addressOf(this.#number, at));
+      if (((words[at + Word.flags] as number) & OBSOLETE) === 0)
+        cost += this.#moveOrDrop(block, addressOf(this.#victimNumber, at));
     }
-    if (this.#at < block.top) return cost;
+    if (this.#victimWord < block.top) return cost;
     this.#victim = undefined;
-    this.#arena.remove(this.#number);
+    this.#arena.remove(this.#victimNumber);
     return cost;
   }
 
   #moveOrDrop(block: Block, address: number): number {
     const { words } = block;
     const at = wordOf(address);
-    const flags = words[at + At.flags] as number;
-    const tag = words[at + At.tag] as number;
+    const flags = words[at + Word.flags] as number;
+    const hashCode = words[at + Word.hashCode] as number;
     const keyIndex = this.#keyIndexes.of(block, at);
     if (keyIndex.dropped) {
-      this.#arena.forget(address);
+      this.#arena.release(address);
       return 0;
     }
     const { table } = keyIndex;
-    let entry = table.seek(slotIn(flags), tag);
-    while (table.words[entry + 1] !== address) entry = table.next(tag, entry);
-    const isInEngine = block.flushNumber !== this.#arena.active;
+    let entry = table.seek(slotIn(flags), hashCode);
+    while (table.words[entry + 1] !== address) entry = table.next(hashCode, entry);
+    const isInEngine = block.flushNumber !== this.#arena.activeFlush;
     const isUsed = ((table.words[entry] as number) & USED) !== 0;
     let cost = ROW_COST;
     if (isInEngine && kindIn(flags) === DELETED) this.#dropTombstone(keyIndex, entry, words, at);
@@ -174,14 +176,19 @@ export class Evictor {
       table.words[entry + 1] = this.#arena.copy(block, at);
       if (this.#evicting) table.words[entry] = (table.words[entry] as number) & ~USED;
     }
-    this.#arena.forget(address);
+    this.#arena.release(address);
     return cost;
   }
 
   /** Removes a tombstone that has been flushed. A running scan needs a cold entry in its place. */
-  #dropTombstone({ table, scanning, knownBelow }: KeyIndex, entry: number, words: Int32Array, at: number): void {
-    const slot = slotIn(words[at + At.flags] as number);
-    if (scanning && slot >= knownBelow) {
+  #dropTombstone(
+    { table, isLoading, completeBelowSlot }: KeyIndex,
+    entry: number,
+    words: Int32Array,
+    at: number,
+  ): void {
+    const slot = slotIn(words[at + Word.flags] as number);
+    if (isLoading && slot >= completeBelowSlot) {
       table.words[entry + 1] = this.#fingerprintOf(words, at) | REMOVED;
     } else {
       table.remove(slot, entry);
@@ -192,18 +199,18 @@ export class Evictor {
   #evict(keyIndex: KeyIndex, entry: number, block: Block, at: number): void {
     const { table } = keyIndex;
     const { words } = block;
-    if (((words[at + At.flags] as number) & Flag.external) !== 0) {
-      table.words[entry + 1] = this.#arena.copyHead(block, at);
+    if (((words[at + Word.flags] as number) & Flag.external) !== 0) {
+      table.words[entry + 1] = this.#arena.copyMetadata(block, at);
     } else if (this.#keyIndexHasCapacity()) {
       table.words[entry + 1] = this.#fingerprintOf(words, at) | (expiryAt(words, at) === 0 ? 0 : HAS_EXPIRY);
     } else {
-      table.remove(slotIn(words[at + At.flags] as number), entry);
+      table.remove(slotIn(words[at + Word.flags] as number), entry);
       keyIndex.markIncomplete();
     }
   }
 
   #fingerprintOf(words: Int32Array, at: number): number {
-    this.#key.readWords(words, at + HEAD_WORDS, keyBytesAt(words, at));
+    this.#key.setWords(words, at + HEADER_WORDS, keyBytesAt(words, at));
     return this.#key.fingerprint;
   }
 
@@ -211,34 +218,34 @@ export class Evictor {
    * Chooses the next block to empty. Very sparse blocks come first. Then, while the cache is over its limit, comes the
    * next flushed block under the clock hand, and otherwise a sparse block.
    */
-  #choose(cacheBytesMax: number): boolean {
+  #chooseVictim(cacheBytesMax: number): boolean {
     const arena = this.#arena;
     // The search visits every block, so repeat it only after a significant share of them has changed.
-    if (arena.version - this.#version > arena.end / RESCAN_DIVISOR) this.#lookForSparse();
+    if (arena.changeCount - this.#changeCountAtSearch > arena.blockNumberEnd / RESCAN_DIVISOR) this.#lookForSparse();
     const { cacheBytes } = arena;
     this.#evicting = cacheBytes > cacheBytesMax;
-    this.#number = this.#takeSparse(this.#verySparse);
-    if (this.#number < 0 && this.#evicting) this.#number = this.#nextInEngine();
-    else if (this.#number < 0 && cacheBytes >= cacheBytesMax * LOW_OCCUPANCY)
-      this.#number = this.#takeSparse(this.#sparse);
-    this.#victim = this.#number < 0 ? undefined : arena.find(this.#number);
-    this.#at = FIRST_WORD;
+    this.#victimNumber = this.#takeSparse(this.#verySparse);
+    if (this.#victimNumber < 0 && this.#evicting) this.#victimNumber = this.#advanceClockHand();
+    else if (this.#victimNumber < 0 && cacheBytes >= cacheBytesMax * LOW_OCCUPANCY)
+      this.#victimNumber = this.#takeSparse(this.#sparse);
+    this.#victim = this.#victimNumber < 0 ? undefined : arena.blockByNumber(this.#victimNumber);
+    this.#victimWord = FIRST_WORD;
     if (this.#victim !== undefined) return true;
-    return this.#evicting && arena.closeClean() && this.#choose(cacheBytesMax);
+    return this.#evicting && arena.closeCacheBlock() && this.#chooseVictim(cacheBytesMax);
   }
 
   /** Lists the sparse blocks, and frees the empty ones at once. */
   #lookForSparse(): void {
     const arena = this.#arena;
-    this.#version = arena.version;
+    this.#changeCountAtSearch = arena.changeCount;
     this.#sparse = [];
     this.#verySparse = [];
-    for (let number = 0; number < arena.end; number += 1) {
-      const block = arena.idle(number);
+    for (let number = 0; number < arena.blockNumberEnd; number += 1) {
+      const block = arena.movableBlock(number);
       if (block === undefined) continue;
-      if (block.live === 0) arena.remove(number);
-      else if (block.live < arena.words * VERY_SPARSE) this.#verySparse.push(number);
-      else if (block.live < arena.words * SPARSE) this.#sparse.push(number);
+      if (block.liveWords === 0) arena.remove(number);
+      else if (block.liveWords < arena.blockWords * VERY_SPARSE) this.#verySparse.push(number);
+      else if (block.liveWords < arena.blockWords * SPARSE) this.#sparse.push(number);
     }
   }
 
@@ -247,17 +254,17 @@ export class Evictor {
     for (;;) {
       const number = numbers.pop();
       if (number === undefined) return -1;
-      const block = this.#arena.idle(number);
-      if (block !== undefined && block.live < this.#arena.words * SPARSE) return number;
+      const block = this.#arena.movableBlock(number);
+      if (block !== undefined && block.liveWords < this.#arena.blockWords * SPARSE) return number;
     }
   }
 
-  #nextInEngine(): number {
-    const { end, active } = this.#arena;
-    for (let left = end; left > 0; left -= 1) {
-      this.#hand = (this.#hand + 1) % end;
-      const block = this.#arena.idle(this.#hand);
-      if (block !== undefined && block.flushNumber !== active) return this.#hand;
+  #advanceClockHand(): number {
+    const { blockNumberEnd, activeFlush } = this.#arena;
+    for (let left = blockNumberEnd; left > 0; left -= 1) {
+      this.#hand = (this.#hand + 1) % blockNumberEnd;
+      const block = this.#arena.movableBlock(this.#hand);
+      if (block !== undefined && block.flushNumber !== activeFlush) return this.#hand;
     }
     return -1;
   }

@@ -4,8 +4,8 @@ import { KeyHash } from "./key-hash.ts";
 
 const hash = new KeyHash(1, 2);
 const tagOf = (key: string): number => {
-  hash.readText(key);
-  return hash.tag;
+  hash.setText(key);
+  return hash.hashCode;
 };
 
 test("a hot key stands out among a hundred thousand others, and cools down", () => {

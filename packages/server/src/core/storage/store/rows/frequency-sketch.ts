@@ -14,25 +14,25 @@ export class FrequencySketch {
   #halvedMs = 0;
 
   /** Counts an access. `tag` is the key's `KeyHash.tag`. */
-  count(tag: number): void {
-    const first = (tag >>> 2) & (COUNTERS - 1);
-    const second = tag >>> 17;
+  count(hashCode: number): void {
+    const first = (hashCode >>> 2) & (COUNTERS - 1);
+    const second = hashCode >>> 17;
     this.#first[first] = (this.#first[first] as number) + 1;
     this.#second[second] = (this.#second[second] as number) + 1;
   }
 
-  estimate(tag: number): number {
-    return Math.min(this.#first[(tag >>> 2) & (COUNTERS - 1)] as number, this.#second[tag >>> 17] as number);
+  estimate(hashCode: number): number {
+    return Math.min(this.#first[(hashCode >>> 2) & (COUNTERS - 1)] as number, this.#second[hashCode >>> 17] as number);
   }
 
-  /** Loads the counters of `count` tags. See `CachePrefetcher`. */
-  touch(tags: Int32Array, count: number): number {
+  /** Loads the counters of `count` tags. See `CpuCachePrefetcher`. */
+  touch(hashCodes: Int32Array, count: number): number {
     const first = this.#first;
     const second = this.#second;
     let seen = 0;
     for (let i = 0; i < count; i += 1) {
-      const tag = tags[i] as number;
-      seen ^= (first[(tag >>> 2) & (COUNTERS - 1)] as number) ^ (second[tag >>> 17] as number);
+      const hashCode = hashCodes[i] as number;
+      seen ^= (first[(hashCode >>> 2) & (COUNTERS - 1)] as number) ^ (second[hashCode >>> 17] as number);
     }
     return seen;
   }

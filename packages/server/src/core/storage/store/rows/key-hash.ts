@@ -14,7 +14,7 @@ export class KeyHash {
   /** The key's length in bytes, or -1 before the first key. */
   length = -1;
   /** 30 bits of the hash, followed by the bits 01. A tag is therefore never 0, and has one bit free for a flag. */
-  tag = 0;
+  hashCode = 0;
   readonly #seed0: number;
   readonly #seed1: number;
   /** The state of the hash function, from which `fingerprint` derives further bits on demand. */
@@ -32,7 +32,7 @@ export class KeyHash {
   /**
    * Loads the key in `bytes[from, to)`. A command looks its key up several times, so an unchanged key is not rehashed.
    */
-  read(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
+  set(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
     const length = to - from;
     const full = length >> 2;
     const { words } = this;
@@ -55,7 +55,7 @@ export class KeyHash {
   }
 
   /** Loads a key from a latin1 string. */
-  readText(key: string): void {
+  setText(key: string): void {
     const { words } = this;
     const { length } = key;
     const full = length >> 2;
@@ -73,7 +73,7 @@ export class KeyHash {
   }
 
   /** Loads a key that is already in the layout of `words`. */
-  readWords(source: Int32Array, from: number, length: number): void {
+  setWords(source: Int32Array, from: number, length: number): void {
     const full = length >> 2;
     const { words } = this;
     for (let i = 0; i < full; i += 1) words[i] = source[from + i] as number;
@@ -83,7 +83,7 @@ export class KeyHash {
 
   /** 29 further bits of the hash, as a negative number whose two low bits are free for flags. */
   get fingerprint(): number {
-    if (this.#fingerprint === 0) this.#fingerprint = (this.#more() | 0x8000_0000) & ~3;
+    if (this.#fingerprint === 0) this.#fingerprint = (this.#nextOutput() | 0x8000_0000) & ~3;
     return this.#fingerprint;
   }
 
@@ -116,10 +116,10 @@ export class KeyHash {
     this.#v1 = v1;
     this.#v2 = v2 ^ 0xee;
     this.#v3 = v3;
-    this.tag = (this.#more() & ~3) | 1;
+    this.hashCode = (this.#nextOutput() & ~3) | 1;
   }
 
-  #more(): number {
+  #nextOutput(): number {
     let v0 = this.#v0;
     let v1 = this.#v1;
     let v2 = this.#v2;

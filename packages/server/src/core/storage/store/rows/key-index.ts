@@ -1,4 +1,4 @@
-import { type KeyspaceId, SLOT_COUNT } from "../../../base/index.ts";
+import { type PrefixId, SLOT_COUNT } from "../../../base/index.ts";
 import { KeyTable } from "./key-table.ts";
 import type { TableMemory } from "./table-memory.ts";
 
@@ -12,30 +12,30 @@ export class KeyIndex {
   /** Each row in memory refers to its index by this number. */
   readonly number: number;
   /** The id under which the engine stores the rows. */
-  readonly keyspaceId: KeyspaceId;
+  readonly prefixId: PrefixId;
   /** True if the rows are B+tree pages rather than keys. */
   readonly hasPages: boolean;
   readonly table: KeyTable;
   /** The index is complete for all slots below this one, so a key of those slots that it lacks does not exist. */
-  knownBelow: number;
+  completeBelowSlot: number;
   /** True while the index is loaded from the engine. Deleted keys need a tombstone until the scan has passed them. */
-  scanning = false;
+  isLoading = false;
   /** True if keys were left out because of the size limit. */
-  incomplete = false;
+  hasOmittedKeys = false;
   /** The flush number at which the generation was cleared or dropped. Its rows are garbage from that flush on. */
-  droppedIn: number = NOT_DROPPED;
+  droppedInFlush: number = NOT_DROPPED;
 
   /** Pass `known` if the engine has no rows under this id, which makes the empty index complete. */
-  constructor(number: number, keyspaceId: KeyspaceId, memory: TableMemory, known: boolean, hasPages: boolean) {
+  constructor(number: number, prefixId: PrefixId, memory: TableMemory, known: boolean, hasPages: boolean) {
     this.number = number;
-    this.keyspaceId = keyspaceId;
+    this.prefixId = prefixId;
     this.hasPages = hasPages;
     this.table = new KeyTable(memory);
-    this.knownBelow = known ? SLOT_COUNT : 0;
+    this.completeBelowSlot = known ? SLOT_COUNT : 0;
   }
 
   get dropped(): boolean {
-    return this.droppedIn !== NOT_DROPPED;
+    return this.droppedInFlush !== NOT_DROPPED;
   }
 
   /**
@@ -43,8 +43,8 @@ export class KeyIndex {
    * index.
    */
   markIncomplete(): void {
-    this.knownBelow = 0;
-    this.scanning = false;
-    this.incomplete = true;
+    this.completeBelowSlot = 0;
+    this.isLoading = false;
+    this.hasOmittedKeys = true;
   }
 }

@@ -1,7 +1,7 @@
-import type { KeyspaceId } from "../../../base/index.ts";
+import type { PrefixId } from "../../../base/index.ts";
 import type { Block } from "./arena.ts";
 import { KeyIndex } from "./key-index.ts";
-import { At } from "./row-layout.ts";
+import { Word } from "./row-layout.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** Finds the key index of a row in memory. A dropped index stays here until no row refers to it. */
@@ -14,21 +14,21 @@ export class KeyIndexes {
     this.#tables = tables;
   }
 
-  add(keyspaceId: KeyspaceId, known: boolean, hasPages: boolean): KeyIndex {
+  add(prefixId: PrefixId, known: boolean, hasPages: boolean): KeyIndex {
     this.#made += 1;
-    const keyIndex = new KeyIndex(this.#made, keyspaceId, this.#tables, known, hasPages);
+    const keyIndex = new KeyIndex(this.#made, prefixId, this.#tables, known, hasPages);
     this.#byNumber.set(keyIndex.number, keyIndex);
     return keyIndex;
   }
 
   /** Returns the index of the row at word `at` of the block. */
   of(block: Block, at: number): KeyIndex {
-    return this.#byNumber.get(block.words[at + At.keyIndex] as number) as KeyIndex;
+    return this.#byNumber.get(block.words[at + Word.keyIndex] as number) as KeyIndex;
   }
 
   /** Forgets the dropped indexes that `which` selects. The caller ensures that none of their rows is visited again. */
   forgetDropped(which: (droppedIn: number) => boolean): void {
     for (const keyIndex of this.#byNumber.values())
-      if (keyIndex.dropped && which(keyIndex.droppedIn)) this.#byNumber.delete(keyIndex.number);
+      if (keyIndex.dropped && which(keyIndex.droppedInFlush)) this.#byNumber.delete(keyIndex.number);
   }
 }

@@ -1,8 +1,8 @@
 import { SLOT_COUNT } from "../../../base/index.ts";
-import { ENTRY_WORDS, LOG_MAX, LOG_MIN, type TableMemory } from "./table-memory.ts";
+import { ENTRY_WORDS, LOG2_MAX, LOG2_MIN, type TableMemory } from "./table-memory.ts";
 
 /** Table references are allocated in groups of this many slots, so a shard with few slots needs little memory. */
-const BLOCK_SLOTS = 256;
+const SLOTS_PER_ARRAY = 256;
 /** The header of a table without entries, which counts only itself. */
 const NO_ENTRIES = 4;
 
@@ -36,7 +36,7 @@ export class KeyTable {
   size = 0;
   readonly #memory: TableMemory;
   /** For each slot: its table, 0 if it has none, or the bitwise complement of its directory's number. */
-  readonly #heads: (Int32Array | undefined)[] = new Array<Int32Array | undefined>(SLOT_COUNT / BLOCK_SLOTS).fill(
+  readonly #roots: (Int32Array | undefined)[] = new Array<Int32Array | undefined>(SLOT_COUNT / SLOTS_PER_ARRAY).fill(
     undefined,
   );
   readonly #directories: Directory[] = [];
@@ -46,24 +46,24 @@ export class KeyTable {
   }
 
   /** Returns the offset in `words` of the first entry with this tag, or -1. */
-  seek(slot: number, tag: number): number {
-    const table = this.tableOf(slot, tag);
+  seek(slot: number, hashCode: number): number {
+    const table = this.tableOf(slot, hashCode);
     if (table === 0) {
       this.#mask = 0;
       return -1;
     }
     this.words = this.#memory.words(table);
     this.#base = table & 0xffff;
-    this.#mask = (1 << this.#memory.logOf(table)) - 1;
-    return this.#probe(tag, (tag >>> 2) & this.#mask);
+    this.#mask = (1 << this.#memory.log2Of(table)) - 1;
+    return this.#probe(hashCode, (hashCode >>> 2) & this.#mask);
   }
 
   /** Returns the next entry with this tag after the one at `at`, or -1. */
-  next(tag: number, at: number): number {
-    return this.#probe(tag, ((at - this.#base) / ENTRY_WORDS + 1) & this.#mask);
+  next(hashCode: number, at: number): number {
+    return this.#probe(hashCode, ((at - this.#base) / ENTRY_WORDS + 1) & this.#mask);
   }
 
-  #probe(tag: number, from: number): number {
+  #probe(hashCode: number, from: number): number {
     const { words } = this;
     const base = this.#base;
     const mask = this.#mask;
@@ -71,20 +71,20 @@ export class KeyTable {
       const at = base + i * ENTRY_WORDS;
       const word = words[at] as number;
       if (word === 0) return -1;
-      if ((word & ~2) === tag) return at;
+      if ((word & ~2) === hashCode) return at;
     }
   }
 
   /** Adds an entry, even if the tag is already present, and returns its offset in `words`. */
-  add(slot: number, tag: number): number {
-    this.seek(slot, tag);
+  add(slot: number, hashCode: number): number {
+    this.seek(slot, hashCode);
     while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
-      this.#grow(slot, tag);
-      this.seek(slot, tag);
+      this.#grow(slot, hashCode);
+      this.seek(slot, hashCode);
     }
     this.size += 1;
     (this.words as Int32Array)[this.#base] = (this.words[this.#base] as number) + 4;
-    return insert(this.words, this.#base, this.#mask, tag);
+    return insert(this.words, this.#base, this.#mask, hashCode);
   }
 
   /**
@@ -100,14 +100,14 @@ export class KeyTable {
    */
   remove(slot: number, found: number): void {
     const { words } = this;
-    const tag = words[found] as number;
+    const hashCode = words[found] as number;
     const base = this.#base;
     const mask = this.#mask;
     this.size -= 1;
     words[base] = (words[base] as number) - 4;
     if (words[base] === NO_ENTRIES) {
-      this.#memory.release(this.tableOf(slot, tag));
-      return this.#setTable(slot, tag, 0);
+      this.#memory.release(this.tableOf(slot, hashCode));
+      return this.#setTable(slot, hashCode, 0);
     }
     let hole = (found - base) / ENTRY_WORDS;
     for (let i = (hole + 1) & mask; ; i = (i + 1) & mask) {
@@ -125,84 +125,84 @@ export class KeyTable {
 
   /** Frees all tables. */
   clear(): void {
-    for (const heads of this.#heads) {
-      if (heads === undefined) continue;
-      for (const head of heads) if (head > 0) this.#memory.release(head);
+    for (const roots of this.#roots) {
+      if (roots === undefined) continue;
+      for (const root of roots) if (root > 0) this.#memory.release(root);
     }
     for (const { tables } of this.#directories) {
       for (const table of new Set(tables)) if (table !== 0) this.#memory.release(table);
     }
-    this.#heads.fill(undefined);
+    this.#roots.fill(undefined);
     this.#directories.length = 0;
     this.#mask = 0;
     this.size = 0;
   }
 
-  #grow(slot: number, tag: number): void {
+  #grow(slot: number, hashCode: number): void {
     const memory = this.#memory;
-    const old = this.tableOf(slot, tag);
-    const log = old === 0 ? LOG_MIN - 1 : memory.logOf(old);
-    if (log === LOG_MAX) this.#split(this.#directoryOf(slot, old), old, tag);
+    const old = this.tableOf(slot, hashCode);
+    const log2 = old === 0 ? LOG2_MIN - 1 : memory.log2Of(old);
+    if (log2 === LOG2_MAX) this.#split(this.#directoryOf(slot, old), old, hashCode);
     else {
-      const table = this.#newTable(log + 1);
+      const table = this.#newTable(log2 + 1);
       if (old !== 0) this.#move(old, table, table, 0);
-      this.#setTable(slot, tag, table);
+      this.#setTable(slot, hashCode, table);
     }
     if (old !== 0) memory.release(old);
   }
 
-  #newTable(log: number): number {
-    const table = this.#memory.allocate(log);
+  #newTable(log2: number): number {
+    const table = this.#memory.allocate(log2);
     this.#memory.words(table)[table & 0xffff] = NO_ENTRIES;
     return table;
   }
 
   /** Returns the table for a tag, or 0 if there is none. */
-  tableOf(slot: number, tag: number): number {
-    const heads = this.#heads[slot >>> 8];
-    const head = heads === undefined ? 0 : (heads[slot & 0xff] as number);
-    if (head >= 0) return head;
-    const { tables, shift } = this.#directories[~head] as Directory;
-    return tables[tag >>> shift] as number;
+  tableOf(slot: number, hashCode: number): number {
+    const roots = this.#roots[slot >>> 8];
+    const root = roots === undefined ? 0 : (roots[slot & 0xff] as number);
+    if (root >= 0) return root;
+    const { tables, shift } = this.#directories[~root] as Directory;
+    return tables[hashCode >>> shift] as number;
   }
 
-  #setTable(slot: number, tag: number, table: number): void {
-    let heads = this.#heads[slot >>> 8];
-    if (heads === undefined) {
-      heads = new Int32Array(BLOCK_SLOTS);
-      this.#heads[slot >>> 8] = heads;
+  #setTable(slot: number, hashCode: number, table: number): void {
+    let roots = this.#roots[slot >>> 8];
+    if (roots === undefined) {
+      roots = new Int32Array(SLOTS_PER_ARRAY);
+      this.#roots[slot >>> 8] = roots;
     }
-    const head = heads[slot & 0xff] as number;
-    if (head >= 0) heads[slot & 0xff] = table;
+    const root = roots[slot & 0xff] as number;
+    if (root >= 0) roots[slot & 0xff] = table;
     else {
-      const directory = this.#directories[~head] as Directory;
-      const { from, to } = directoryRangeOf(directory, tag);
+      const directory = this.#directories[~root] as Directory;
+      const { from, to } = directoryRangeOf(directory, hashCode);
       directory.tables.fill(table, from, to);
     }
   }
 
   /** Returns the slot's directory. If the slot has none, this creates one for `table`, the slot's only table. */
   #directoryOf(slot: number, table: number): Directory {
-    const heads = this.#heads[slot >>> 8] as Int32Array;
-    const head = heads[slot & 0xff] as number;
-    if (head < 0) return this.#directories[~head] as Directory;
+    const roots = this.#roots[slot >>> 8] as Int32Array;
+    const root = roots[slot & 0xff] as number;
+    if (root < 0) return this.#directories[~root] as Directory;
     const made = { shift: 31, tables: Int32Array.of(table, table), depths: new Uint8Array(2) };
-    heads[slot & 0xff] = ~(this.#directories.push(made) - 1);
+    roots[slot & 0xff] = ~(this.#directories.push(made) - 1);
     return made;
   }
 
   /** Splits a full table by the next bit of the tags, and doubles the directory if necessary. */
-  #split(directory: Directory, old: number, tag: number): void {
-    const depth = directory.depths[tag >>> directory.shift] as number;
+  #split(directory: Directory, old: number, hashCode: number): void {
+    const depth = directory.depths[hashCode >>> directory.shift] as number;
     if (32 - directory.shift === depth) {
       const { tables, depths } = directory;
       directory.shift -= 1;
       directory.tables = Int32Array.from({ length: tables.length * 2 }, (_, at) => tables[at >> 1] as number);
       directory.depths = Uint8Array.from({ length: tables.length * 2 }, (_, at) => depths[at >> 1] as number);
     }
-    const [zero, one] = [this.#newTable(LOG_MAX), this.#newTable(LOG_MAX)];
+    const [zero, one] = [this.#newTable(LOG2_MAX), this.#newTable(LOG2_MAX)];
     this.#move(old, zero, one, 31 - depth);
-    const { from, to } = directoryRangeOf(directory, tag);
+    const { from, to } = directoryRangeOf(directory, hashCode);
     const middle = (from + to) / 2;
     directory.tables.fill(zero, from, middle);
     directory.tables.fill(one, middle, to);
@@ -213,7 +213,7 @@ export class KeyTable {
   #move(old: number, zero: number, one: number, bit: number): void {
     const from = this.#memory.words(old);
     const start = old & 0xffff;
-    const end = start + (ENTRY_WORDS << this.#memory.logOf(old));
+    const end = start + (ENTRY_WORDS << this.#memory.log2Of(old));
     for (let at = start + ENTRY_WORDS; at < end; at += ENTRY_WORDS) {
       const word = from[at] as number;
       if (word === 0) continue;
@@ -221,24 +221,27 @@ export class KeyTable {
       const words = this.#memory.words(table);
       const base = table & 0xffff;
       words[base] = (words[base] as number) + 4;
-      const to = insert(words, base, (1 << this.#memory.logOf(table)) - 1, word);
+      const to = insert(words, base, (1 << this.#memory.log2Of(table)) - 1, word);
       words[to + 1] = from[at + 1] as number;
     }
   }
 }
 
 /** Returns the range of directory elements that point to the table of this tag. */
-function directoryRangeOf({ shift, depths }: Directory, tag: number): { readonly from: number; readonly to: number } {
-  const at = tag >>> shift;
+function directoryRangeOf(
+  { shift, depths }: Directory,
+  hashCode: number,
+): { readonly from: number; readonly to: number } {
+  const at = hashCode >>> shift;
   const count = 2 ** (32 - shift - (depths[at] as number));
   const from = at - (at % count);
   return { from, to: from + count };
 }
 
-function insert(words: Int32Array, base: number, mask: number, tag: number): number {
-  let i = (tag >>> 2) & mask;
+function insert(words: Int32Array, base: number, mask: number, hashCode: number): number {
+  let i = (hashCode >>> 2) & mask;
   while (words[base + i * ENTRY_WORDS] !== 0) i = (i + 1) & mask;
   const at = base + i * ENTRY_WORDS;
-  words[at] = tag;
+  words[at] = hashCode;
   return at;
 }

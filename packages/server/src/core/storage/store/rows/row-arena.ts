@@ -1,8 +1,8 @@
-import { hasOwnBuffer } from "../../../base/index.ts";
+import { canRetainWithoutCopy } from "../../../base/index.ts";
 import type { Row } from "../types.ts";
-import { type Arena, addressOf, type Block, wordOf } from "./arena.ts";
+import { addressOf, type Block, type BlockPool, wordOf } from "./arena.ts";
 import type { KeyHash } from "./key-hash.ts";
-import { At, capacityBits, expiryAt, FIRST_WORD, Flag, HEAD_WORDS, payloadAt, sizeAt } from "./row-layout.ts";
+import { capacityBits, expiryAt, FIRST_WORD, Flag, HEADER_WORDS, payloadAt, sizeAt, Word } from "./row-layout.ts";
 
 /** The flush number of blocks whose rows came from the engine or are already flushed. */
 const CLEAN = 0;
@@ -22,18 +22,18 @@ export type Target = "changes" | "clean";
  * blocks are the memtable. When a flush completes, its blocks become part of the cache without any copying.
  */
 export class RowArena {
-  readonly #arena: Arena;
+  readonly #blocks: BlockPool;
   /** Payloads of at least this size are external: they have their own buffer. */
   readonly externalBytesMin: number;
   /** The flush number of new changes. All flushes up to `#flushed` are durable. */
-  active = 1;
-  #flushed = 0;
+  activeFlush = 1;
+  #durableFlush = 0;
   /**
    * Blocks from this flush number on are not evicted, because their rows may be newer than an engine read in flight.
    */
-  #heldFrom = Number.POSITIVE_INFINITY;
+  #unevictableFrom = Number.POSITIVE_INFINITY;
   /** The block that is being filled for each target, or -1 if the next row starts a new block. */
-  readonly #open: Record<Target, number> = { changes: -1, clean: -1 };
+  readonly #openBlocks: Record<Target, number> = { changes: -1, clean: -1 };
   /** The size of all external payloads, and of those in active and in frozen blocks. */
   #externalBytes = 0;
   #activeExternalBytes = 0;
@@ -53,16 +53,16 @@ export class RowArena {
    * Increases whenever the evictor may have new work: a block was started, or a flush or an engine read released
    * blocks.
    */
-  version = 0;
+  changeCount = 0;
   /** The rows and words written since the evictor last ran. */
   readonly written: { rows: number; words: number } = { rows: 0, words: 0 };
   /** The highest value of `cacheBytes` after a cache block was added. */
   cacheBytesPeak = 0;
 
-  constructor(arena: Arena) {
-    this.#arena = arena;
+  constructor(arena: BlockPool) {
+    this.#blocks = arena;
     // Tests use small blocks, in which short payloads must stay inline too.
-    this.externalBytesMin = Math.max(1_024, arena.words * 4 * EXTERNAL_SHARE);
+    this.externalBytesMin = Math.max(1_024, arena.blockWords * 4 * EXTERNAL_SHARE);
   }
 
   /** The size of the rows that are not durable in the engine. */
@@ -77,26 +77,26 @@ export class RowArena {
 
   /** The size of all flushed blocks and of their external payloads. */
   get cacheBytes(): number {
-    const pages = this.#arena.count - this.#activeBlocks - this.#frozenBlocks;
-    return pages * this.words * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
+    const pages = this.#blocks.count - this.#activeBlocks - this.#frozenBlocks;
+    return pages * this.blockWords * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
   }
 
   /** The size of a block in words. */
-  get words(): number {
-    return this.#arena.words;
+  get blockWords(): number {
+    return this.#blocks.blockWords;
   }
 
   /** An upper bound of all block numbers, exclusive. */
-  get end(): number {
-    return this.#arena.end;
+  get blockNumberEnd(): number {
+    return this.#blocks.blockNumberEnd;
   }
 
-  find(number: number): Block | undefined {
-    return this.#arena.find(number);
+  blockByNumber(number: number): Block | undefined {
+    return this.#blocks.blockByNumber(number);
   }
 
-  of(address: number): Block {
-    return this.#arena.of(address);
+  blockAt(address: number): Block {
+    return this.#blocks.blockAt(address);
   }
 
   /** Writes a row for `key`, with a payload capacity of at least `capacityBytes`. Returns the row's address. */
@@ -110,37 +110,37 @@ export class RowArena {
     capacityBytes = 0,
   ): number {
     const { kind, expiresAtMs, version, payload } = row;
-    const { length, tag, words: keyWordsOf } = key;
+    const { length, hashCode, words: keyWordsOf } = key;
     const keyWords = (length + 3) >> 2;
     const metadataOnly = flags === Flag.metadataOnly;
     const external = !metadataOnly && payload.length >= this.externalBytesMin;
     let bodyWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
     if (external) bodyWords = 1;
     else if (metadataOnly) bodyWords = 0;
-    const size = (HEAD_WORDS + keyWords + bodyWords + 1) & ~1;
+    const size = (HEADER_WORDS + keyWords + bodyWords + 1) & ~1;
     const address = this.#allocate(target, size);
-    const block = this.#arena.of(address);
+    const block = this.#blocks.blockAt(address);
     const { words } = block;
     const at = wordOf(address);
-    if (at === FIRST_WORD) this.version += 1;
+    if (at === FIRST_WORD) this.changeCount += 1;
     this.written.rows += 1;
     this.written.words += size;
     const expiryHigh = Math.floor(expiresAtMs / 2 ** 32);
     const versionHigh = Math.floor(version / 2 ** 32);
-    words[at + At.tag] = tag;
-    words[at + At.flags] = slot | (kind << 14) | flags | (external ? Flag.external : 0) | ((length >> 11) << 28);
-    words[at + At.length] = payload.length;
-    words[at + At.keyLength] = (length & 0x7ff) | (expiryHigh << 11);
-    words[at + At.expiry] = expiresAtMs - expiryHigh * 2 ** 32;
-    words[at + At.version] = version - versionHigh * 2 ** 32;
-    words[at + At.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(bodyWords) : 0);
-    words[at + At.keyIndex] = keyIndex;
-    const keyAt = at + HEAD_WORDS;
+    words[at + Word.hashCode] = hashCode;
+    words[at + Word.flags] = slot | (kind << 14) | flags | (external ? Flag.external : 0) | ((length >> 11) << 28);
+    words[at + Word.length] = payload.length;
+    words[at + Word.keyLength] = (length & 0x7ff) | (expiryHigh << 11);
+    words[at + Word.expiry] = expiresAtMs - expiryHigh * 2 ** 32;
+    words[at + Word.version] = version - versionHigh * 2 ** 32;
+    words[at + Word.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(bodyWords) : 0);
+    words[at + Word.keyIndex] = keyIndex;
+    const keyAt = at + HEADER_WORDS;
     for (let i = 0; i < keyWords; i += 1) words[keyAt + i] = keyWordsOf[i] as number;
     const body = keyAt + keyWords;
     if (external) {
       // A payload that has its own buffer is taken over without a copy.
-      words[body] = block.external.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
+      words[body] = block.external.push(canRetainWithoutCopy(payload) ? payload : payload.slice()) - 1;
       this.#externalBytes += payload.length;
     } else if (!metadataOnly) block.bytes.set(payload, body * 4);
     if (target === "changes") {
@@ -152,18 +152,18 @@ export class RowArena {
 
   /** Allocates `size` words for a row and returns their address. */
   #allocate(target: Target, size: number): number {
-    let number = this.#open[target];
-    let block = number < 0 ? undefined : this.#arena.find(number);
-    if (block === undefined || block.top + size > this.words) {
-      number = this.#arena.add(target === "changes" ? this.active : CLEAN);
-      block = this.#arena.find(number) as Block;
-      this.#open[target] = number;
+    let number = this.#openBlocks[target];
+    let block = number < 0 ? undefined : this.#blocks.blockByNumber(number);
+    if (block === undefined || block.top + size > this.blockWords) {
+      number = this.#blocks.add(target === "changes" ? this.activeFlush : CLEAN);
+      block = this.#blocks.blockByNumber(number) as Block;
+      this.#openBlocks[target] = number;
       if (target === "changes") this.#activeBlocks += 1;
       else this.cacheBytesPeak = Math.max(this.cacheBytesPeak, this.cacheBytes);
     }
     const at = block.top;
     block.top = at + size;
-    block.live += size;
+    block.liveWords += size;
     return addressOf(number, at);
   }
 
@@ -183,12 +183,12 @@ export class RowArena {
   copy(from: Block, at: number): number {
     const { words } = from;
     const size = sizeAt(words, at);
-    const changed = from.flushNumber === this.active;
+    const changed = from.flushNumber === this.activeFlush;
     const address = this.#allocate(changed ? "changes" : "clean", size);
-    const block = this.#arena.of(address);
+    const block = this.#blocks.blockAt(address);
     const to = wordOf(address);
     block.words.set(words.subarray(at, at + size), to);
-    const flags = words[at + At.flags] as number;
+    const flags = words[at + Word.flags] as number;
     let externalBytes = 0;
     if ((flags & Flag.external) !== 0) {
       const payload = from.external[words[payloadAt(words, at)] as number] as Uint8Array;
@@ -201,44 +201,45 @@ export class RowArena {
   }
 
   /** Copies a row without its payload, and returns the new address. */
-  copyHead(from: Block, at: number): number {
+  copyMetadata(from: Block, at: number): number {
     const { words } = from;
     const size = (payloadAt(words, at) - at + 1) & ~1;
     const address = this.#allocate("clean", size);
-    const block = this.#arena.of(address);
+    const block = this.#blocks.blockAt(address);
     const to = wordOf(address);
     block.words.set(words.subarray(at, at + size), to);
-    block.words[to + At.flags] = ((words[at + At.flags] as number) & ~Flag.external) | Flag.metadataOnly;
+    block.words[to + Word.flags] = ((words[at + Word.flags] as number) & ~Flag.external) | Flag.metadataOnly;
     return address;
   }
 
   /** Returns the key's expiry as the engine's expiry index has it after the flush in flight, or 0 if it has none. */
   indexedExpiry(address: number): number {
-    const { words, flushNumber } = this.#arena.of(address);
+    const { words, flushNumber } = this.#blocks.blockAt(address);
     const at = wordOf(address);
-    const known = flushNumber !== this.active || ((words[at + At.flags] as number) & Flag.indexed) !== 0;
+    const known = flushNumber !== this.activeFlush || ((words[at + Word.flags] as number) & Flag.indexed) !== 0;
     return known ? expiryAt(words, at) : 0;
   }
 
   /** Releases a row that its key index no longer points to. */
-  forget(address: number): void {
-    const block = this.#arena.of(address);
+  release(address: number): void {
+    const block = this.#blocks.blockAt(address);
     const { words } = block;
     const at = wordOf(address);
     const size = sizeAt(words, at);
-    const flags = words[at + At.flags] as number;
+    const flags = words[at + Word.flags] as number;
     const { flushNumber } = block;
-    words[at + At.flags] = flags | (flushNumber === this.active ? Flag.dead : Flag.superseded);
-    block.live -= size;
-    const externalBytes = (flags & Flag.external) === 0 ? 0 : (words[at + At.length] as number);
-    if (flushNumber === this.active) {
+    words[at + Word.flags] = flags | (flushNumber === this.activeFlush ? Flag.dead : Flag.superseded);
+    block.liveWords -= size;
+    const externalBytes = (flags & Flag.external) === 0 ? 0 : (words[at + Word.length] as number);
+    if (flushNumber === this.activeFlush) {
       this.activeRows -= 1;
       this.#activeBytes -= size * 4 + externalBytes;
       this.#activeExternalBytes -= externalBytes;
     }
     if (externalBytes === 0) return;
     const number = words[payloadAt(words, at)] as number;
-    if (flushNumber > this.#flushed && flushNumber !== this.active) this.#supersededExternal.push({ block, number });
+    if (flushNumber > this.#durableFlush && flushNumber !== this.activeFlush)
+      this.#supersededExternal.push({ block, number });
     else this.#dropExternal(block, number);
   }
 
@@ -252,12 +253,12 @@ export class RowArena {
   /** Assigns all changes so far to the flush that begins, and returns their blocks. */
   freeze(): Block[] {
     const blocks: Block[] = [];
-    for (let number = 0; number < this.end; number += 1) {
-      const block = this.#arena.find(number);
-      if (block?.flushNumber === this.active) blocks.push(block);
+    for (let number = 0; number < this.blockNumberEnd; number += 1) {
+      const block = this.#blocks.blockByNumber(number);
+      if (block?.flushNumber === this.activeFlush) blocks.push(block);
     }
-    this.active += 1;
-    this.#open.changes = -1;
+    this.activeFlush += 1;
+    this.#openBlocks.changes = -1;
     this.#frozenBytes = this.#activeBytes;
     this.#frozenExternalBytes = this.#activeExternalBytes;
     this.#frozenBlocks = this.#activeBlocks;
@@ -271,8 +272,8 @@ export class RowArena {
 
   /** Records that the frozen blocks are durable in the engine. */
   flushed(): void {
-    this.version += 1;
-    this.#flushed = this.active - 1;
+    this.changeCount += 1;
+    this.#durableFlush = this.activeFlush - 1;
     this.#frozenBytes = 0;
     this.#frozenExternalBytes = 0;
     this.#frozenBlocks = 0;
@@ -282,7 +283,7 @@ export class RowArena {
 
   /** Returns true if the flush with this number is durable. */
   isFlushed(flushNumber: number): boolean {
-    return flushNumber <= this.#flushed;
+    return flushNumber <= this.#durableFlush;
   }
 
   /**
@@ -290,43 +291,48 @@ export class RowArena {
    * Returns the flush number to pass to that method.
    */
   beginEngineRead(): number {
-    const { active } = this;
-    if (active < this.#heldFrom) this.#heldFrom = active;
-    return active;
+    const { activeFlush } = this;
+    if (activeFlush < this.#unevictableFrom) this.#unevictableFrom = activeFlush;
+    return activeFlush;
   }
 
   /** Ends an engine read. `oldest` is the flush number of the oldest read still in flight, if there is one. */
   endEngineRead(oldest: number | undefined): void {
-    if (this.isFlushed(this.#heldFrom)) this.version += 1;
-    this.#heldFrom = oldest ?? Number.POSITIVE_INFINITY;
+    if (this.isFlushed(this.#unevictableFrom)) this.changeCount += 1;
+    this.#unevictableFrom = oldest ?? Number.POSITIVE_INFINITY;
   }
 
   // --- freeing blocks
 
   /** Returns the block if its rows may be moved or evicted now. */
-  idle(number: number): Block | undefined {
-    const block = this.#arena.find(number);
-    if (block === undefined || block.pins > 0 || number === this.#open.changes || number === this.#open.clean) {
+  movableBlock(number: number): Block | undefined {
+    const block = this.#blocks.blockByNumber(number);
+    if (
+      block === undefined ||
+      block.pins > 0 ||
+      number === this.#openBlocks.changes ||
+      number === this.#openBlocks.clean
+    ) {
       return undefined;
     }
     const { flushNumber } = block;
-    const flushed = this.isFlushed(flushNumber) && flushNumber < this.#heldFrom;
-    return flushed || flushNumber === this.active ? block : undefined;
+    const flushed = this.isFlushed(flushNumber) && flushNumber < this.#unevictableFrom;
+    return flushed || flushNumber === this.activeFlush ? block : undefined;
   }
 
   /**
    * Stops filling the current cache block, so that it can be evicted too. Returns false if there is none or it is
    * pinned.
    */
-  closeClean(): boolean {
-    const { clean } = this.#open;
-    if (clean < 0 || (this.#arena.find(clean) as Block).pins > 0) return false;
-    this.#open.clean = -1;
+  closeCacheBlock(): boolean {
+    const { clean } = this.#openBlocks;
+    if (clean < 0 || (this.#blocks.blockByNumber(clean) as Block).pins > 0) return false;
+    this.#openBlocks.clean = -1;
     return true;
   }
 
   remove(number: number): void {
-    if (this.#arena.find(number)?.flushNumber === this.active) this.#activeBlocks -= 1;
-    this.#arena.remove(number);
+    if (this.#blocks.blockByNumber(number)?.flushNumber === this.activeFlush) this.#activeBlocks -= 1;
+    this.#blocks.remove(number);
   }
 }

@@ -23,12 +23,12 @@ export interface BlockMemory {
  *
  * After a row is written, only its flags change, except that `Rows.editInPlace` edits collections.
  */
-export const HEAD_WORDS = 8;
+export const HEADER_WORDS = 8;
 /** The offset of a block's first row. It is not 0, so that no row has the address 0. */
 export const FIRST_WORD = 2;
 
-export const At = {
-  tag: 0,
+export const Word = {
+  hashCode: 0,
   flags: 1,
   length: 2,
   keyLength: 3,
@@ -58,7 +58,7 @@ export const Flag: Readonly<
 const VERSION_BITS = 21;
 const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
 export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
-export const GONE: number = Flag.dead | Flag.superseded;
+export const OBSOLETE: number = Flag.dead | Flag.superseded;
 
 /** The kind of a tombstone, which stays in memory at least until it is flushed. */
 export const DELETED = 0;
@@ -67,20 +67,20 @@ export const slotIn = (flags: number): number => flags & 0x3fff;
 export const kindIn = (flags: number): number => (flags >>> 14) & 0xff;
 
 export const keyBytesAt = (words: Int32Array, at: number): number =>
-  ((words[at + At.keyLength] as number) & 0x7ff) | (((words[at + At.flags] as number) >>> 28) << 11);
+  ((words[at + Word.keyLength] as number) & 0x7ff) | (((words[at + Word.flags] as number) >>> 28) << 11);
 
 export const payloadAt = (words: Int32Array, at: number): number =>
-  at + HEAD_WORDS + ((keyBytesAt(words, at) + 3) >> 2);
+  at + HEADER_WORDS + ((keyBytesAt(words, at) + 3) >> 2);
 
 /** Returns the row's key as a latin1 string. */
 export function keyAt({ words, bytes }: BlockMemory, at: number): string {
-  const from = (at + HEAD_WORDS) * 4;
+  const from = (at + HEADER_WORDS) * 4;
   return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
 }
 
 /** Compares the row's key with the end of a latin1 string, which begins at `from`. It creates no string. */
 export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: string, from: number): number {
-  const start = (at + HEAD_WORDS) * 4;
+  const start = (at + HEADER_WORDS) * 4;
   const length = keyBytesAt(words, at);
   const shared = Math.min(length, text.length - from);
   for (let i = 0; i < shared; i += 1) {
@@ -96,8 +96,8 @@ export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: st
  */
 export function payloadOf({ words, buffer, external }: BlockMemory, at: number): Uint8Array {
   const from = payloadAt(words, at);
-  if (((words[at + At.flags] as number) & Flag.external) !== 0) return external[words[from] as number] as Uint8Array;
-  return new Uint8Array(buffer, from * 4, words[at + At.length] as number);
+  if (((words[at + Word.flags] as number) & Flag.external) !== 0) return external[words[from] as number] as Uint8Array;
+  return new Uint8Array(buffer, from * 4, words[at + Word.length] as number);
 }
 
 /** Encodes a capacity for the word that it shares with the upper bits of the version. */
@@ -105,24 +105,24 @@ export const capacityBits = (words: number): number => words << VERSION_BITS;
 
 /** Sets the payload's length, which must fit its capacity. */
 export function setLength(words: Int32Array, at: number, length: number): void {
-  const high = words[at + At.versionHigh] as number;
-  if (high >>> VERSION_BITS === 0) words[at + At.versionHigh] = high | capacityBits(capacityAt(words, at));
-  words[at + At.length] = length;
+  const high = words[at + Word.versionHigh] as number;
+  if (high >>> VERSION_BITS === 0) words[at + Word.versionHigh] = high | capacityBits(capacityAt(words, at));
+  words[at + Word.length] = length;
 }
 
 export function setVersion(words: Int32Array, at: number, version: number): void {
   const high = Math.floor(version / 2 ** 32);
-  words[at + At.version] = version - high * 2 ** 32;
-  words[at + At.versionHigh] = ((words[at + At.versionHigh] as number) & ~(2 ** VERSION_BITS - 1)) | high;
+  words[at + Word.version] = version - high * 2 ** 32;
+  words[at + Word.versionHigh] = ((words[at + Word.versionHigh] as number) & ~(2 ** VERSION_BITS - 1)) | high;
 }
 
 /** Returns the payload's capacity in words. */
 export const capacityAt = (words: Int32Array, at: number): number =>
-  (words[at + At.versionHigh] as number) >>> VERSION_BITS || ((words[at + At.length] as number) + 3) >> 2;
+  (words[at + Word.versionHigh] as number) >>> VERSION_BITS || ((words[at + Word.length] as number) + 3) >> 2;
 
 /** Returns the row's size in words, which is always even. */
 export function sizeAt(words: Int32Array, at: number): number {
-  const flags = words[at + At.flags] as number;
+  const flags = words[at + Word.flags] as number;
   let payload = capacityAt(words, at);
   if ((flags & Flag.external) !== 0) payload = 1;
   else if ((flags & Flag.metadataOnly) !== 0) payload = 0;
@@ -131,8 +131,8 @@ export function sizeAt(words: Int32Array, at: number): number {
 
 /** Returns the expiry in milliseconds, or 0 if the key has no TTL. */
 export const expiryAt = (words: Int32Array, at: number): number =>
-  ((words[at + At.expiry] as number) >>> 0) + ((words[at + At.keyLength] as number) >>> 11) * 2 ** 32;
+  ((words[at + Word.expiry] as number) >>> 0) + ((words[at + Word.keyLength] as number) >>> 11) * 2 ** 32;
 
 export const versionAt = (words: Int32Array, at: number): number =>
-  ((words[at + At.version] as number) >>> 0) +
-  ((words[at + At.versionHigh] as number) & (2 ** VERSION_BITS - 1)) * 2 ** 32;
+  ((words[at + Word.version] as number) >>> 0) +
+  ((words[at + Word.versionHigh] as number) & (2 ** VERSION_BITS - 1)) * 2 ** 32;

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { KEY_BYTES_MAX, keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
+import { KEY_BYTES_MAX, prefixId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
 import type { Row, RowMetadata } from "../types.ts";
 import { wordOf } from "./arena.ts";
 import type { KeyIndex } from "./key-index.ts";
 import {
-  At,
   CAPACITY_BYTES_MAX,
   DELETED,
   expiryAt,
@@ -14,8 +13,9 @@ import {
   payloadOf,
   sizeAt,
   versionAt,
+  Word,
 } from "./row-layout.ts";
-import { ABSENT, COLD, type Frozen, Rows, UNKNOWN } from "./rows.ts";
+import { ABSENT, COLD, type FrozenRows, MemoryRows, UNKNOWN } from "./rows.ts";
 
 /** A seeded random generator. */
 function randomFrom(seed: number): (below: number) => number {
@@ -69,9 +69,9 @@ function check(found: Row | null | undefined, expected: Row | null | undefined):
 }
 
 /** Limits the keys to the given number of distinct tags. */
-function shareTags({ key }: Rows, count: number): void {
+function shareTags({ currentKey }: MemoryRows, count: number): void {
   let tag = 0;
-  Object.defineProperty(key, "tag", {
+  Object.defineProperty(currentKey, "tag", {
     get: () => tag,
     set: (made: number) => {
       tag = (((made >>> 2) % count) << 2) | 1;
@@ -83,10 +83,10 @@ function shareTags({ key }: Rows, count: number): void {
 class Walk {
   readonly #random: (below: number) => number;
   readonly #settings: Settings;
-  readonly rows: Rows;
+  readonly rows: MemoryRows;
   #worlds: World[] = [];
   #questions: Question[] = [];
-  #flush: { readonly frozen: Frozen; readonly expected: Map<World, Map<string, Row | undefined>> } | undefined;
+  #flush: { readonly frozen: FrozenRows; readonly expected: Map<World, Map<string, Row | undefined>> } | undefined;
   #changed: Map<World, Set<string>> = new Map();
   #scan: { readonly world: World; readonly keys: string[]; readonly hasExpiry: ReadonlySet<string> } | undefined;
   #version = 0;
@@ -95,9 +95,9 @@ class Walk {
   constructor(seed: number, settings: Settings) {
     this.#random = randomFrom(seed);
     this.#settings = settings;
-    this.rows = new Rows({
+    this.rows = new MemoryRows({
       seeds: [this.#random(2 ** 31), this.#random(2 ** 31)],
-      headValueBytesMax: 100,
+      smallValueBytesMax: 100,
       keyIndexBytesMax: settings.keyIndexBytesMax,
       blockWords: settings.blockWords,
     });
@@ -106,7 +106,7 @@ class Walk {
   }
 
   #add(): void {
-    this.#worlds.push({ keyIndex: this.rows.addKeyIndex(keyspaceId(1), true), truth: new Map(), engine: new Map() });
+    this.#worlds.push({ keyIndex: this.rows.addKeyIndex(prefixId(1), true), truth: new Map(), engine: new Map() });
   }
 
   #count(what: string): void {
@@ -123,7 +123,7 @@ class Walk {
   }
 
   #find(keyIndex: KeyIndex, key: string): number {
-    this.rows.key.readText(key);
+    this.rows.currentKey.setText(key);
     return this.rows.find(keyIndex, this.#slotOf(key));
   }
 
@@ -144,7 +144,7 @@ class Walk {
   #change(world: World, key: string): void {
     const { keyIndex, truth } = world;
     const slotNumber = this.#slotOf(key);
-    this.rows.key.readText(key);
+    this.rows.currentKey.setText(key);
     const end = this.rows.expiryOf(keyIndex, slotNumber);
     if (end === undefined) return this.#ask(world, key);
     const before = truth.get(key);
@@ -205,7 +205,7 @@ class Walk {
     const { world, key, row } = question;
     const slotNumber = this.#slotOf(key);
     if (!world.keyIndex.dropped) {
-      this.rows.key.readText(key);
+      this.rows.currentKey.setText(key);
       if (!this.rows.load(world.keyIndex, slotNumber, row ?? null, true)) this.#count("answer too late");
       const address = this.#find(world.keyIndex, key);
       check(address === ABSENT ? null : this.rows.row(address), world.truth.get(key) ?? null);
@@ -233,7 +233,7 @@ class Walk {
     for (const block of frozen.blocks) {
       for (let at = this.rows.nextFrozen(block, 2); at < block.top; ) {
         const keyIndex = this.rows.keyIndexOf(block, at);
-        const kind = kindIn(block.words[at + At.flags] as number);
+        const kind = kindIn(block.words[at + Word.flags] as number);
         const row = {
           kind,
           version: versionAt(block.words, at),
@@ -266,8 +266,8 @@ class Walk {
   #reopen(old: World): void {
     if (this.#flush !== undefined || this.#changed.get(old) !== undefined || this.#scan !== undefined) return;
     this.rows.dropKeyIndex(old.keyIndex);
-    const keyIndex = this.rows.addKeyIndex(keyspaceId(1), false);
-    keyIndex.scanning = true;
+    const keyIndex = this.rows.addKeyIndex(prefixId(1), false);
+    keyIndex.isLoading = true;
     const world = { keyIndex: keyIndex, truth: new Map(old.engine), engine: old.engine };
     this.#worlds = this.#worlds.map((other) => (other === old ? world : other));
     const order = (key: string): number => this.#slotOf(key);
@@ -283,13 +283,13 @@ class Walk {
     const { keyIndex } = world;
     for (const key of keys.splice(0, 20)) {
       if (keyIndex.dropped) continue;
-      this.rows.key.readText(key);
+      this.rows.currentKey.setText(key);
       this.rows.addCold(keyIndex, this.#slotOf(key), hasExpiry.has(key));
     }
     const next = keys[0];
-    if (keyIndex.scanning) keyIndex.knownBelow = next === undefined ? SLOT_COUNT : this.#slotOf(next);
+    if (keyIndex.isLoading) keyIndex.completeBelowSlot = next === undefined ? SLOT_COUNT : this.#slotOf(next);
     if (next !== undefined) return;
-    keyIndex.scanning = false;
+    keyIndex.isLoading = false;
     this.#scan = undefined;
     this.#count("scanned");
   }
@@ -350,12 +350,12 @@ test.each<[string, Settings]>([
 });
 
 test("a row that changes during an engine read is not evicted until the read completes", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), false);
+  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
+  const keyIndex = rows.addKeyIndex(prefixId(1), false);
   const row = (version: number): Row => ({ kind: 1, version, expiresAtMs: 0, payload: utf8Bytes(`v${version}`) });
   const at = slot(1);
   const find = (): number => {
-    rows.key.readText("k");
+    rows.currentKey.setText("k");
     return rows.find(keyIndex, at);
   };
   const load = (version: number): boolean => {
@@ -382,12 +382,12 @@ test("a row that changes during an engine read is not evicted until the read com
 });
 
 test("an expiry is written to the index once, and deleted from it with its row", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const at = slot(1);
   const put = (key: string, expiresAtMs: number | undefined): void => {
     const row: Row = { kind: 1, version: 1, expiresAtMs: expiresAtMs ?? 0, payload: utf8Bytes("v") };
-    rows.key.readText(key);
+    rows.currentKey.setText(key);
     rows.put(keyIndex, at, expiresAtMs === undefined ? null : row);
   };
   /** Returns the changes that a flush makes to the expiry index. */
@@ -400,7 +400,7 @@ test("an expiry is written to the index once, and deleted from it with its row",
         row < block.top;
         row = rows.nextFrozen(block, row + sizeAt(block.words, row))
       ) {
-        const indexed = ((block.words[row + At.flags] as number) & Flag.indexed) !== 0;
+        const indexed = ((block.words[row + Word.flags] as number) & Flag.indexed) !== 0;
         if (expiryAt(block.words, row) !== 0 && !indexed)
           said.push(`+${keyAt(block, row)}@${expiryAt(block.words, row)}`);
       }
@@ -422,11 +422,11 @@ test("an expiry is written to the index once, and deleted from it with its row",
 });
 
 test("keys of every length up to the limit are told apart", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-  const keyIndex = rows.addKeyIndex(keyspaceId(1), false);
+  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const keyIndex = rows.addKeyIndex(prefixId(1), false);
   const lengths = [0, 1, 2_047, 2_048, 2_049, 4_096, KEY_BYTES_MAX - 1, KEY_BYTES_MAX];
   const find = (length: number): number => {
-    rows.key.readText("k".repeat(length));
+    rows.currentKey.setText("k".repeat(length));
     return rows.find(keyIndex, slot(1));
   };
   for (const length of lengths) {
@@ -435,7 +435,7 @@ test("keys of every length up to the limit are told apart", () => {
   }
   for (const length of lengths) {
     const address = find(length);
-    const [block, at] = [rows.arena.of(address), wordOf(address)];
+    const [block, at] = [rows.arena.blockAt(address), wordOf(address)];
     expect([keyAt(block, at).length, versionAt(block.words, at), expiryAt(block.words, at)]).toEqual([
       length,
       length,
@@ -449,10 +449,10 @@ describe("values around the size at which they get their own buffer", () => {
   const LENGTHS = [8_188, 8_192, 32_768, OWN_BUFFER_BYTES - 1, OWN_BUFFER_BYTES, OWN_BUFFER_BYTES + 1];
 
   function store() {
-    const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-    const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+    const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+    const keyIndex = rows.addKeyIndex(prefixId(1), true);
     const find = (key: string): number => {
-      rows.key.readText(key);
+      rows.currentKey.setText(key);
       return rows.find(keyIndex, 1);
     };
     const put = (key: string, length: number, byte: number): Row => {
@@ -466,7 +466,7 @@ describe("values around the size at which they get their own buffer", () => {
       const buffers = new Set<ArrayBufferLike>();
       for (let round = 0; round < 200; round += 1) {
         put("other", 30_000, 0xee);
-        buffers.add(rows.arena.of(find("other")).buffer);
+        buffers.add(rows.arena.blockAt(find("other")).buffer);
         while (rows.evict(1_000, PLENTY));
       }
       return buffers;
@@ -479,7 +479,7 @@ describe("values around the size at which they get their own buffer", () => {
     const key = "k".repeat(KEY_BYTES_MAX);
     const row = put(key, length, 7);
     const address = find(key);
-    expect(rows.payload(address)?.buffer === rows.arena.of(address).buffer).toBe(length < OWN_BUFFER_BYTES);
+    expect(rows.payload(address)?.buffer === rows.arena.blockAt(address).buffer).toBe(length < OWN_BUFFER_BYTES);
     // The writes fill 25 blocks.
     expect(churn().size).toBeLessThan(6);
     check(rows.row(find(key)), row);

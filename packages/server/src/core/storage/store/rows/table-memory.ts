@@ -1,9 +1,9 @@
 /** An entry has two words: a tag and a value. */
 export const ENTRY_WORDS = 2;
 /** The smallest table has 2^2 entries. */
-export const LOG_MIN = 2;
+export const LOG2_MIN = 2;
 /** The largest table has 2^11 entries, which bounds the work of one resize. */
-export const LOG_MAX = 11;
+export const LOG2_MAX = 11;
 const CHUNK_WORDS = 65_536;
 /** The number of empty chunks whose memory is kept for reuse. */
 const SPARE_CHUNKS = 16;
@@ -19,12 +19,12 @@ export class TableMemory {
    * For each chunk: the log2 of its table size, the number of tables in use, the head of its free list, and the start
    * of its unused part.
    */
-  readonly #logs: number[] = [0];
+  readonly #log2Sizes: number[] = [0];
   readonly #used: number[] = [0];
   readonly #free: number[] = [-1];
   readonly #top: number[] = [0];
   /** The chunks that are not full, by the log2 of their table size. */
-  readonly #partial: readonly number[][] = Array.from({ length: LOG_MAX + 1 }, () => []);
+  readonly #partial: readonly number[][] = Array.from({ length: LOG2_MAX + 1 }, () => []);
   /** The numbers of the empty chunks. */
   readonly #spare: number[] = [];
 
@@ -36,16 +36,16 @@ export class TableMemory {
     return this.#chunks[table >>> 16] as Int32Array;
   }
 
-  logOf(table: number): number {
-    return this.#logs[table >>> 16] as number;
+  log2Of(table: number): number {
+    return this.#log2Sizes[table >>> 16] as number;
   }
 
   /** Returns the chunk number and offset at which probing for `tag` starts in this table. */
-  startOf(table: number, tag: number): number {
-    return table + ((tag >>> 2) & ((1 << this.logOf(table)) - 1)) * ENTRY_WORDS;
+  startOf(table: number, hashCode: number): number {
+    return table + ((hashCode >>> 2) & ((1 << this.log2Of(table)) - 1)) * ENTRY_WORDS;
   }
 
-  /** Loads the words at `count` results of `startOf`. See `CachePrefetcher`. */
+  /** Loads the words at `count` results of `startOf`. See `CpuCachePrefetcher`. */
   touch(starts: Int32Array, count: number): number {
     const chunks = this.#chunks;
     let seen = 0;
@@ -56,10 +56,10 @@ export class TableMemory {
     return seen;
   }
 
-  allocate(log: number): number {
-    const size = ENTRY_WORDS << log;
-    const list = this.#partial[log] as number[];
-    if (list.length === 0) list.push(this.#chunk(log));
+  allocate(log2: number): number {
+    const size = ENTRY_WORDS << log2;
+    const list = this.#partial[log2] as number[];
+    if (list.length === 0) list.push(this.#newChunk(log2));
     const chunk = list[list.length - 1] as number;
     const words = this.#chunks[chunk] as Int32Array;
     let at = this.#free[chunk] as number;
@@ -76,9 +76,9 @@ export class TableMemory {
 
   release(table: number): void {
     const chunk = table >>> 16;
-    const log = this.#logs[chunk] as number;
-    const list = this.#partial[log] as number[];
-    if (this.#isFull(chunk, ENTRY_WORDS << log)) list.push(chunk);
+    const log2 = this.#log2Sizes[chunk] as number;
+    const list = this.#partial[log2] as number[];
+    if (this.#isFull(chunk, ENTRY_WORDS << log2)) list.push(chunk);
     const at = table & 0xffff;
     (this.#chunks[chunk] as Int32Array)[at] = this.#free[chunk] as number;
     this.#free[chunk] = at;
@@ -91,10 +91,10 @@ export class TableMemory {
     this.#spare.push(chunk);
   }
 
-  #chunk(log: number): number {
+  #newChunk(log2: number): number {
     const chunk = this.#spare.pop() ?? this.#chunks.length;
     if ((this.#chunks[chunk] ?? NO_WORDS) === NO_WORDS) this.#chunks[chunk] = new Int32Array(CHUNK_WORDS);
-    this.#logs[chunk] = log;
+    this.#log2Sizes[chunk] = log2;
     this.#used[chunk] = 0;
     this.#free[chunk] = -1;
     this.#top[chunk] = 0;

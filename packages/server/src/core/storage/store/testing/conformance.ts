@@ -189,7 +189,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     const batch = engine.batch();
     batch.put(bytes("a"), bytes("1"));
     const log = await answer<number>((done) => batch.write(done));
-    await answer<void>((done) => engine.flushMemtable(done));
+    await answer<void>((done) => engine.writeMemtable(done));
     expect(settled).toBeGreaterThanOrEqual(log);
     expect(await getText(engine, "a")).toEqual(["1"]);
   });
@@ -221,7 +221,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
   check("it settles what was asked for before it closes", async ({ engine }) => {
     await write(engine, { a: "1" });
     const told: string[] = [];
-    engine.flushMemtable(() => told.push("settled"));
+    engine.writeMemtable(() => told.push("settled"));
     await answer<void>((done) => engine.close(done));
     expect(told).toEqual(["settled"]);
   });
@@ -237,7 +237,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
         Math.round(bytes / 10_000),
       );
     expect(await rounded()).toEqual([10, 0, 30, 40]);
-    await answer<void>((done) => engine.flushMemtable(done));
+    await answer<void>((done) => engine.writeMemtable(done));
     expect(await rounded()).toEqual([10, 0, 30, 40]);
   });
 

@@ -24,7 +24,7 @@ export function put(keyspace: Keyspace, at: number, changes: Record<string, stri
     if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
     else keyspace.put(slotOf(key), latin1Bytes(key), row(value, at));
   }
-  keyspace.applied(index(at));
+  keyspace.setAppliedIndex(index(at));
 }
 
 export const peek = (keyspace: Keyspace, key: string): string | null | undefined =>

@@ -1,5 +1,5 @@
 import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
-import { inDatabase, latin1, latin1Bytes, type Slot, slot } from "../../../base/index.ts";
+import { latin1, latin1Bytes, type Slot, slot, withDatabaseNumber } from "../../../base/index.ts";
 import type { Engine, Env } from "../../../env/index.ts";
 import {
   MemoryEngine,
@@ -159,7 +159,7 @@ export const OTHER_DATABASE = 3;
 export function slotOf(key: string): Slot {
   const isOther = key.startsWith("@");
   const at = slot((key.charCodeAt(isOther ? 1 : 0) || 0) % SLOTS_IN_TESTS);
-  return isOther ? inDatabase(OTHER_DATABASE, at) : at;
+  return isOther ? withDatabaseNumber(OTHER_DATABASE, at) : at;
 }
 
 export const row = (text: string, version = 1, expiresAtMs = 0): Row => ({

@@ -110,7 +110,7 @@ export class World {
       env,
       disk,
       options,
-      { onTruncated: () => {}, onSlowWrite: () => {}, onPressure: () => {}, ...handler },
+      { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
       ready,
     );
   }
@@ -140,7 +140,7 @@ export class World {
     log.append(group, state, entries, () => {
       durable = true;
     });
-    log.flush();
+    log.startWrite();
     this.runUntil(() => durable);
   }
 
