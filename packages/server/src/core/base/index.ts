@@ -31,6 +31,7 @@ export {
   u64At,
 } from "./bytes.ts";
 export { cachedChecksum } from "./checksum-cache.ts";
+export { COVERAGE_PROBES, type CoverageProbe, coverageProbe, observeCoverage } from "./coverage-probes.ts";
 export { crc32 } from "./crc32.ts";
 export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
@@ -41,7 +42,6 @@ export * from "./ids.ts";
 export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
-export { COVERAGE_PROBES, type CoverageProbe, coverageProbe, observeCoverage } from "./marks.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";

@@ -5,15 +5,15 @@ import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.t
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
+import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
+import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
-import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
-import type { RecoveryControl } from "./recovery-agent.ts";
+import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import type { NodeStatus } from "./status/node-status.ts";
 import type { TickListener } from "./tick-schedule.ts";
-import type { ChangeUsers } from "./user-changes.ts";
 
 /** The interface through which client connections, gRPC and HTTP use a node. */
 export interface NodeApi {

@@ -10,16 +10,16 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
-import type { CoordinatorSetup } from "./coordinator-setup.ts";
-import type { EmptyShardRemover } from "./empty-shards.ts";
+import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
+import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
+import type { MapChanges } from "./cluster-map/map-changes.ts";
+import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
-import type { MapChanges } from "./map-changes.ts";
-import type { MembershipController } from "./membership-controller.ts";
-import type { RecoveryAgent } from "./recovery-agent.ts";
+import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
+import { type MovedSlotRouter } from "./moved-slot-router.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
-import { type MovedSlotRouter } from "./slot-follower.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
 /** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */

@@ -11,7 +11,7 @@
  * Invariants
  * - The Raft core runs only within an event-loop iteration. Inputs only queue commands for it and request an iteration.
  * - The output of an iteration is batched: one buffer per peer, one write to the log, one write per client connection.
- * - Messages that depend on a Ready are sent only after it is durable, in the order of the Readys (`persist.ts`).
+ * - Messages that depend on a Ready are sent only after it is durable, in the order of the Readys (`persist-queue.ts`).
  *
  * It does not: choose leaders (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
  */
@@ -20,23 +20,23 @@ export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
 export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
+export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
+export type { ChangeUsers } from "./cluster-map/user-changes.ts";
 export {
   type ChangeListener,
   ChangeReceiver,
   FEED_SILENCE_MS,
   type KeyChanges,
 } from "./key-changes/index.ts";
-export type { ChangeMembers } from "./member-changes.ts";
+export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
-export { mapOfWholeLog } from "./recovery-survey.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
 export type { GroupStatus, MoveState, Problem, ReplicaState, ShardUsage, StatusModel } from "./status/model.ts";
 export { type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";
-export type { ChangeUsers } from "./user-changes.ts";
-export { WriteCostEstimator } from "./write-costs.ts";
+export { WriteCostEstimator } from "./write-cost-estimator.ts";

@@ -20,16 +20,16 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
+import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
+import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
-import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
+import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
-import type { RecoveryAgent } from "./recovery-agent.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
 import type { TickListener } from "./tick-schedule.ts";
-import type { ChangeUsers } from "./user-changes.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
 /**

@@ -5,9 +5,9 @@ import { allShardsOf, type ClusterMap, isRemoved, membersOf, metaSystemRows } fr
 import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
 import type { Keyspace } from "../storage/store/index.ts";
 import type { RecoveredGroup } from "../storage/wal/index.ts";
+import { startRecovery, withForcedTerm } from "./lost-quorum/recovery-start.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
-import { startRecovery, withForcedTerm } from "./recovery-start.ts";
 
 export interface OpenNodeOptions extends NodeOptions {
   /**

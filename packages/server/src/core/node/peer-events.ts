@@ -9,12 +9,12 @@ import type { Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
+import type { LocalMap } from "./cluster-map/local-map.ts";
+import type { MapChanges } from "./cluster-map/map-changes.ts";
+import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
-import type { LocalMap } from "./local-map.ts";
-import type { MapChanges } from "./map-changes.ts";
-import type { MembershipController } from "./membership-controller.ts";
+import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { PeerQueries } from "./peer-queries.ts";
-import type { RecoveryAgent } from "./recovery-agent.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;

@@ -5,7 +5,7 @@ import { type CurrentMap, nodeOf } from "../replication/cluster/index.ts";
 import { encodeRaft } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
-import type { PersistQueue } from "./persist.ts";
+import type { PersistQueue } from "./persist-queue.ts";
 
 /** `MessageType::MsgSnapshot` in raft-rs. This message is sent within the snapshot transfer, after the rows. */
 const MSG_SNAPSHOT = 7;

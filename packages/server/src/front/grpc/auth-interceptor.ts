@@ -5,8 +5,8 @@ import type { AuthFailureLimit } from "./auth-failure-limit.ts";
 import { authFailureStatus } from "./auth-failure-status.ts";
 import type { CallOptions } from "./calls.ts";
 import { UNAUTHENTICATED_WAITING_MAX } from "./limits.ts";
-import { limitUnauthenticatedCall } from "./open-services.ts";
 import type { PartialRequests } from "./partial-requests.ts";
+import { limitUnauthenticatedCall } from "./unauthenticated-services.ts";
 
 /**
  * Separate budgets for the data services and for the services that need no password, so that unauthenticated clients

@@ -11,5 +11,5 @@
  */
 
 export { metricDefinitions } from "./definitions.ts";
+export { MetricsEndpoint } from "./endpoint.ts";
 export type { MetricDefinition } from "./metric.ts";
-export { MetricsEndpoint } from "./page.ts";

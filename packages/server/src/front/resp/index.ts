@@ -5,6 +5,7 @@
  *
  * It does not: parse or encode RESP (`core/service/connection` does).
  */
-export { processServerInfo } from "./facts.ts";
+
 export { startResp } from "./server.ts";
+export { processServerInfo } from "./server-info.ts";
 export { nodeTransfers } from "./transfers.ts";

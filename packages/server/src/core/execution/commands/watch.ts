@@ -1,7 +1,7 @@
 import { LEVEL_3, type Slot } from "../../base/index.ts";
 import { CommandAborted, nextExpiryOf } from "../../storage/btree/index.ts";
 import { RowKind, type RowMetadata } from "../../storage/store/index.ts";
-import { Hash } from "./collections/hash-value.ts";
+import { Hash } from "./collections/hash-slow-path.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";

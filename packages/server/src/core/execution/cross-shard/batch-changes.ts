@@ -11,7 +11,7 @@ import {
 } from "../state-machine/index.ts";
 import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
 import { valueName } from "./batch-rows.ts";
-import { type CachedKey, valueIdOf } from "./row-cache.ts";
+import { type CachedKey, valueIdOf } from "./remote-row-cache.ts";
 import type { RequestResult } from "./types.ts";
 
 /** The version of a committed row until its shard has reported the real one. No stored row has it. */

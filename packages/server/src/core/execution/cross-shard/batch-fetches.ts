@@ -4,7 +4,7 @@ import { type Fetch, type FetchedKey, type FetchReply, hasPayload, type KeyQuery
 import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
 import { BatchScripts, type ScriptSearch } from "./batch-scripts.ts";
 import { prefetchPages } from "./page-prefetch.ts";
-import type { CachedKey } from "./row-cache.ts";
+import type { CachedKey } from "./remote-row-cache.ts";
 
 /** The keys of one fetch, and the pages of one key in it. They bound the time for which a fetch occupies a shard. */
 const FETCH_KEYS_MAX = 4_096;

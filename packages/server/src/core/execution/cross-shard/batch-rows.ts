@@ -9,7 +9,7 @@ import {
   valueIdOfPage,
   type WriterId,
 } from "../state-machine/index.ts";
-import { type CachedKey, type RemoteRowCache, valueIdOf } from "./row-cache.ts";
+import { type CachedKey, type RemoteRowCache, valueIdOf } from "./remote-row-cache.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
 

@@ -24,7 +24,7 @@ import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
 import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
-import type { RemoteRowCache } from "./row-cache.ts";
+import type { RemoteRowCache } from "./remote-row-cache.ts";
 import { type BatchRequest, type RequestResult, RunningRequest, type Shards } from "./types.ts";
 import { UndoLog } from "./undo-log.ts";
 import { WholeKeyspace } from "./whole-keyspace.ts";

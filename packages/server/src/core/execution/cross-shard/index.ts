@@ -15,5 +15,5 @@ export { cacheWrites, type ShardPart, setVersions, splitByShard } from "./batch-
 export { BatchFetches, type ShardFetch } from "./batch-fetches.ts";
 export { BatchRows } from "./batch-rows.ts";
 export { ScriptTextCache } from "./batch-scripts.ts";
-export { type CachedKey, REMOTE_ROW_CACHE_BYTES, RemoteRowCache } from "./row-cache.ts";
+export { type CachedKey, REMOTE_ROW_CACHE_BYTES, RemoteRowCache } from "./remote-row-cache.ts";
 export type { BatchRequest, RequestResult, Shards } from "./types.ts";

@@ -1,6 +1,6 @@
 import { pagesBelow, topPagesOf } from "../../storage/btree/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
-import type { CachedKey } from "./row-cache.ts";
+import type { CachedKey } from "./remote-row-cache.ts";
 
 const FIRST_ROUND = 4;
 /** A value gets at least this many further pages, times the number of the round. */

@@ -13,8 +13,7 @@
  * This folder knows nothing about log entries. The state machine decides which node publishes and logs on behalf of a
  * script.
  */
-export type { ScriptEffect } from "./calls.ts";
-export { LuaRuntimes } from "./engine.ts";
+
 export {
   applyLibraryUpdate,
   type LibraryUpdate,
@@ -24,6 +23,8 @@ export {
   type VersionedLibraries,
   writeLibraryUpdate,
 } from "./library-format.ts";
+export { LuaRuntimes } from "./lua-runtimes.ts";
+export type { ScriptEffect } from "./redis-calls.ts";
 export { NO_SCRIPT, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { StoredLibraries } from "./stored-libraries.ts";
 export { type ScriptSources, ScriptTexts } from "./texts.ts";

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { bytesEqual, LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
 import { Libraries } from "../commands/index.ts";
-import { LuaRuntimes } from "./engine.ts";
+import { LuaRuntimes } from "./lua-runtimes.ts";
 import type { LoadedLibrary, LuaRuntime } from "./runtime.ts";
-import { readModule, testLua } from "./testing/engine.ts";
+import { readModule, testLua } from "./testing/lua.ts";
 
 const newRuntime = (): LuaRuntime => new LuaRuntimes(readModule, latin1).at(LEVEL_3);
 

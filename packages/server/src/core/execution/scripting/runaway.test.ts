@@ -6,7 +6,7 @@ import { ReplyWriter } from "../resp/index.ts";
 import { LuaRuntimes } from "./index.ts";
 import { LuaInstance } from "./instance.ts";
 import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3 } from "./limits.ts";
-import { readModule } from "./testing/engine.ts";
+import { readModule } from "./testing/lua.ts";
 
 function run(rows: Rows, script: string): string {
   const reply = rows.run("eval", script, "1", "k", "v");

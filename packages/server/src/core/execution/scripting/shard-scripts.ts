@@ -31,8 +31,6 @@ import {
   type ShardOf,
   withScriptCalls,
 } from "../commands/index.ts";
-import { ABANDONED, RedisCalls, type ScriptEffect } from "./calls.ts";
-import type { LuaRuntimes } from "./engine.ts";
 import {
   IMAGE_BYTES_PER_WORK_BYTE,
   INSTRUCTION_WORK_BYTES,
@@ -41,6 +39,8 @@ import {
   LIBRARY_LOG_LINES_MAX,
   SCRIPT_TEXTS_BYTES_MAX,
 } from "./limits.ts";
+import type { LuaRuntimes } from "./lua-runtimes.ts";
+import { ABANDONED, RedisCalls, type ScriptEffect } from "./redis-calls.ts";
 import { isParsable, parseScriptReply } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";

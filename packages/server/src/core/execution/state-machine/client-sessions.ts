@@ -12,9 +12,9 @@ import {
 import { errorReply, type Reply } from "../commands/index.ts";
 import { type ClientSession, decodeSession, encodeSession } from "./client-session-row.ts";
 import { FIRST_BASE_ID, mergeSessions, RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
+import { SESSION_ERROR } from "./node-sessions.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 import { SessionClock } from "./session-clock.ts";
-import { SESSION_ERROR } from "./sessions.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { groupId, latin1Bytes } from "../../base/index.ts";
 import { WorkMeter } from "../admission/index.ts";
 import { type CommandSpec, commandByName, commandsByOpcode } from "../commands/index.ts";
-import { testLua } from "../scripting/testing/engine.ts";
+import { testLua } from "../scripting/testing/lua.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 import type { ShardLimits } from "./types.ts";
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { groupId, LEVEL_2, LEVEL_3, latin1 } from "../../base/index.ts";
 import { WorkMeter } from "../admission/index.ts";
 import { LuaRuntimes } from "../scripting/index.ts";
-import { readModule } from "../scripting/testing/engine.ts";
+import { readModule } from "../scripting/testing/lua.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 import type { ShardLimits } from "./types.ts";

@@ -4,7 +4,7 @@ import type { ShardState } from "./feature.ts";
 import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import type { LevelState } from "./level-state.ts";
 import type { Prefetcher } from "./prefetcher.ts";
-import type { RestartTracker } from "./restarts.ts";
+import type { RestartTracker } from "./restart-tracker.ts";
 
 /** What running commands needs of a shard, beyond the state that all features share. */
 export interface CommandState extends ShardState {

@@ -99,6 +99,7 @@ export {
 } from "./internal-commands.ts";
 export { readKeyEvents, writeKeyEvents } from "./key-event-format.ts";
 export { ShardKeyHistory } from "./key-history.ts";
+export { KeyNotifier } from "./key-notifier.ts";
 export {
   type BlockingKey,
   CURSOR_IDS_END,
@@ -129,8 +130,6 @@ export {
   SNAPSHOT_OPEN,
   SNAPSHOT_READ,
 } from "./key-reads.ts";
-export { KeyNotifier } from "./key-reports.ts";
-export type { ReadyKeyTracker } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
@@ -151,18 +150,19 @@ export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
-export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
-export { decodeReply, encodeReply } from "./reply.ts";
-export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
-export type { RestartTracker } from "./restarts.ts";
-export { RowContext } from "./row-context.ts";
 export {
   NodeSessions,
   SESSION_ERROR,
   SESSION_LIMITS,
   type SessionErrorKind,
   type SessionLimits,
-} from "./sessions.ts";
+} from "./node-sessions.ts";
+export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
+export type { ReadyKeyTracker } from "./ready-keys.ts";
+export { decodeReply, encodeReply } from "./reply.ts";
+export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
+export type { RestartTracker } from "./restart-tracker.ts";
+export { RowContext } from "./row-context.ts";
 export {
   type CommandKeyspace,
   PAGE_NAME_BYTES,
@@ -182,7 +182,7 @@ export {
   type ValueChange,
 } from "./two-phase/changes.ts";
 export * from "./two-phase/fetch-format.ts";
-export { LockingBatch } from "./two-phase/held-batch.ts";
+export { LockingBatch } from "./two-phase/locking-batch.ts";
 export * from "./two-phase/operations.ts";
 export { type BatchId, compareBatchIds, NO_BATCH, type SlotKey } from "./two-phase/wire.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";

@@ -22,7 +22,7 @@ import {
 import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
-import { tryDecode } from "./two-phase/handler.ts";
+import { tryDecode } from "./two-phase/decode-argument.ts";
 
 /**
  * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER

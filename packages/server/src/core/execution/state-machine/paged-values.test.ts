@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { LEVEL_2, PAGING, type Paging } from "../../base/index.ts";
-import { RowClass } from "../../storage/store/layout.ts";
+import { RowClass } from "../../storage/store/engine-format.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 const SMALL: Paging = { rowBytesMax: 512, editedRowBytesMax: 64, stringPageBytes: 16 };

@@ -39,16 +39,16 @@ import {
 import { NO_WRITER } from "./change-observer.ts";
 import { CommandBudget } from "./command-budget.ts";
 import type { CommandLimits } from "./command-limits.ts";
-import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
+import type { KeyCounts } from "./key-counts.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
-import { KeyNotifier } from "./key-reports.ts";
-import type { ReadyKeyTracker } from "./key-watch.ts";
+import { KeyNotifier } from "./key-notifier.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { versionOffsetOfEpoch } from "./moves/format.ts";
+import type { ReadyKeyTracker } from "./ready-keys.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
-import { type LockCheck } from "./two-phase/held-batch.ts";
+import { type LockCheck } from "./two-phase/locking-batch.ts";
 import { isStillReferenced, valuesIn } from "./value-references.ts";
 
 /**

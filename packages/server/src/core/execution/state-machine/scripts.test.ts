@@ -24,7 +24,7 @@ import {
 } from "../commands/index.ts";
 import { shown } from "../commands/testing/rows.ts";
 import type { ScriptEffect } from "../scripting/index.ts";
-import { testLua } from "../scripting/testing/engine.ts";
+import { testLua } from "../scripting/testing/lua.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
 import { ShardStateMachine } from "./shard-state-machine.ts";

@@ -5,11 +5,11 @@ import { LSNS_PER_ENTRY } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
-import type { RestartTracker } from "./restarts.ts";
+import type { RestartTracker } from "./restart-tracker.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
+import { withDecoded } from "./two-phase/decode-argument.ts";
 import { FetchRun } from "./two-phase/fetch.ts";
 import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
-import { withDecoded } from "./two-phase/handler.ts";
 import type { Read, StateReader } from "./types.ts";
 
 /** Runs read-only commands on a shard's present state, outside the log. */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import type { RangeResult } from "../../env/index.ts";
-import { prefixStart } from "../../storage/store/layout.ts";
+import { prefixStart } from "../../storage/store/engine-format.ts";
 import { commandByName } from "../commands/index.ts";
 import type { Command } from "../commands/testing/random-commands.ts";
 import { anyOnStreams } from "../commands/testing/random-streams.ts";

@@ -10,12 +10,12 @@ import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import { type Decisions } from "./features/decisions.ts";
-import type { ReadyKeyTracker } from "./key-watch.ts";
 import { type SlotSource } from "./moves/source.ts";
-import type { RestartTracker } from "./restarts.ts";
-import type { SessionLimits } from "./sessions.ts";
+import type { SessionLimits } from "./node-sessions.ts";
+import type { ReadyKeyTracker } from "./ready-keys.ts";
+import type { RestartTracker } from "./restart-tracker.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
-import { type LockingBatch } from "./two-phase/held-batch.ts";
+import { type LockingBatch } from "./two-phase/locking-batch.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {

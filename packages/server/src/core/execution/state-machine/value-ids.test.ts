@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LEVEL_2 } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
-import { RowClass } from "../../storage/store/layout.ts";
+import { RowClass } from "../../storage/store/engine-format.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 const numbered = (count: number, make: (n: number) => string): string =>

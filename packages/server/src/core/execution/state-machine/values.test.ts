@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
-import { prefixStart, RowClass } from "../../storage/store/layout.ts";
+import { prefixStart, RowClass } from "../../storage/store/engine-format.ts";
 import { commandByName } from "../commands/index.ts";
 import { KEYS } from "../commands/testing/random-commands.ts";
 import { anyOnStreams } from "../commands/testing/random-streams.ts";

@@ -1,6 +1,6 @@
 import type { NodeId, ReplicaId } from "../../base/index.ts";
-import type { MembershipDraft } from "./draft.ts";
 import { placementsOf } from "./membership.ts";
+import type { MembershipDraft } from "./membership-draft.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
 /** The observations used to decide whether a node is dead. */

@@ -13,11 +13,11 @@ import {
   term,
 } from "../../base/index.ts";
 import { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
-import { MembershipDraft } from "./draft.ts";
 import { announceNode } from "./map.ts";
 import { placeNewShards } from "./map-edit.ts";
 import { changeMembers, placementsOf } from "./membership.ts";
-import { admitNode } from "./operators.ts";
+import { MembershipDraft } from "./membership-draft.ts";
+import { admitNode } from "./operator-commands.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 
 const nodeNamed = (number: number): NodeInfo => ({

@@ -1,7 +1,7 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
-import { MembershipDraft } from "./draft.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
+import { MembershipDraft } from "./membership-draft.ts";
 import { bestMove, plannedNodesOf, zonePeersOf } from "./placement.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 

@@ -23,7 +23,6 @@ export {
   type Reconfiguration,
 } from "./controller.ts";
 export { DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS, type NodeLevels } from "./directory-levels.ts";
-export { MembershipDraft } from "./draft.ts";
 export {
   handshakesNeeded,
   type JoinReply,
@@ -55,6 +54,7 @@ export {
   preferredLeader,
   shardInfoOf,
 } from "./membership.ts";
+export { MembershipDraft } from "./membership-draft.ts";
 export { MAP_CONFLICT, MetaStateMachine, metaSystemRows, waitingMetaRows } from "./meta-state-machine.ts";
 export {
   addToken,
@@ -64,7 +64,7 @@ export {
   replaceAfter,
   replaceNode,
   undrainNode,
-} from "./operators.ts";
+} from "./operator-commands.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { bootCounter, clusterId, groupId, type NodeId, nodeId, replicaId, utf8Bytes } from "../../base/index.ts";
-import { MembershipDraft } from "./draft.ts";
 import { decodeMap, encodeMap } from "./map.ts";
 import { decodeMapEdit, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
 import { changeMembers, coordinatorOf, type MembersChange, membersOf, placementsOf } from "./membership.ts";
+import { MembershipDraft } from "./membership-draft.ts";
 import { clusterSettingsOf } from "./settings.ts";
 import type { ClusterMap } from "./types.ts";
 

@@ -10,14 +10,14 @@ import {
 } from "../../execution/cross-shard/index.ts";
 import { type BatchId, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import type { PendingRequest, Replica } from "../replica/index.ts";
-import { type AttemptOutcome, BatchAttempt } from "./attempt.ts";
-import { CommitProposal } from "./commit.ts";
-import { SlotMover } from "./mover.ts";
+import { type AttemptOutcome, BatchAttempt } from "./batch-attempt.ts";
+import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
+import { CommitProposal } from "./commit-proposal.ts";
 import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
-import { ClusterSnapshotTaker } from "./snapshot-taker.ts";
+import { SlotMover } from "./slot-mover.ts";
+import type { BatchLoopServices } from "./slot-transfer.ts";
 import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
-import type { BatchLoopServices } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /**

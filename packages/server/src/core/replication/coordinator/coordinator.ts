@@ -3,8 +3,8 @@ import { isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-ma
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
-import { RecoveryRepair } from "./repair.ts";
-import { type TransferProgress } from "./transfer.ts";
+import { RecoveryRepair } from "./recovery-repair.ts";
+import { type TransferProgress } from "./slot-transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /** Runs a `BatchLoop` for as long as this node leads the coordinator's group, or a `RecoveryRepair` during a recovery. */

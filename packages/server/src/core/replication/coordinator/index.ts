@@ -14,6 +14,6 @@
  * decide which requests need the coordinator (the client's node and the shards do).
  */
 export { Coordinator } from "./coordinator.ts";
-export { RecoveryRepair } from "./repair.ts";
-export type { TransferProgress } from "./transfer.ts";
+export { RecoveryRepair } from "./recovery-repair.ts";
+export type { TransferProgress } from "./slot-transfer.ts";
 export type { CoordinatorCounts } from "./types.ts";

@@ -1,6 +1,6 @@
 /** Scripts that visit every job of a queue, as BullMQ's `drain()` does. */
 import { expect, test, vi } from "vitest";
-import { RedisCalls } from "../../execution/scripting/calls.ts";
+import { RedisCalls } from "../../execution/scripting/redis-calls.ts";
 import { TestCluster } from "./testing/cluster.ts";
 
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `job:${at}`);

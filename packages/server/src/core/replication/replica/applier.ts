@@ -3,7 +3,7 @@ import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
-import type { Proposal } from "./batches.ts";
+import type { Proposal } from "./proposal-builder.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 

@@ -34,8 +34,8 @@ import { applyEntry } from "../../execution/state-machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace, Pins, Row } from "../../storage/store/index.ts";
 import { World } from "../../storage/store/testing/world.ts";
-import type { Proposal } from "./batches.ts";
-import { ENTRY_BYTES_TARGET } from "./batches.ts";
+import type { Proposal } from "./proposal-builder.ts";
+import { ENTRY_BYTES_TARGET } from "./proposal-builder.ts";
 import { Proposals } from "./proposals.ts";
 import type { Request } from "./types.ts";
 

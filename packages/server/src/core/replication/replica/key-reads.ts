@@ -34,7 +34,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import type { Database, KeyCursor, Keyspace, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
-import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";

@@ -14,7 +14,7 @@ import {
   Opcode,
   sessionHeaderAt,
 } from "../../execution/state-machine/index.ts";
-import { Proposal, rejectUnproposed } from "./batches.ts";
+import { Proposal, rejectUnproposed } from "./proposal-builder.ts";
 import type { PendingRequest } from "./types.ts";
 
 /** The maximum number of parts that are proposed but not applied. An ordinary write waits behind at most these. */

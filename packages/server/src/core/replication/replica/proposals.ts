@@ -12,10 +12,10 @@ import {
 } from "../../base/index.ts";
 import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { type Clocks, logTimeOf, type Proposal, ProposalBuilder } from "./batches.ts";
 import { LargeWrites } from "./large-writes.ts";
-import { type AppliedLengthOf, ValueLengthBounds } from "./lengths-in-flight.ts";
+import { type Clocks, logTimeOf, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
 import type { PendingRequest, Request } from "./types.ts";
+import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
 
 const NOT_BEGUN: ErrorReply = {
   type: "error",

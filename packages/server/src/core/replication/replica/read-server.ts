@@ -19,8 +19,8 @@ import {
   TIME,
 } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
+import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { KeyReads } from "./key-reads.ts";
-import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import type { NodeServices, PendingRequest, Request } from "./types.ts";
 
 /** What serving reads needs of the replica. */

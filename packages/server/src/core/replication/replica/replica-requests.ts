@@ -2,12 +2,12 @@ import { coverageProbe, type Index, LEVEL_1, META_GROUP, REQUEST_MS_MAX, type Te
 import type { Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
-import type { AppliedLengthOf } from "./lengths-in-flight.ts";
 import { Proposals } from "./proposals.ts";
+import { ReadIndexQueue } from "./read-index-queue.ts";
 import type { ReadLease } from "./read-lease.ts";
 import { ReadServer } from "./read-server.ts";
-import { ReadIndexQueue } from "./reads.ts";
 import type { NodeServices, PendingRequest, ReplicaView, Request } from "./types.ts";
+import type { AppliedLengthOf } from "./value-length-bounds.ts";
 
 const MIB = 1024 * 1024;
 /** The commands, and their bytes, that may wait in one replica to be proposed. Further requests wait in the router. */

@@ -8,7 +8,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
 import { Applier } from "./applier.ts";
-import { ClusterSnapshotPins } from "./pinned-snapshots.ts";
+import { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 

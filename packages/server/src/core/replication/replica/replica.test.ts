@@ -20,7 +20,7 @@ import { type CommandSpec, commandByName, type Reply } from "../../execution/com
 import { EntryDecoder, type StateMachine } from "../../execution/state-machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../../raft/index.ts";
 import { type Keyspace, type KeyspaceOwner } from "../../storage/store/index.ts";
-import { ENTRY_BYTES_TARGET } from "./batches.ts";
+import { ENTRY_BYTES_TARGET } from "./proposal-builder.ts";
 import { type HostingNode, Replica } from "./replica.ts";
 import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
 import { SlotLoad } from "./slot-load.ts";

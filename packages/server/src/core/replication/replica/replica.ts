@@ -12,11 +12,11 @@ import {
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
-import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
-import { SnapshotTransfers } from "./snapshots.ts";
+import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** What a replica needs of its node. */

@@ -8,9 +8,9 @@ import {
 } from "../../base/index.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
-import type { WalPins } from "./snapshot-pins.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
+import type { WalPins } from "./wal-pins.ts";
 
 /** The peer must answer within this many ticks whether it takes a snapshot. The question is one small message. */
 export const SNAPSHOT_ASK_TICKS = 20;

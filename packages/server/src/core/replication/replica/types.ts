@@ -15,8 +15,8 @@ import type { SessionHeader, StateMachine, WriterId } from "../../execution/stat
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import type { MoveLimits } from "./move-limits.ts";
-import type { ClusterSnapshotPins } from "./pinned-snapshots.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
 /** The statement that a replica was in this term at some moment after a read had arrived. */

@@ -17,8 +17,8 @@ import { coordinatorOf, membersOf } from "../cluster/index.ts";
 import type { PendingRequest, Replica, Request } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
-import { ForwardedRequest, Refusal } from "./forward-in.ts";
-import type { Forwarder } from "./forward-out.ts";
+import { ForwardedRequest, Refusal } from "./forward-receiver.ts";
+import type { Forwarder } from "./forwarder.ts";
 import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 

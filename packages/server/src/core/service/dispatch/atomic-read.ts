@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
-import { inKeyOrder, type Parts, type Replies, sendParts } from "./parts.ts";
+import { inKeyOrder, type Parts, type Replies, sendParts } from "./split-command.ts";
 
 /** Keys that change during this many attempts are hot, and the coordinator reads them under locks instead. */
 const ATTEMPTS_MAX = 2;

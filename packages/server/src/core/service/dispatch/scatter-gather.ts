@@ -12,7 +12,7 @@ import {
 import type { NodeApi } from "../../node/index.ts";
 import { isAtomicFor, type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
 import { readAtomically } from "./atomic-read.ts";
-import { inKeyOrder, type Parts, type Replies, sendParts, splitByShard } from "./parts.ts";
+import { inKeyOrder, type Parts, type Replies, sendParts, splitByShard } from "./split-command.ts";
 
 /** Combines the replies of the parts, none of which is an error. */
 type Join = (parts: Parts, replies: Replies) => Reply;

@@ -13,8 +13,8 @@ import {
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import type { KeyPosition } from "./key-pages.ts";
 import { scanFrom, scanOptions } from "./scan.ts";
+import type { KeyPosition } from "./shard-scan.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
 /*

@@ -13,8 +13,8 @@ import {
 import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
+import { clearKeys, swapDatabases } from "./clear-and-swap.ts";
 import { clusterScan } from "./cluster-scan.ts";
-import { clearKeys, swapDatabases } from "./flush-and-swap.ts";
 import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";

@@ -12,12 +12,14 @@
  *
  * It does not: read rows or check expiry (the replica does).
  */
-export { ReplyReservation } from "./collected-reply.ts";
+
+export { clusterSnapshotHandlers } from "./cluster-snapshots.ts";
+export { combinedError } from "./combined-error.ts";
 export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
-export { combinedError } from "./failure.ts";
 export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";
+export { ReplyReservation } from "./reply-reservation.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export {
   type KeyScope,
@@ -28,4 +30,3 @@ export {
   slotsInScope,
 } from "./shards.ts";
 export { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "./slot-stats.ts";
-export { clusterSnapshotHandlers } from "./snapshots.ts";

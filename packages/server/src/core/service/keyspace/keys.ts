@@ -12,8 +12,8 @@ import {
   replyLimitText,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { ReplyReservation } from "./collected-reply.ts";
-import { checkPatternLength, type KeyPosition, scanShard } from "./key-pages.ts";
+import { ReplyReservation } from "./reply-reservation.ts";
+import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 /** KEYS fails after this time, because reading a whole cluster can take very long. */

@@ -13,8 +13,8 @@ import {
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { checkPatternLength, type KeyPosition, scanShard } from "./key-pages.ts";
 import { keysOfType } from "./keys-of-type.ts";
+import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;

@@ -13,7 +13,7 @@ import {
   scripts,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { combinedError } from "./failure.ts";
+import { combinedError } from "./combined-error.ts";
 import { errorAmong, oneSlotPerShard, sendToShard, sendToShards, slotsInScope } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
+import { CommandAborted, type Pages } from "./buffered-pages.ts";
 import { nameAt, valueAt } from "./overflow.ts";
 import {
   bodyAt,
@@ -32,7 +33,6 @@ import {
   prefetchSiblings,
   type Scan,
 } from "./read-ahead.ts";
-import { CommandAborted, type Pages } from "./value-pages.ts";
 
 /**
  * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.

@@ -13,19 +13,6 @@
  * It does not: know about rows, commands, or the meaning of elements.
  */
 
-export type { Cursor, Shape } from "./cursor.ts";
-export { ElementBatch } from "./element-batch.ts";
-export type { HeadEdit } from "./head-edit.ts";
-export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
-export { childrenOf, type Element, elementAt, entryCountOf, overflowOf } from "./leaves.ts";
-export { hashMember } from "./member-hash.ts";
-export { forEachMerged } from "./merge-iterator.ts";
-export type { OverflowPages } from "./overflow.ts";
-export { heightOf } from "./page.ts";
-export type { PageEdit } from "./page-edit.ts";
-export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
-export { InPlaceCollection, InPlaceTree, type StoredPages } from "./stored-value.ts";
-export { Tree } from "./tree.ts";
 export {
   BufferedCollection,
   CLAIM_PAGE,
@@ -39,7 +26,28 @@ export {
   topPagesOf,
   withId,
   withNextPage,
-} from "./tree-value.ts";
+} from "./buffered-collection.ts";
+export {
+  abortCommand,
+  CommandAborted,
+  NO_STORE,
+  type PageStore,
+  pagesBelow,
+  type UnlinkedPage,
+} from "./buffered-pages.ts";
+export type { Cursor, Shape } from "./cursor.ts";
+export { ElementBatch } from "./element-batch.ts";
+export type { HeadEdit } from "./head-edit.ts";
+export { InPlaceCollection, InPlaceTree, type StoredPages } from "./in-place-collection.ts";
+export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
+export { childrenOf, type Element, elementAt, entryCountOf, overflowOf } from "./leaves.ts";
+export { hashMember } from "./member-hash.ts";
+export { forEachMerged } from "./merge-iterator.ts";
+export type { OverflowPages } from "./overflow.ts";
+export { heightOf } from "./page.ts";
+export type { PageEdit } from "./page-edit.ts";
+export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
+export { Tree } from "./tree.ts";
 export {
   FIRST_COORDINATOR_VALUE_ID,
   FIRST_UNSHARED_PAGE,
@@ -48,11 +56,3 @@ export {
   markIdUnshared,
   unsharedIdOf,
 } from "./value-id.ts";
-export {
-  abortCommand,
-  CommandAborted,
-  NO_STORE,
-  type PageStore,
-  pagesBelow,
-  type UnlinkedPage,
-} from "./value-pages.ts";

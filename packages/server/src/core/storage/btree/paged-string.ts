@@ -1,8 +1,8 @@
 import { ByteWriter, EMPTY_BYTES, u32At } from "../../base/index.ts";
+import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./buffered-collection.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { byteWithBit, emptyPageMap, hasBit, mappedPages, offsetOfBit } from "./page-map.ts";
-import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./tree-value.ts";
 
 /*
  * A large string is stored like a sparse file with two levels of indirect blocks (docs/formats/values.md). The number

@@ -1,4 +1,5 @@
 import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
+import type { Pages, PagesAhead } from "./buffered-pages.ts";
 import {
   childAt,
   entriesOf,
@@ -9,7 +10,6 @@ import {
   overflowPageBytesAt,
   subtreeCountAt,
 } from "./page.ts";
-import type { Pages, PagesAhead } from "./value-pages.ts";
 
 /** The part of its elements that a command reads. */
 export type ElementPart = "suffix" | "value";

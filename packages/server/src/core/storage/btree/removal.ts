@@ -1,5 +1,7 @@
+import { type BufferedPages, CommandAborted } from "./buffered-pages.ts";
 import { Cursor, INNER_BYTES, type Shape } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
+import { planRemove, shouldMerge, UNDERFULL_DIVISOR } from "./leaf-edits.ts";
 import {
   addSubtreeCount,
   bodyAt,
@@ -17,8 +19,6 @@ import {
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { prefetchSiblings } from "./read-ahead.ts";
-import { planRemove, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
-import { type BufferedPages, CommandAborted } from "./value-pages.ts";
 
 /**
  * Beyond this number of pending edits, pages are copied instead, because searching the edits for each page is

@@ -1,6 +1,7 @@
 import { assert, EMPTY_BYTES } from "../../base/index.ts";
 import { INNER_BYTES } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
+import { planInsert, planReplace } from "./leaf-edits.ts";
 import { separatorAt } from "./overflow.ts";
 import {
   bodyAt,
@@ -17,7 +18,6 @@ import {
 } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { TreeWithRemoval } from "./removal.ts";
-import { planInsert, planReplace } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
 /**

@@ -1,5 +1,5 @@
+import { HAS_CLAIM_PAGE, HAS_PAGES, HAS_UNSHARED_ID, idOf } from "./buffered-collection.ts";
 import { elementCountOf, heightOf, keyBytesOf } from "./page.ts";
-import { HAS_CLAIM_PAGE, HAS_PAGES, HAS_UNSHARED_ID, idOf } from "./tree-value.ts";
 
 /*
  * A page is named by its slot, its value's id and its number. Level 2 could give the same id to several values, so

@@ -1,5 +1,5 @@
+import type { MemoryRows } from "./rows/memory-rows.ts";
 import { expiryAt } from "./rows/row-layout.ts";
-import type { MemoryRows } from "./rows/rows.ts";
 import { NEVER_MS } from "./types.ts";
 
 /** The approximate number of rows that are sampled. */

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { FLUSH_EXPIRED_AGE_MS, index, latin1, latin1Bytes, SCAN_STEP_KEYS_MAX, slot } from "../../base/index.ts";
 import type { IncomingSnapshot, KeyCursor, KeyRange, Keyspace, ScannedKeys, SnapshotReader } from "./index.ts";
-import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./keyspace-gc.ts";
 import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
+import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./prefix-gc.ts";
 import { EVICT_STEPS_PER_ITERATION } from "./store.ts";
 import {
   chunksOf,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes } from "../../base/index.ts";
+import { RowClass, rowKey } from "./engine-format.ts";
 import type { Keyspace } from "./index.ts";
-import { RowClass, rowKey } from "./layout.ts";
 import { BATCH_MARKERS_KEPT } from "./limits.ts";
 import { fatalOf, flush, keyspaceOf, makeKeyspace, Owner, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";

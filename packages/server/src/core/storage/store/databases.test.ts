@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { compareBytes, index, latin1Bytes, withDatabaseNumber } from "../../base/index.ts";
+import { prefixStart } from "./engine-format.ts";
 import type { IncomingSnapshot, Keyspace, SnapshotReader } from "./index.ts";
-import { prefixStart } from "./layout.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
 import { OTHER_DATABASE, row, slotOf, World } from "./testing/world.ts";
 

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, latin1Bytes } from "../../base/index.ts";
+import { expiryName, NO_SLOT, RowClass, readExpiry, rowKey } from "./engine-format.ts";
 import type { Expiry, IncomingSnapshot, Keyspace } from "./index.ts";
-import { expiryName, NO_SLOT, RowClass, readExpiry, rowKey } from "./layout.ts";
 import { chunksOf, flush, GROUP, keyspaceOf, makeKeyspace, Owner, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 

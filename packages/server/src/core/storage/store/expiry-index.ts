@@ -1,7 +1,7 @@
 import { databaseOf, hashSlotOf, KEY_BYTES_MAX, withDatabaseNumber } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { expiryName, NO_SLOT, RowClass, type RowCodec, readExpiry, rowKey } from "./layout.ts";
+import { expiryName, NO_SLOT, RowClass, type RowCodec, readExpiry, rowKey } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";

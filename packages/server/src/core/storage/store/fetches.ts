@@ -2,12 +2,12 @@ import { assert, coverageProbe, hashSlotOf, latin1, mapKeyOf, type Slot } from "
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
-import { fillStoredKey, KEY_HEADER_BYTES, type RowCodec } from "./layout.ts";
+import { fillStoredKey, KEY_HEADER_BYTES, type RowCodec } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
-import type { Block } from "./rows/arena.ts";
+import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import { ABSENT, type MemoryRows } from "./rows/rows.ts";
+import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
 import type { BlockingReadPolicy, FetchBudget, FetchPriority, Pins, RowToFetch } from "./types.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FLUSH_BYTES, prefixId } from "../../base/index.ts";
 import { FLUSH_ROWS, FLUSH_ROWS_REWRITTEN, isFlushSize } from "./flush-size.ts";
-import { MemoryRows } from "./rows/rows.ts";
+import { MemoryRows } from "./rows/memory-rows.ts";
 import { RowKind } from "./types.ts";
 
 test("the row count triggers a flush: later if rows are overwritten often, and sooner if they are large", () => {

@@ -1,10 +1,10 @@
 import { ByteWriter, type PrefixId, type Slot } from "../../base/index.ts";
+import { NO_SLOT, RowClass, type RowCodec } from "./engine-format.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
-import { NO_SLOT, RowClass, type RowCodec } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import type { Block } from "./rows/arena.ts";
+import type { Block } from "./rows/block-pool.ts";
+import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/memory-rows.ts";
 import { DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn, Word } from "./rows/row-layout.ts";
-import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/rows.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 

@@ -3,11 +3,11 @@ import { inflateRawSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareBytes, groupId, index, latin1, latin1Bytes, prefixId, replicaId, slot } from "../../base/index.ts";
+import { RowClass, RowCodec, rowKey } from "./engine-format.ts";
 import type { IncomingSnapshot, Keyspace } from "./index.ts";
-import { RowClass, RowCodec, rowKey } from "./layout.ts";
-import type { Block } from "./rows/arena.ts";
+import type { Block } from "./rows/block-pool.ts";
+import { MemoryRows } from "./rows/memory-rows.ts";
 import { FIRST_WORD } from "./rows/row-layout.ts";
-import { MemoryRows } from "./rows/rows.ts";
 import { chunksOf, fatalOf, flush, read } from "./testing/steps.ts";
 import { row, World } from "./testing/world.ts";
 

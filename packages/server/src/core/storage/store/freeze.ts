@@ -1,7 +1,7 @@
 import type { Index } from "../../base/index.ts";
-import { PrefixStatus } from "./keyspace-records.ts";
 import type { FrozenPrefix } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import { PrefixStatus } from "./prefix-records.ts";
 import type { SystemRowChange } from "./system-rows.ts";
 
 /** Everything that a flush writes for one database, except its rows. */

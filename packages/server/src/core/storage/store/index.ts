@@ -14,7 +14,7 @@
  * - A cleared database continues under a new id, so operations in flight never mix rows of two generations.
  * - The key index knows every key, including those whose rows are only in the engine. Looking up a missing key or
  *   overwriting a key without a TTL therefore reads nothing. The exceptions are the time after a start, while the index
- *   is loaded in the background (`key-index-scan.ts`), and an index that has reached its size limit.
+ *   is loaded in the background (`key-index-loader.ts`), and an index that has reached its size limit.
  * - Keyspace ids are never reused. Rows are deleted by a command or because their keyspace record marks them as
  *   garbage, never because they look orphaned.
  * - The time to open the store does not depend on the number of keys.

@@ -1,7 +1,7 @@
 import { type GroupId, latin1, type PrefixId, type ReplicaId, type Slot } from "../../base/index.ts";
 import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import { ABSENT, type MemoryRows } from "./rows/rows.ts";
+import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
 import { type Database, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 /** What all databases of one keyspace share. */

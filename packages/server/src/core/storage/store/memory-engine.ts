@@ -8,7 +8,7 @@ import type {
   RangeOptions,
   RangeResult,
 } from "../../env/index.ts";
-import { PREFIX_BYTES } from "./layout.ts";
+import { PREFIX_BYTES } from "./engine-format.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings, so string order equals byte order. */

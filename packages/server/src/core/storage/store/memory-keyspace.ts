@@ -17,7 +17,7 @@ import { FlushState } from "./flush-state.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase, StoredState } from "./memory-database.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
-import type { MemoryRows } from "./rows/rows.ts";
+import type { MemoryRows } from "./rows/memory-rows.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
   type BlockingReadPolicy,

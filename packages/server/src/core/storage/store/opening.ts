@@ -1,7 +1,6 @@
 import { ByteReader, type Index, index, latin1, type PrefixId, prefixId, SherdError } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { type PrefixRecord, readPrefixRecord, STORE_FORMAT } from "./keyspace-records.ts";
 import {
   KEY_HEADER_BYTES,
   keyClass,
@@ -10,8 +9,9 @@ import {
   type RowCodec,
   STORE_PREFIX,
   slotlessStart,
-} from "./layout.ts";
+} from "./engine-format.ts";
 import { BATCH_MARKERS_KEPT } from "./limits.ts";
+import { type PrefixRecord, readPrefixRecord, STORE_FORMAT } from "./prefix-records.ts";
 import { RangeReader } from "./range-reader.ts";
 import { markerName } from "./write-queue.ts";
 

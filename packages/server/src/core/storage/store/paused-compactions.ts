@@ -1,7 +1,7 @@
 import type { PrefixId } from "../../base/index.ts";
 import type { Corruption, Env } from "../../env/index.ts";
 import { corruptionError, isBefore } from "./corruption.ts";
-import { prefixStart, STORE_PREFIX } from "./layout.ts";
+import { prefixStart, STORE_PREFIX } from "./engine-format.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
 /** A compaction that has met corrupt SSTable data. `resume` lets it continue and skip the unreadable ranges. */

@@ -1,11 +1,11 @@
 import type { Slot } from "../../base/index.ts";
 import type { Engine, KeyBounds } from "../../env/index.ts";
-import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, rowKey } from "./layout.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, rowKey } from "./engine-format.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
+import type { MemoryRows } from "./rows/memory-rows.ts";
 import { DELETED, keyBytesAt, kindIn, slotIn, Word } from "./rows/row-layout.ts";
-import type { MemoryRows } from "./rows/rows.ts";
 import type { KeyspaceSlots, SlotSizeEstimator } from "./types.ts";
 
 /** The key ranges in one request to the engine, which serves no reads while it works on it. */

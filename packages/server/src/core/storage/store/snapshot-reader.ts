@@ -1,7 +1,7 @@
 import { assert, ByteWriter, type Index, type PrefixId } from "../../base/index.ts";
 import type { EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { PREFIX_BYTES, prefixStart, type RowCodec } from "./layout.ts";
+import { PREFIX_BYTES, prefixStart, type RowCodec } from "./engine-format.ts";
 import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";

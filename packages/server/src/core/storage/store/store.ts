@@ -15,15 +15,24 @@ import {
 } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
 import { averageExpiryOf } from "./average-expiry.ts";
+import { RowCodec } from "./engine-format.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import { isFlushSize } from "./flush-size.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
-import { KeyIndexLoader } from "./key-index-scan.ts";
-import { KeyScanner } from "./key-pages.ts";
-import { PrefixGc } from "./keyspace-gc.ts";
+import { IncomingSnapshots } from "./incoming-snapshots.ts";
+import { KeyIndexLoader } from "./key-index-loader.ts";
+import { KeyScanner } from "./key-scanner.ts";
+import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
+import type { MemoryDatabase, StoredState } from "./memory-database.ts";
+import { MemoryKeyspace } from "./memory-keyspace.ts";
+import { readStoreMetadata, readSystemRows, type StoreMetadata } from "./opening.ts";
+import { PausedCompactions } from "./paused-compactions.ts";
+import type { PinnedRows } from "./pinned-rows.ts";
+import { PinnedRowsReader } from "./pinned-rows-reader.ts";
+import { PrefixGc } from "./prefix-gc.ts";
 import {
   type PrefixRecord,
   PrefixStatus,
@@ -32,19 +41,10 @@ import {
   putNextPrefix,
   putPrefixRecord,
   recordOf,
-} from "./keyspace-records.ts";
-import { RowCodec } from "./layout.ts";
-import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
-import type { MemoryDatabase, StoredState } from "./memory-database.ts";
-import { MemoryKeyspace } from "./memory-keyspace.ts";
-import { readStoreMetadata, readSystemRows, type StoreMetadata } from "./opening.ts";
-import { PausedCompactions } from "./paused-compactions.ts";
-import type { PinnedRows } from "./pinned-rows.ts";
-import { MemoryRows } from "./rows/rows.ts";
+} from "./prefix-records.ts";
+import { MemoryRows } from "./rows/memory-rows.ts";
 import { SlotSizes } from "./slot-sizes.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
-import { PinnedRowsReader } from "./snapshot-rows.ts";
-import { IncomingSnapshots } from "./stages.ts";
 import {
   type Database,
   type Expiry,

@@ -1,6 +1,6 @@
 import { assert, ByteWriter, DurationHistogram } from "../../base/index.ts";
 import type { Engine, EngineBatch, Env } from "../../env/index.ts";
-import { RowClass, type RowCodec, STORE_PREFIX } from "./layout.ts";
+import { RowClass, type RowCodec, STORE_PREFIX } from "./engine-format.ts";
 import { BATCH_MARKERS_KEPT } from "./limits.ts";
 
 const MIB = 1024 * 1024;

@@ -13,7 +13,7 @@ import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { abortable, eachMember, type HandlerResult, ReplyError, ReplyItems } from "./collection.ts";
-import { Hash } from "./hash-value.ts";
+import { Hash } from "./hash-slow-path.ts";
 import { HASH } from "./types.ts";
 
 type Args = readonly Uint8Array[];

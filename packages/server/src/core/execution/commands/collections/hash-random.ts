@@ -5,7 +5,7 @@ import { array } from "../replies.ts";
 import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { ReplyError, ReplyItems } from "./collection.ts";
-import { Hash } from "./hash-value.ts";
+import { Hash } from "./hash-slow-path.ts";
 import { eachDrawn, eachRandom, parseInteger, randomCountMax } from "./members.ts";
 
 type Args = readonly Uint8Array[];

@@ -9,9 +9,9 @@ import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
 import { eachMember, ReplyError } from "./collection.ts";
+import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-fast-path.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
-import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reader.ts";
-import { Hash } from "./hash-value.ts";
+import { Hash } from "./hash-slow-path.ts";
 import { scanChecks, scanMembers, scanOptions } from "./members.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");

@@ -12,7 +12,7 @@ import { abortCommand, idOf, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { Collection, ReplyError } from "../collections/collection.ts";
 import { allPages } from "../collections/copy.ts";
-import { Hash } from "../collections/hash-value.ts";
+import { Hash } from "../collections/hash-slow-path.ts";
 import { scoreOfKey } from "../collections/score.ts";
 import { LIST, SET, SORTED_SET } from "../collections/types.ts";
 import { replyTooLarge } from "../reply-errors.ts";

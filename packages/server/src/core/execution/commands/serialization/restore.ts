@@ -14,7 +14,7 @@ import {
 } from "../../../rdb/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { Collection, checkElementSize, ReplyError } from "../collections/collection.ts";
-import { Hash } from "../collections/hash-value.ts";
+import { Hash } from "../collections/hash-slow-path.ts";
 import { SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
 import { HASH_BYTES, inOrderOfScores, SortedSet } from "../collections/sorted-set.ts";
 import { LIST, SET, SORTED_SET } from "../collections/types.ts";

@@ -2,7 +2,7 @@ import { concatBytes, KEY_BYTES_MAX, type Slot, withMultiSlotFlag } from "../../
 import { CommandAborted } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
-import { Hash } from "../collections/hash-value.ts";
+import { Hash } from "../collections/hash-slow-path.ts";
 import { readString } from "../string-pages.ts";
 import { isString } from "../string-row.ts";
 import type { CommandContext } from "../types.ts";

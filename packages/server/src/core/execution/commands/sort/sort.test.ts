@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { groupId, hasMultiSlotFlag, latin1Bytes, SLOT_COUNT } from "../../../base/index.ts";
 import { denialOf, parseUser } from "../../acl/index.ts";
 import { ScriptTexts, ShardScripts } from "../../scripting/index.ts";
-import { testLua } from "../../scripting/testing/engine.ts";
+import { testLua } from "../../scripting/testing/lua.ts";
 import { ABORTED, type CommandSpec, commandByName, type ShardOf, validateCommand } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 

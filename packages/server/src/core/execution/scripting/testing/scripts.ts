@@ -1,7 +1,7 @@
 import { COMMAND_WORK_BYTES_MAX, groupId } from "../../../base/index.ts";
 import { Libraries, type LibraryStore } from "../../commands/index.ts";
 import { ScriptTexts, ShardScripts } from "../index.ts";
-import { testLua } from "./engine.ts";
+import { testLua } from "./lua.ts";
 
 function librariesInMemory(): LibraryStore {
   let current = Libraries.NONE;

@@ -2,10 +2,10 @@ import { coverageProbe, latin1Bytes, type Slot } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind, Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import type { ScheduledWork } from "../../admission/index.ts";
 import type { Reply } from "../../commands/index.ts";
-import type { KeyCounts } from "../counts.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
-import type { KeyNotifier } from "../key-reports.ts";
+import type { KeyCounts } from "../key-counts.ts";
+import type { KeyNotifier } from "../key-notifier.ts";
 
 /** A shard's leader looks this often for expired keys that still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;

@@ -8,7 +8,7 @@ import {
 } from "../cluster-snapshot-format.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
-import { withDecoded } from "../two-phase/handler.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
 import { LOCK_CODEC, type Lock } from "../two-phase/operations.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 import type { ParticipantFeature } from "./participant.ts";

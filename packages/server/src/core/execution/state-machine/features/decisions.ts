@@ -4,7 +4,7 @@ import { errorReply, OK, type Reply } from "../../commands/index.ts";
 import type { SessionHeader } from "../entry.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { RECOVERY_NUMBER_CODEC } from "../moves/recovery-format.ts";
-import { withDecoded } from "../two-phase/handler.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
 import { DECISION_CODEC, type Decision } from "../two-phase/operations.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";

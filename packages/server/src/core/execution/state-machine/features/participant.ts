@@ -6,8 +6,8 @@ import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
-import { withDecoded } from "../two-phase/handler.ts";
-import { LockingBatch } from "../two-phase/held-batch.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
+import { LockingBatch } from "../two-phase/locking-batch.ts";
 import {
   type AnsweredWrite,
   FINISH_CODEC,

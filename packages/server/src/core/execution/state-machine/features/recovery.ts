@@ -10,7 +10,7 @@ import {
   type ShardDescription,
 } from "../moves/recovery-format.ts";
 import type { Seal } from "../moves/seal.ts";
-import { withDecoded } from "../two-phase/handler.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 
 const CHANGED = errorReply("CONFLICT", "the shard has changed since it was described");

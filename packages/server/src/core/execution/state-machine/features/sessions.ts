@@ -13,7 +13,7 @@ import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { KeptReplies } from "../kept-replies.ts";
 import type { LevelState } from "../level-state.ts";
-import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../sessions.ts";
+import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../node-sessions.ts";
 import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";

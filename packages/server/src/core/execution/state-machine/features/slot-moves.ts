@@ -21,7 +21,7 @@ import { type SlotSource } from "../moves/source.ts";
 import { isClientCommand } from "../opcodes.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
 import { NO_CHANGES, ScriptAction, type ShardChanges } from "../two-phase/changes.ts";
-import { withDecoded } from "../two-phase/handler.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 

@@ -2,8 +2,8 @@ import { expect } from "vitest";
 import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId, type Slot, slot } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
+import { keyClass, prefixStart } from "../../../storage/store/engine-format.ts";
 import type { IncomingSnapshot, Keyspace, Pins } from "../../../storage/store/index.ts";
-import { keyClass, prefixStart } from "../../../storage/store/layout.ts";
 import { chunksOf } from "../../../storage/store/testing/steps.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import {
@@ -23,7 +23,7 @@ import { EntryEncoder } from "../entry.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
-import type { RestartTracker } from "../restarts.ts";
+import type { RestartTracker } from "../restart-tracker.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 

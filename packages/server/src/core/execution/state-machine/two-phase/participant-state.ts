@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, concatBytes } from "../../../base/index.ts";
 import type { Keyspace } from "../../../storage/store/index.ts";
-import type { LockingBatch } from "./held-batch.ts";
+import type { LockingBatch } from "./locking-batch.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, readBatchIdsToEnd, writeBatchId } from "./wire.ts";
 
 const ROW = "batch";

@@ -20,7 +20,7 @@ import {
   validateCommand,
 } from "../../../execution/commands/index.ts";
 import { shown } from "../../../execution/commands/testing/rows.ts";
-import { testLua } from "../../../execution/scripting/testing/engine.ts";
+import { testLua } from "../../../execution/scripting/testing/lua.ts";
 import {
   COMMAND_LIMITS,
   EXPORT_ROWS,

@@ -1,7 +1,7 @@
 import { type GroupId, index, LEVEL_NEWEST, replicaId, type Slot, slot, term } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { type CommandSpec, commandByOpcode, type Reply, type ShardOf } from "../../../execution/commands/index.ts";
-import { testLua } from "../../../execution/scripting/testing/engine.ts";
+import { testLua } from "../../../execution/scripting/testing/lua.ts";
 import {
   decodeLastSlot,
   EntryEncoder,
@@ -13,8 +13,8 @@ import {
   TRANSFER_STEP_CODEC,
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
+import { keyClass, prefixStart, RowClass } from "../../../storage/store/engine-format.ts";
 import type { Keyspace, Pins, ScannedKey } from "../../../storage/store/index.ts";
-import { keyClass, prefixStart, RowClass } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { readAllKeys } from "../../replica/all-keys.ts";
 import { MOVE_LIMITS, type MoveLimits, SlotLoad } from "../../replica/index.ts";

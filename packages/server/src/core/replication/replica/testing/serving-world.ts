@@ -33,7 +33,7 @@ import {
   type RowKey,
   type ScannedKeys,
 } from "../../../storage/store/index.ts";
-import type { ClusterSnapshotPins } from "../pinned-snapshots.ts";
+import type { ClusterSnapshotPins } from "../cluster-snapshot-pins.ts";
 import { ReadServer } from "../read-server.ts";
 import { SlotLoad } from "../slot-load.ts";
 import type { NodeServices, PendingRequest, Request } from "../types.ts";

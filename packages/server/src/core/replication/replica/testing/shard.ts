@@ -17,8 +17,8 @@ import { applyEntry } from "../../../execution/state-machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
+import type { ClusterSnapshotPins } from "../cluster-snapshot-pins.ts";
 import { KeyReads } from "../key-reads.ts";
-import type { ClusterSnapshotPins } from "../pinned-snapshots.ts";
 import type { NodeServices, Request } from "../types.ts";
 
 const GROUP = groupId(1);

@@ -12,9 +12,9 @@
  * This folder does not parse commands or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
-export { PendingLocalCommand } from "./deferred-reply.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";
 export { COORDINATOR, InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
+export { PendingLocalCommand } from "./pending-local-command.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
 export { RewrittenRequest } from "./rewritten-request.ts";
 export { ShardOrder } from "./shard-order.ts";

@@ -5,8 +5,8 @@ import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { PendingLocalCommand } from "./deferred-reply.ts";
 import { COORDINATOR, InFlightRequest, QueuedReply } from "./in-flight-request.ts";
+import { PendingLocalCommand } from "./pending-local-command.ts";
 import type { ShardOrder } from "./shard-order.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { prefixId } from "../../../base/index.ts";
 import { RowKind } from "../types.ts";
-import { BlockPool } from "./arena.ts";
+import { BlockPool } from "./block-pool.ts";
 import { PREFETCH_KEYS_MAX } from "./cache-prefetcher.ts";
-import { MemoryRows } from "./rows.ts";
+import { MemoryRows } from "./memory-rows.ts";
 
 const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(80) };
 

@@ -1,4 +1,4 @@
-import type { BlockPool } from "./arena.ts";
+import type { BlockPool } from "./block-pool.ts";
 import type { FrequencySketch } from "./frequency-sketch.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { TableMemory } from "./table-memory.ts";

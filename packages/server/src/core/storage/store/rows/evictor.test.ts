@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { prefixId } from "../../../base/index.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { MemoryRows } from "./rows.ts";
+import { MemoryRows } from "./memory-rows.ts";
 
 const PLENTY = 2 ** 30;
 const PAGE_BYTES = 4_096;

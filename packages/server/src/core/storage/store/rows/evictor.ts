@@ -1,5 +1,5 @@
-import { addressOf, type Block, wordOf } from "./arena.ts";
-import { HAS_EXPIRY, REMOVED, USED } from "./entry.ts";
+import { addressOf, type Block, wordOf } from "./block-pool.ts";
+import { HAS_EXPIRY, REMOVED, USED } from "./key-entry.ts";
 import type { KeyHash } from "./key-hash.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { KeyIndexes } from "./key-indexes.ts";

@@ -1,5 +1,5 @@
 import type { PrefixId } from "../../../base/index.ts";
-import type { Block } from "./arena.ts";
+import type { Block } from "./block-pool.ts";
 import { KeyIndex } from "./key-index.ts";
 import { Word } from "./row-layout.ts";
 import type { TableMemory } from "./table-memory.ts";

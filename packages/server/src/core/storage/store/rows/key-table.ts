@@ -21,7 +21,7 @@ interface Directory {
 
 /**
  * The hash tables of one key index. Each slot has one or more open-addressing tables with linear probing. An entry has
- * two words: a tag and a value (`entry.ts`). The low bits of a tag are 01, and the caller may use the second bit as a
+ * two words: a tag and a value (`key-entry.ts`). The low bits of a tag are 01, and the caller may use the second bit as a
  * flag.
  *
  * A table doubles until it has 2,048 entries and then splits, so no insertion moves more entries than that, however the

@@ -1,6 +1,6 @@
 import { canRetainWithoutCopy } from "../../../base/index.ts";
 import type { Row } from "../types.ts";
-import { addressOf, type Block, type BlockPool, wordOf } from "./arena.ts";
+import { addressOf, type Block, type BlockPool, wordOf } from "./block-pool.ts";
 import type { KeyHash } from "./key-hash.ts";
 import { capacityBits, expiryAt, FIRST_WORD, Flag, HEADER_WORDS, payloadAt, sizeAt, Word } from "./row-layout.ts";
 

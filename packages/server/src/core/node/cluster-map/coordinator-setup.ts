@@ -1,0 +1,74 @@
+import { type GroupId, LEVEL_1, LEVEL_3, META_GROUP } from "../../base/index.ts";
+import {
+  type ClusterMap,
+  type CurrentMap,
+  coordinatorOf,
+  NEW_CLUSTER_SETTINGS,
+  placeNewShard,
+} from "../../replication/cluster/index.ts";
+import type { LeaderHints } from "../../replication/leadership/index.ts";
+import type { Replica } from "../../replication/replica/index.ts";
+import type { Upgrade } from "../../replication/upgrade/index.ts";
+import type { MapChanges } from "./map-changes.ts";
+
+export interface CoordinatorSetupDependencies {
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly hints: Pick<LeaderHints, "isUp" | "send" | "reportedLevelOf">;
+  readonly upgrade: Pick<Upgrade, "areAllCreatedAt">;
+  readonly mapChanges: Pick<MapChanges, "proposeEdit">;
+}
+
+/**
+ * Adds the coordinator's shard to the map once every group is at format level 3. The shard cannot be part of the
+ * bootstrap plan, because nodes of older releases may take part in a bootstrap and must compute the same plan.
+ */
+export class CoordinatorSetup {
+  readonly #deps: CoordinatorSetupDependencies;
+  /** The number of groups at level 3 that this node led when it last checked. */
+  #ledAtLevel = 0;
+  #proposing = false;
+
+  constructor(deps: CoordinatorSetupDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Call this in every iteration, because a new cluster is not ready before it has a coordinator. */
+  check(): void {
+    const map = this.#deps.map.current;
+    if (coordinatorOf(map) !== undefined) return;
+    this.#reportLevels();
+    const meta = this.#deps.replicas.get(META_GROUP);
+    if (this.#proposing || meta?.leads !== true || meta.stateMachine.level < LEVEL_3) return;
+    if (meta.requests.accepts && map.shards.every(({ group }) => this.#hasReachedLevel(group))) this.#propose(map);
+  }
+
+  /** Tells the meta group's leader of a raised level now, instead of with the next periodic hints. */
+  #reportLevels(): void {
+    let led = 0;
+    for (const { leads, stateMachine } of this.#deps.replicas.values())
+      if (leads && stateMachine.level >= LEVEL_3) led += 1;
+    if (led > this.#ledAtLevel) this.#deps.hints.send();
+    this.#ledAtLevel = led;
+  }
+
+  /** A level is never lowered, so the word of any replica is enough. */
+  #hasReachedLevel(group: GroupId): boolean {
+    const local = this.#deps.replicas.get(group)?.stateMachine.level ?? LEVEL_1;
+    return Math.max(local, this.#deps.hints.reportedLevelOf(group)) >= LEVEL_3;
+  }
+
+  #propose(map: ClusterMap): void {
+    const { hints, upgrade, mapChanges } = this.#deps;
+    const nodes = placeNewShard(map, (node) => hints.isUp(node));
+    if (nodes === undefined) return;
+    // An old cluster whose nodes were all replaced also has only new directories, but it has a membership.
+    const isNewCluster = map.membership === undefined && upgrade.areAllCreatedAt(LEVEL_3);
+    const settings = isNewCluster ? NEW_CLUSTER_SETTINGS : {};
+    this.#proposing = true;
+    // If the edit fails, the map still has no coordinator, and the next check proposes it again.
+    mapChanges.proposeEdit({ expected: map.version, newShard: { nodes, isCoordinator: true }, settings }, () => {
+      this.#proposing = false;
+    });
+  }
+}

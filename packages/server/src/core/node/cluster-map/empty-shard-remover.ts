@@ -1,0 +1,72 @@
+import { coverageProbe, type GroupId, SESSION_IDLE_MS, type Slot } from "../../base/index.ts";
+import { SEAL, SEAL_CODEC } from "../../execution/state-machine/index.ts";
+import type { ClusterMap, CurrentMap } from "../../replication/cluster/index.ts";
+import type { Replica } from "../../replication/replica/index.ts";
+import type { MapChanges } from "./map-changes.ts";
+
+const CHECK_INTERVAL_MS = 500;
+
+interface EmptyShardRemoverDependencies {
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly mapChanges: Pick<MapChanges, "proposeEdit">;
+}
+
+/**
+ * Removes the shards that this node leads and that have been without slots and rows for `keepMs`. Until then a shard
+ * answers retries from its sessions, and a plan may use it again. The leader first seals the shard (see `Seal`).
+ */
+export class EmptyShardRemover {
+  readonly #deps: EmptyShardRemoverDependencies;
+  readonly #keepMs: number;
+  /** Followers measure the time too, so that a change of leader does not start it again. */
+  #emptySinceMs: Map<GroupId, number> = new Map();
+  readonly #inFlight: Set<GroupId> = new Set();
+  #nextCheckMs = 0;
+
+  constructor(deps: EmptyShardRemoverDependencies, keepMs: number = SESSION_IDLE_MS) {
+    this.#deps = deps;
+    this.#keepMs = keepMs;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
+    const map = this.#deps.map.current;
+    const wanted = new Set(map.reshard?.target.map(({ group }) => group));
+    const before = this.#emptySinceMs;
+    this.#emptySinceMs = new Map();
+    for (const { group } of map.slotlessShards ?? []) {
+      const replica = this.#deps.replicas.get(group);
+      const source = replica?.stateMachine.slotSource;
+      if (group === map.coordinator || replica === undefined || source === undefined) continue;
+      if (wanted.has(group)) {
+        if (source.seal.state.isSealed) this.#setSeal(replica, map, false);
+      } else if (source.isEmpty) {
+        const sinceMs = before.get(group) ?? nowMs;
+        this.#emptySinceMs.set(group, sinceMs);
+        if (nowMs - sinceMs >= this.#keepMs) this.#setSeal(replica, map, true);
+      }
+    }
+  }
+
+  /** After a failure, the next check finds the same state and tries again. */
+  #setSeal({ group, requests }: Replica, { version }: ClusterMap, isSealed: boolean): void {
+    if (this.#inFlight.has(group) || !requests.accepts) return;
+    this.#inFlight.add(group);
+    const end = (): void => void this.#inFlight.delete(group);
+    const args = [SEAL_CODEC.encode({ mapVersion: version, isSealed })];
+    const request = { spec: SEAL, args, slot: 0 as Slot, redirect: false, stale: false, returnToSender: end };
+    requests.submitWrite(
+      {
+        ...request,
+        complete: (reply) => {
+          if (reply.type === "error" || !isSealed) return end();
+          coverageProbe("move: empty shard sealed");
+          this.#deps.mapChanges.proposeEdit({ expected: version, removeShard: group }, end);
+        },
+      },
+      args,
+    );
+  }
+}

@@ -1,0 +1,131 @@
+import { type GroupId, hashSlotOf, META_GROUP, type NodeId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import type { PeerLinks } from "../../env/index.ts";
+import {
+  type ClusterMap,
+  type CurrentMap,
+  encodeMap,
+  firstLayoutOf,
+  isSuccessorOf,
+  layoutOf,
+  type NodeInfo,
+  type OwnedSlots,
+} from "../../replication/cluster/index.ts";
+import { encodeMapMessage, encodeMapRequest } from "../../replication/messages/index.ts";
+
+/**
+ * This node's copy of the cluster map. A node that hosts a replica of the meta group gets a new map by applying the
+ * group's log. Any node also fetches the map from a peer whose hints show a newer version.
+ */
+export class LocalMap implements CurrentMap {
+  readonly #self: NodeInfo;
+  readonly #links: Pick<PeerLinks, "send">;
+  readonly #listeners: ((map: ClusterMap) => void)[] = [];
+  readonly #owners: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #firstOwners: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #epochs: Uint32Array = new Uint32Array(SLOT_COUNT);
+  /** Counts the changes of what `shardOf` returns. */
+  ownerChanges = 0;
+  #current: ClusterMap;
+  /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
+  readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
+
+  constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">) {
+    this.#self = self;
+    this.#links = links;
+    this.#current = map;
+    this.#indexSlots();
+  }
+
+  get current(): ClusterMap {
+    return this.#current;
+  }
+
+  /**
+   * See `NodeApi.mapIsCurrent`. Only the meta group records a node's boot counter, so a map that has the current one
+   * was committed after this process started.
+   */
+  get isCurrent(): boolean {
+    const known = this.#current.nodes.get(this.#self.id);
+    return known !== undefined && known.bootCounter >= this.#self.bootCounter;
+  }
+
+  /** Registers a listener for newer maps. Listeners are called in the order of their registration. */
+  onChange(listener: (map: ClusterMap) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  shardOf(slot: Slot): GroupId | undefined {
+    const group = this.#owners[hashSlotOf(slot)] as GroupId;
+    return group === META_GROUP ? undefined : group;
+  }
+
+  /** The owner in the cluster's first assignment of slots, which is the same in every version of the map. */
+  firstShardOf(slot: Slot): GroupId | undefined {
+    const group = this.#firstOwners[hashSlotOf(slot)] as GroupId;
+    return group === META_GROUP ? undefined : group;
+  }
+
+  /**
+   * Routes these slots to their group, unless an owner with a higher epoch is known. A node learns of a handover from its
+   * own replica first. Without that it would redirect clients to the former owner, whose node may redirect them back.
+   */
+  learnOwner({ from, to, group, epoch }: OwnedSlots): void {
+    let isChanged = false;
+    for (let slot = from; slot <= to; slot += 1) {
+      if ((this.#epochs[slot] as number) >= epoch) continue;
+      isChanged ||= epoch > 1;
+      this.#epochs[slot] = epoch;
+      this.#owners[slot] = group;
+    }
+    if (isChanged) this.ownerChanges += 1;
+  }
+
+  update(newer: ClusterMap): void {
+    if (newer.version <= this.#current.version) return;
+    // A meta replica that replays its log produces old maps again. Keep the newer users, so that a user whose access
+    // was revoked cannot authenticate in the meantime.
+    const { users } = this.#current;
+    const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
+    this.#current = map;
+    this.#indexSlots();
+    for (const listener of this.#listeners) listener(map);
+    for (const info of this.#handshakeInfo.values()) this.#useHandshakeAddresses(info);
+  }
+
+  /** Records the addresses that a node reported in a handshake. */
+  onHandshake(info: NodeInfo): void {
+    const before = this.#handshakeInfo.get(info.id);
+    if (before !== undefined && before.bootCounter >= info.bootCounter) return;
+    this.#handshakeInfo.set(info.id, info);
+    this.#useHandshakeAddresses(info);
+  }
+
+  fetchIfNewer(node: NodeId, version: number): void {
+    if (version > this.#current.version) this.#links.send(node, encodeMapRequest());
+  }
+
+  sendTo(node: NodeId): void {
+    this.#links.send(node, encodeMapMessage(encodeMap(this.#current)));
+  }
+
+  receive(map: ClusterMap): void {
+    if (isSuccessorOf(map, this.#current)) this.update(map);
+  }
+
+  #useHandshakeAddresses(info: NodeInfo): void {
+    const known = this.#current.nodes.get(info.id);
+    if (known === undefined || known.bootCounter >= info.bootCounter) return;
+    const nodes = new Map(this.#current.nodes);
+    // Keep the map's boot counter, because the meta group has not recorded the newer one yet.
+    nodes.set(info.id, { ...known, addresses: info.addresses });
+    this.#current = { ...this.#current, nodes };
+  }
+
+  #indexSlots(): void {
+    for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstOwners.fill(group, from, to + 1);
+    for (const range of layoutOf(this.#current)) this.learnOwner(range);
+  }
+}
+
+/** Version 0 stands for the users from the node's settings, which are newer than no users at all. */
+const usersVersionOf = ({ users }: ClusterMap): number => users?.version ?? -1;

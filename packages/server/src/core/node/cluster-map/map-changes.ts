@@ -1,0 +1,181 @@
+import { type ClusterId, clusterId, META_GROUP, type Slot, utf8Bytes } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../../execution/state-machine/index.ts";
+import {
+  admitNode,
+  type ClusterSettings,
+  EDIT_MAP,
+  encodeMapEdit,
+  encodeMembersChange,
+  encodeUsersChange,
+  type JoinCredentials,
+  type JoinReply,
+  type JoinRequest,
+  type MapEdit,
+  type MembersChange,
+  mayTakePlannedId,
+  type NodeInfo,
+  originalIdOf,
+} from "../../replication/cluster/index.ts";
+import type { LeaderHints } from "../../replication/leadership/index.ts";
+import type { Request } from "../../replication/replica/index.ts";
+import type { Routing } from "../../replication/routing/index.ts";
+import type { RecoveryAgent } from "../lost-quorum/recovery-agent.ts";
+import type { LocalMap } from "./local-map.ts";
+import {
+  type ChangeMembers,
+  OperatorChanges,
+  type ReshardCompletion,
+  type ReshardRequest,
+} from "./operator-changes.ts";
+import { type ChangeUsers, UserChanges } from "./user-changes.ts";
+
+interface MapChangesDependencies {
+  readonly env: Pick<Env, "monotonicMs" | "random32">;
+  readonly map: LocalMap;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
+  readonly requests: Pick<Routing, "route">;
+  readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
+}
+
+/** Submits this node's changes of the cluster map to the meta group: its own addresses, users, members and settings. */
+export class MapChanges {
+  readonly #self: NodeInfo;
+  readonly #deps: MapChangesDependencies;
+  readonly #userChanges: UserChanges;
+  readonly #operatorChanges: OperatorChanges;
+
+  constructor(self: NodeInfo, deps: MapChangesDependencies) {
+    this.#self = self;
+    this.#deps = deps;
+    const wantMap = (version: number): void => {
+      const leader = deps.hints.reachableLeader(META_GROUP);
+      if (leader !== undefined && leader !== self.id) deps.map.fetchIfNewer(leader, version);
+    };
+    this.#userChanges = new UserChanges(deps.env, deps.map, {
+      propose: (argument, { complete, retried }) => this.#submit(USERS, [argument], complete, retried),
+      wantMap,
+    });
+    this.#operatorChanges = new OperatorChanges(deps.env, deps.map, {
+      askVersion: (complete) => this.#submit(MAP_VERSION, [], complete),
+      propose: (change, complete) => this.proposeMembers(change, complete),
+      proposeEdit: (edit, complete) => this.proposeEdit(edit, complete),
+      wantMap,
+    });
+  }
+
+  changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
+    this.#operatorChanges.change(make, complete);
+  }
+
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    this.#operatorChanges.changeSettings(settings, complete);
+  }
+
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void {
+    this.#operatorChanges.recordBackup(atMs, complete);
+  }
+
+  reshard(request: ReshardRequest, complete: ReshardCompletion): void {
+    this.#operatorChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    this.#operatorChanges.cancelReshard(complete);
+  }
+
+  /**
+   * Handles a join request from a node with a new data directory. `begun` is true if this node's own directory is
+   * bootstrapped.
+   */
+  onJoinRequest(
+    request: JoinRequest,
+    credentials: JoinCredentials,
+    isBootstrapped: boolean,
+    answer: (verdict: JoinReply) => void,
+  ): void {
+    const { map } = this.#deps;
+    const reply = (verdict: Omit<JoinReply, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
+    const { info, plan } = request;
+    if (plan !== undefined && plan.cluster !== originalIdOf(map.current)) {
+      // If neither node is bootstrapped, the handshake that follows reports the mismatch.
+      return reply(isBootstrapped ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
+    }
+    if (mayTakePlannedId(map.current, request)) return reply({ kind: isBootstrapped ? "free" : "begin" });
+    this.changeMembers(
+      (draft) => admitNode(draft, info, { ...credentials, founder: plan !== undefined }),
+      (result) => {
+        // Only ERR is a definite rejection. After any other error the joining node must retry.
+        if (result.type === "error")
+          reply(result.kind === "ERR" ? { kind: "no", detail: result.text } : { kind: "later" });
+        // The first membership change gives the cluster a new id, which the joining node must learn. So it is accepted
+        // only once the local map includes it.
+        else reply({ kind: map.current.nodes.has(info.id) ? "in" : "later" });
+      },
+    );
+  }
+
+  proposeMembers(change: MembersChange, complete: (reply: Reply) => void): void {
+    const isFirst = this.#deps.map.current.membership === undefined;
+    const named = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
+    this.#submit(MEMBERS, [encodeMembersChange(named)], complete);
+  }
+
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void {
+    this.#submit(EDIT_MAP, [encodeMapEdit(edit)], complete);
+  }
+
+  #drawClusterId(): ClusterId {
+    const word = (): string => (this.#deps.env.random32() >>> 0).toString(16).padStart(8, "0");
+    return clusterId(Array.from({ length: 5 }, word).join(""));
+  }
+
+  changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void {
+    this.#userChanges.change(change, complete);
+  }
+
+  onMap(): void {
+    this.#userChanges.onMap();
+    this.#operatorChanges.retry();
+  }
+
+  tick(): void {
+    this.#userChanges.tick();
+  }
+
+  /** Resubmits what the map should contain and does not. Failures are ignored, because this is called periodically. */
+  retry(): void {
+    this.#operatorChanges.retry();
+    const self = this.#self;
+    const { nodes, users } = this.#deps.map.current;
+    if (this.#deps.hints.reachableLeader(META_GROUP) === undefined) return;
+    const known = nodes.get(self.id);
+    // Announce this start until the map records it. Other nodes and clients take the node's addresses from the map.
+    if (known === undefined || known.bootCounter < self.bootCounter) {
+      this.#submit(ANNOUNCE, [utf8Bytes(JSON.stringify(self))], () => {});
+    }
+    // Offer the users from this node's settings until the map has users. The first offer that is committed wins.
+    if (users?.version === 0) this.#submit(USERS, [encodeUsersChange({ expected: 0, list: users.list })], () => {});
+  }
+
+  #submit(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    complete: Request["complete"],
+    retried?: Request["retried"],
+  ): void {
+    const { isFrozen, refusal } = this.#deps.recovery;
+    if (isFrozen && refusal !== undefined) return complete(refusal);
+    const request: Request = {
+      spec,
+      args,
+      slot: 0 as Slot,
+      redirect: false,
+      stale: false,
+      complete,
+      ...(retried !== undefined && { retried }),
+    };
+    this.#deps.requests.route(META_GROUP, request, args);
+  }
+}

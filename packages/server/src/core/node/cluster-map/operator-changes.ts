@@ -1,0 +1,196 @@
+import { type NodeId, REQUEST_MS_MAX, SherdError } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type ErrorReply, err, errorReply, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ClusterMap,
+  type ClusterSettings,
+  type CurrentMap,
+  clusterSettingsOf,
+  coordinatorOf,
+  MAP_CONFLICT,
+  type MapEdit,
+  type MembersChange,
+  MembershipDraft,
+  planReshard,
+  type ReshardOrder,
+  type SlotMove,
+} from "../../replication/cluster/index.ts";
+
+/** The maximum number of changes that can be pending on one node. */
+const PENDING_CHANGES_MAX = 64;
+
+/**
+ * Applies a change to the draft, or returns the reason why it is not possible. The function is called again after a
+ * conflict with a concurrent change, so it must not fail if its change has already been made.
+ */
+export type ChangeMembers = (draft: MembershipDraft) => string | undefined;
+
+export interface ReshardRequest {
+  readonly order: ReshardOrder;
+  /** The rate limit. An order that is repeated without one keeps its limit. */
+  readonly bytesPerSecond?: number | undefined;
+  /** Only plan the moves. */
+  readonly isDryRun?: boolean;
+}
+
+/** If the reply is OK, `moves` has the ranges that are still to move. */
+export type ReshardCompletion = (reply: Reply, moves: readonly SlotMove[]) => void;
+
+/** The connection to the meta group. */
+export interface MetaGroupClient {
+  /** Reads the version of the map. The read is linearizable. */
+  askVersion(complete: (reply: Reply) => void): void;
+  propose(change: MembersChange, complete: (reply: Reply) => void): void;
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
+  /** Fetches the map if the local copy is older than this version. */
+  wantMap(version: number): void;
+}
+
+/** Returns the reply if the map needs no change or allows none, and otherwise a function that proposes the change. */
+type Plan = (map: ClusterMap) => Reply | ((complete: (reply: Reply) => void) => void);
+
+interface PendingChange {
+  plan: Plan;
+  /** The change completes only when this node's map has it. */
+  readonly awaitsResult: boolean;
+  readonly complete: (reply: Reply) => void;
+  readonly untilMs: number;
+  /** The map version that must be available locally before the next attempt. Undefined while a reply is outstanding. */
+  awaitedVersion: number | undefined;
+}
+
+const TOO_MANY: ErrorReply = err(
+  `${PENDING_CHANGES_MAX} changes of the cluster map are already pending on this node; try again later`,
+);
+const UNKNOWN: ErrorReply = errorReply(
+  "INDETERMINATE",
+  "the change of the cluster map timed out and may or may not take effect; it is safe to repeat it",
+);
+const NOT_UPGRADED: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
+);
+const CANNOT_RECORD: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
+);
+const CANNOT_MOVE: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
+);
+
+/**
+ * Runs the changes of membership, settings and shards that operators request on this node, with optimistic concurrency control.
+ * A change is computed from a map that is at least as new as the request, because an older map could wrongly show it as
+ * unnecessary or impossible. The change takes effect only if what it is based on is still the same; otherwise it is
+ * computed again.
+ */
+export class OperatorChanges {
+  readonly #env: Pick<Env, "monotonicMs">;
+  readonly #map: CurrentMap;
+  readonly #metaGroup: MetaGroupClient;
+  #pending: readonly PendingChange[] = [];
+
+  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, metaGroup: MetaGroupClient) {
+    this.#env = env;
+    this.#map = map;
+    this.#metaGroup = metaGroup;
+  }
+
+  /** Completes with OK or an error, within REQUEST_MS_MAX. */
+  change(make: ChangeMembers, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const draft = new MembershipDraft(map);
+      const problem = make(draft);
+      const { change } = draft;
+      if (problem !== undefined) return err(problem);
+      return change === undefined ? OK : (done) => this.#metaGroup.propose(change, done);
+    };
+    this.#start(plan, false, complete);
+  }
+
+  /** Completes with OK once this node's map has the settings, or with an error, within REQUEST_MS_MAX. */
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const current = clusterSettingsOf(map);
+      const fields = Object.keys(settings) as (keyof ClusterSettings)[];
+      if (fields.every((field) => settings[field] === current[field])) return OK;
+      if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
+      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, done);
+    };
+    this.#start(plan, true, complete);
+  }
+
+  /** Completes like `changeSettings`. A backup that is older than the recorded one changes nothing. */
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      if (coordinatorOf(map) === undefined) return CANNOT_RECORD;
+      if (atMs <= (map.lastBackupAtMs ?? 0)) return OK;
+      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, done);
+    };
+    this.#start(plan, true, complete);
+  }
+
+  /** Completes with OK once this node's map has the order, or with an error, within REQUEST_MS_MAX. */
+  reshard(request: ReshardRequest, isUp: (node: NodeId) => boolean, complete: ReshardCompletion): void {
+    let moves: readonly SlotMove[] = [];
+    const plan: Plan = (map) => {
+      if (coordinatorOf(map) === undefined) return CANNOT_MOVE;
+      const proposal = planReshard(map, request.order, isUp, request.bytesPerSecond);
+      if (typeof proposal === "string") return err(proposal);
+      const { edit } = proposal;
+      moves = proposal.moves;
+      return edit === undefined || request.isDryRun === true ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
+    };
+    this.#start(plan, true, (reply) => complete(reply, moves));
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    const plan: Plan = ({ reshard, version }) =>
+      reshard === undefined ? OK : (done) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, done);
+    this.#start(plan, true, complete);
+  }
+
+  #start(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {
+    if (this.#pending.length >= PENDING_CHANGES_MAX) return complete(TOO_MANY);
+    const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
+    const pending: PendingChange = { plan, awaitsResult, complete, untilMs, awaitedVersion: undefined };
+    this.#pending = [...this.#pending, pending];
+    this.#metaGroup.askVersion((reply) => {
+      if (reply.type === "integer") this.#waitForVersion(pending, Number(reply.value));
+      else this.#finish(pending, reply);
+    });
+  }
+
+  /** Times out overdue changes, and attempts those whose awaited map version has arrived. */
+  retry(): void {
+    const nowMs = this.#env.monotonicMs();
+    for (const pending of this.#pending) {
+      if (nowMs >= pending.untilMs) this.#finish(pending, UNKNOWN);
+      else if (pending.awaitedVersion !== undefined && this.#map.current.version >= pending.awaitedVersion)
+        this.#attempt(pending);
+    }
+  }
+
+  #waitForVersion(pending: PendingChange, version: number): void {
+    pending.awaitedVersion = version;
+    this.#metaGroup.wantMap(version);
+    this.retry();
+  }
+
+  #attempt(pending: PendingChange): void {
+    pending.awaitedVersion = undefined;
+    const plan = pending.plan(this.#map.current);
+    if (typeof plan !== "function") return this.#finish(pending, plan);
+    plan((reply) => {
+      if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#waitForVersion(pending, Number(reply.text));
+      else if (reply.type === "integer" && pending.awaitsResult) {
+        pending.plan = () => OK;
+        this.#waitForVersion(pending, Number(reply.value));
+      } else this.#finish(pending, reply.type === "error" ? reply : OK);
+    });
+  }
+
+  #finish(pending: PendingChange, reply: Reply): void {
+    if (!this.#pending.includes(pending)) return;
+    this.#pending = this.#pending.filter((other) => other !== pending);
+    pending.complete(reply);
+  }
+}

@@ -1,0 +1,150 @@
+import { REQUEST_MS_MAX } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type ErrorReply, err, errorReply, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  type CurrentMap,
+  encodeUsersChange,
+  MAP_CONFLICT,
+  type UserInfo,
+  usersProblem,
+  usersVersion,
+} from "../../replication/cluster/index.ts";
+import type { Request } from "../../replication/replica/index.ts";
+
+/** The maximum number of changes of users that can be queued on one node. */
+export const USER_CHANGES_WAITING_MAX = 64;
+
+/**
+ * Computes the new list of users from the current one, or returns an error. The function is called again after a
+ * conflict with a concurrent change.
+ */
+export type ChangeUsers = (users: readonly UserInfo[]) => readonly UserInfo[] | ErrorReply;
+
+/** The connection to the meta group. */
+export interface UsersProposer {
+  /**
+   * Sends a change to the meta group's leader. `retried` is called if it is sent again, and may already have been
+   * applied.
+   */
+  propose(argument: Uint8Array, on: Pick<Request, "complete"> & Required<Pick<Request, "retried">>): void;
+  /** Fetches the map if the local copy is older than this version. */
+  wantMap(version: number): void;
+}
+
+interface PendingChange {
+  readonly change: ChangeUsers;
+  readonly complete: (reply: Reply) => void;
+  readonly arrivalMs: number;
+  /** True if the change has been proposed and its outcome is unknown. */
+  uncertain: boolean;
+  /**
+   * True if an attempt was sent more than once. A rejection, even of a later attempt, then does not prove that the
+   * change had no effect.
+   */
+  resent: boolean;
+  /** The version of the users that must be available locally before the change can proceed. */
+  awaitedVersion: number | undefined;
+  /** The reply to give once `awaited` has arrived. If it is undefined, the change is attempted again instead. */
+  reply: Reply | undefined;
+}
+
+const TOO_MANY: Reply = err(
+  `${USER_CHANGES_WAITING_MAX} ACL changes are already pending on this node; try again later`,
+);
+const UNKNOWN: Reply = errorReply("INDETERMINATE", "the ACL change may or may not take effect; check with ACL LIST");
+const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The ACL change timed out and had no effect");
+
+/**
+ * Runs the changes of users that are requested on this node, one at a time, with optimistic concurrency control. A
+ * change is computed from the local copy of the users, and takes effect only if that version is still current.
+ * Otherwise the newer version is fetched and the change is computed again. The reply is delayed until the local map has
+ * the result, so that the client reads its own write.
+ */
+export class UserChanges {
+  readonly #env: Pick<Env, "monotonicMs">;
+  readonly #map: CurrentMap;
+  readonly #proposer: UsersProposer;
+  #queue: PendingChange[] = [];
+
+  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, proposer: UsersProposer) {
+    this.#env = env;
+    this.#map = map;
+    this.#proposer = proposer;
+  }
+
+  change(change: ChangeUsers, complete: (reply: Reply) => void): void {
+    if (this.#queue.length >= USER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
+    const arrivalMs = this.#env.monotonicMs();
+    this.#queue.push({
+      change,
+      complete,
+      arrivalMs,
+      uncertain: false,
+      resent: false,
+      awaitedVersion: undefined,
+      reply: undefined,
+    });
+    if (this.#queue.length === 1) this.#attempt();
+  }
+
+  /** Must be called when the local map has changed. */
+  onMap(): void {
+    const first = this.#queue[0];
+    if (first?.awaitedVersion === undefined || usersVersion(this.#map.current) < first.awaitedVersion) return;
+    if (first.reply !== undefined) this.#finish(first.reply);
+    else this.#attempt();
+  }
+
+  tick(): void {
+    const limit = this.#env.monotonicMs() - REQUEST_MS_MAX;
+    const expired = this.#queue.filter(({ arrivalMs }) => arrivalMs <= limit);
+    if (expired.length === 0) return;
+    this.#queue = this.#queue.slice(expired.length);
+    for (const { complete, reply, uncertain } of expired) {
+      // A change that is known to be committed has succeeded, even if the local map does not show it yet.
+      complete(reply ?? (uncertain ? UNKNOWN : NOT_DONE));
+    }
+    this.#attempt();
+  }
+
+  #attempt(): void {
+    const first = this.#queue[0];
+    if (first === undefined) return;
+    const { users } = this.#map.current;
+    const list = first.change(users?.list ?? []);
+    // If an attempt was sent twice, the error may be caused by the change's own earlier effect.
+    if ("kind" in list) return this.#finish(first.resent ? UNKNOWN : list);
+    const problem = usersProblem(list);
+    if (problem !== undefined) return this.#finish(first.resent ? UNKNOWN : err(problem));
+    first.uncertain = true;
+    first.awaitedVersion = undefined;
+    this.#proposer.propose(encodeUsersChange({ expected: users?.version ?? 0, list }), {
+      complete: (reply) => this.#onReply(first, reply),
+      retried: () => {
+        first.resent = true;
+      },
+    });
+  }
+
+  #onReply(pending: PendingChange, reply: Reply): void {
+    // The change has already timed out.
+    if (pending !== this.#queue[0]) return;
+    pending.uncertain = pending.resent;
+    if (reply.type === "integer") {
+      pending.reply = OK;
+      pending.awaitedVersion = Number(reply.value);
+    } else if (reply.type === "error" && reply.kind === MAP_CONFLICT) {
+      pending.awaitedVersion = Number(reply.text);
+    } else {
+      return this.#finish(pending.resent ? UNKNOWN : reply);
+    }
+    this.#proposer.wantMap(pending.awaitedVersion);
+    this.onMap();
+  }
+
+  #finish(reply: Reply): void {
+    const done = this.#queue.shift();
+    done?.complete(reply);
+    this.#attempt();
+  }
+}

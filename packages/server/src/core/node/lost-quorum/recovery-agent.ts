@@ -1,0 +1,208 @@
+import { coverageProbe, type GroupId, META_GROUP, type NodeId, SherdError, utf8Bytes } from "../../base/index.ts";
+import type { PeerLinks } from "../../env/index.ts";
+import { type ErrorReply, errorReply } from "../../execution/commands/index.ts";
+import { type ClusterMap, isSuccessorOf, placementsOf } from "../../replication/cluster/index.ts";
+import { MessageTag, type PeerMessage } from "../../replication/messages/index.ts";
+import {
+  decodeFreezeOrder,
+  type FreezeOrder,
+  type NodeSurvey,
+  QUORUM_NOT_LOST,
+  recoveriesOf,
+} from "../../replication/recovery/index.ts";
+import type { Replica } from "../../replication/replica/index.ts";
+import type { LocalMap } from "../cluster-map/local-map.ts";
+import type { NodeOptions } from "../options.ts";
+import type { PersistQueue } from "../persist-queue.ts";
+import { mapOfWholeLog, surveyReplica } from "./recovery-survey.ts";
+
+const FROZEN_FILE = "frozen";
+
+const FROZEN = errorReply(
+  "CLUSTERDOWN",
+  "the node is frozen for the recovery from a lost quorum. If `sherd cluster recover` was interrupted, run it again, or with --cancel",
+);
+const RECOVERING = errorReply("CLUSTERDOWN", "the cluster is completing its recovery from a lost quorum");
+const RESTARTING = "the node is restarting";
+
+/** What `CLUSTER RECOVER` does on a node. The changes return the reason if they are refused. */
+export interface RecoveryControl {
+  survey(): NodeSurvey;
+  freeze(freeze: FreezeOrder): string | undefined;
+  apply(map: ClusterMap): string | undefined;
+  cancel(): string | undefined;
+}
+
+interface AgentDependencies {
+  readonly map: LocalMap;
+  readonly links: PeerLinks;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly persists: ReadonlyMap<GroupId, PersistQueue>;
+  readonly hasLeader: (group: GroupId) => boolean;
+}
+
+/**
+ * A node's part in deciding a recovery (docs/inside/recovery.md). A frozen node runs neither Raft nor requests, so its survey
+ * stays true. It never goes on: it restarts, with or without a new map. That discards everything in its memory that depends
+ * on entries which are lost, such as sessions, watched versions and the coordinator's cache.
+ */
+export class RecoveryAgent implements RecoveryControl {
+  /** The reply to every client request while the node is frozen, or the shards may disagree about their slots. */
+  refusal: ErrorReply | undefined;
+  isFrozen = false;
+  readonly #options: NodeOptions;
+  readonly #deps: AgentDependencies;
+  readonly #listeners: (() => void)[] = [];
+  #freeze: FreezeOrder | undefined;
+  #isRestarting = false;
+
+  constructor(options: NodeOptions, deps: AgentDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#freeze = this.#readFreeze();
+    this.isFrozen = this.#freeze !== undefined;
+    this.#updateRefusal();
+    deps.map.onChange(() => this.#updateRefusal());
+  }
+
+  /** The file is obsolete once the map has the recovery that it was written for. */
+  #readFreeze(): FreezeOrder | undefined {
+    const { disk, map } = this.#options;
+    const bytes = disk.readFile(FROZEN_FILE);
+    if (bytes === undefined) return undefined;
+    const freeze = decodeFreezeOrder(bytes);
+    if (freeze === undefined)
+      throw new SherdError("SHERD_DATA_FORMAT", `The file ${FROZEN_FILE} of the data directory cannot be read.`);
+    if (freeze.number > recoveriesOf(map)) return freeze;
+    disk.removeFile(FROZEN_FILE);
+    return undefined;
+  }
+
+  #updateRefusal(): void {
+    if (this.isFrozen) this.refusal = FROZEN;
+    else this.refusal = this.#deps.map.current.recovery?.isRunning === true ? RECOVERING : undefined;
+  }
+
+  onFreeze(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  survey(): NodeSurvey {
+    const { self, log } = this.#options;
+    const { map, links, replicas, persists } = this.#deps;
+    const state = this.#state;
+    const meta = replicas.get(META_GROUP);
+    const hasMeta = state === "frozen" && meta !== undefined && meta.corruption === undefined && meta.applied > 0;
+    return {
+      self,
+      state,
+      connected: [...map.current.nodes.keys()].filter((node) => node !== self.id && links.isUp(node)),
+      map: map.current,
+      loggedMap: hasMeta ? mapOfWholeLog(log, meta.keyspace) : undefined,
+      replicas: Array.from(replicas.values(), (replica) => {
+        const { commit } = (persists.get(replica.group) as PersistQueue).hardState;
+        return surveyReplica(log, replica, commit, state === "frozen");
+      }),
+    };
+  }
+
+  get #state(): NodeSurvey["state"] {
+    if (this.#isRestarting) return "restarting";
+    if (!this.isFrozen) return "running";
+    const isInstalling = [...this.#deps.replicas.values()].some(({ transfers }) => transfers.installing);
+    return isInstalling || this.#options.log.busy ? "freezing" : "frozen";
+  }
+
+  freeze(freeze: FreezeOrder): string | undefined {
+    const { disk, env } = this.#options;
+    if (this.#isRestarting) return RESTARTING;
+    if (freeze.number !== recoveriesOf(this.#deps.map.current) + 1)
+      return "another recovery has been decided meanwhile";
+    const refusal = this.#whyNotLost(freeze.lost);
+    if (refusal !== undefined) return refusal;
+    // A frozen node no longer learns about leaders.
+    const { map, hasLeader } = this.#deps;
+    if (!this.isFrozen && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
+    disk.writeFile(FROZEN_FILE, utf8Bytes(JSON.stringify(freeze)));
+    this.#freeze = freeze;
+    env.log("warn", "frozen for the recovery from a lost quorum", { lost: freeze.lost });
+    this.#stopWork();
+    return undefined;
+  }
+
+  /** This node's map may be older than the plan's, so a node that it does not list counts as lost. */
+  #whyNotLost(lost: readonly NodeId[]): string | undefined {
+    const { map, links } = this.#deps;
+    if (lost.length === 0) return "no node is named as lost";
+    if (lost.includes(this.#options.self.id)) return "the node is running, so it is not lost";
+    const alive = [...map.current.nodes.values()].find(({ id }) => lost.includes(id) && links.isUp(id));
+    return alive && `the node is connected to ${alive.name}, so that is not lost`;
+  }
+
+  apply(map: ClusterMap): string | undefined {
+    if (this.#isRestarting) return RESTARTING;
+    const [freeze, { recovery }] = [this.#freeze, map];
+    const isForFreeze =
+      freeze !== undefined &&
+      recovery?.number === freeze.number &&
+      recovery.lost.length === freeze.lost.length &&
+      recovery.lost.every((node) => freeze.lost.includes(node));
+    if (!isForFreeze || !this.#isDecision(map)) return "the node is not frozen for this plan";
+    // The lost nodes may have returned since the freeze.
+    const refusal = this.#whyNotLost(freeze.lost);
+    if (refusal === undefined) this.#adopt(map);
+    return refusal;
+  }
+
+  cancel(): string | undefined {
+    if (this.#isRestarting) return RESTARTING;
+    if (this.#freeze === undefined) return undefined;
+    this.#options.disk.removeFile(FROZEN_FILE);
+    this.#restart();
+    return undefined;
+  }
+
+  /**
+   * Learns of a decided recovery from a peer, which is how the decision spreads. Returns true if the node must not handle the
+   * message in any other way.
+   */
+  intercepts(from: NodeId, message: PeerMessage): boolean {
+    if (message.tag !== MessageTag.map && !this.isFrozen) return false;
+    if (this.#isRestarting || this.#freeze?.lost.includes(from) === true) return true;
+    if (message.tag === MessageTag.hints) this.#deps.map.fetchIfNewer(from, message.hints.mapVersion);
+    else if (message.tag === MessageTag.map && this.#isDecision(message.map)) {
+      coverageProbe("recovery: decision learned from a peer");
+      this.#adopt(message.map);
+    }
+    return this.isFrozen;
+  }
+
+  /** The first map of a node that has just joined is no news of a recovery. */
+  #isDecision(map: ClusterMap): boolean {
+    const known = this.#deps.map.current;
+    if (known.nodes.size === 0 && !this.isFrozen) return false;
+    return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);
+  }
+
+  /** The new map needs the newest format level, so a recovery also finishes an upgrade. */
+  #adopt(map: ClusterMap): void {
+    const { levels, env, onMap } = this.#options;
+    levels.raise(levels.newest, map.recovery?.lost ?? []);
+    onMap?.(map);
+    env.log("warn", "the recovery from a lost quorum is decided", { recovery: map.recovery });
+    this.#restart();
+  }
+
+  #restart(): void {
+    this.#isRestarting = true;
+    this.#stopWork();
+    this.#options.restart();
+  }
+
+  #stopWork(): void {
+    this.isFrozen = true;
+    this.#updateRefusal();
+    for (const listener of this.#listeners) listener();
+    this.#options.env.requestIteration();
+  }
+}

@@ -1,0 +1,100 @@
+/** The part of a recovery that each survivor carries out when it starts with the new map (docs/inside/recovery.md). */
+
+import {
+  coverageProbe,
+  EMPTY_BYTES,
+  type GroupId,
+  index,
+  LEVEL_NEWEST,
+  META_GROUP,
+  NO_REPLICA,
+  type ReplicaId,
+  term,
+} from "../../base/index.ts";
+import {
+  AppliedState,
+  forcedTermOf,
+  makeOnlyVoter,
+  newShardRows,
+  SlotOwnership,
+} from "../../execution/state-machine/index.ts";
+import { EntryKind, type GroupStart } from "../../raft/index.ts";
+import { type ClusterMap, placementsOf, type Recovery, waitingMetaRows } from "../../replication/cluster/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import type { RecoveredGroup } from "../../storage/wal/index.ts";
+import type { NodeOptions } from "../options.ts";
+
+type Options = Pick<NodeOptions, "self" | "map" | "log" | "store">;
+
+/**
+ * Makes this node's chosen replicas the only voters of their groups, and adds its replicas of recreated groups. Both
+ * are repeated after a crash. `done` gets the state of the log for every group. The replicas that the map has removed must
+ * have been deleted.
+ */
+export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId, RecoveredGroup>) => void): void {
+  const { self, map, log, store } = options;
+  const { recovery } = map;
+  if (recovery?.isRunning !== true) return done(log.recovered);
+  for (const keyspace of store.keyspaces) {
+    if (!recovery.forced.includes(keyspace.replica) || keyspace.corruption !== undefined) continue;
+    if (forcedTermOf(keyspace) >= recovery.term) continue;
+    coverageProbe("recovery: replica becomes the only voter");
+    makeOnlyVoter(keyspace, term(recovery.term));
+  }
+  const missing = placementsOf(map).flatMap(({ group, replicas }) =>
+    replicas
+      .filter(({ node, replica }) => node === self.id && recovery.recreated.includes(replica))
+      .filter(({ replica }) => !store.keyspaces.some((keyspace) => keyspace.replica === replica))
+      .map(({ replica }) => ({ group, replica })),
+  );
+  const logs = new Map(log.recovered);
+  const createFrom = (at: number): void => {
+    const next = missing[at];
+    // The write-ahead log cannot replay these changes, so they must be in SSTables before the replicas start.
+    if (next === undefined) return store.flushToTables(() => done(logs));
+    const { group, replica } = next;
+    const truncated = { index: index(recovery.version), term: term(recovery.term) };
+    const hardState = { term: truncated.term, vote: NO_REPLICA, commit: truncated.index };
+    logs.set(group, { group, hardState, truncated, termRuns: [], last: truncated.index });
+    log.reset(group, truncated.index, truncated.term, hardState, () =>
+      store.createKeyspace(group, replica, firstRows(map, recovery, group, replica), () => createFrom(at + 1)),
+    );
+    log.startWrite();
+  };
+  createFrom(0);
+}
+
+/** The log begins at the version of the map, because the meta group's index is the version of its next map. */
+function firstRows(map: ClusterMap, recovery: Recovery, group: GroupId, replica: ReplicaId): Map<string, Uint8Array> {
+  const rows = new Map([
+    ...(group === META_GROUP ? waitingMetaRows(map) : []),
+    ...newShardRows([replica], LEVEL_NEWEST),
+  ]);
+  const put = (name: string, bytes: Uint8Array): void => void rows.set(name, bytes);
+  const applied = AppliedState.read((name) => rows.get(name));
+  applied.index = index(recovery.version);
+  applied.term = term(recovery.term);
+  applied.write(put);
+  // A shard without this row would claim its slots of the first assignment, of which another shard may have rows.
+  if (group !== META_GROUP && group !== map.coordinator) SlotOwnership.writeEmpty(put);
+  return rows;
+}
+
+/**
+ * Adjusts the start of a replica that a recovery has made the only voter. It continues in a term above those of the lost
+ * nodes, and applies the configuration changes that were still in its log as empty entries.
+ */
+export function withForcedTerm(keyspace: Keyspace, start: GroupStart): GroupStart {
+  const forced = forcedTermOf(keyspace);
+  if (forced === 0) return start;
+  const { hardState } = start;
+  return {
+    ...start,
+    hardState: hardState.term >= forced ? hardState : { ...hardState, term: forced, vote: NO_REPLICA },
+    entries: start.entries.map((entry) =>
+      entry.kind === EntryKind.normal || entry.term >= forced
+        ? entry
+        : { ...entry, kind: EntryKind.normal, data: EMPTY_BYTES },
+    ),
+  };
+}

@@ -1,0 +1,80 @@
+import { beforeEach, expect, test } from "vitest";
+import { groupId, latin1, slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
+import { ADMISSION_LIMITS, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
+import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../execution/commands/index.ts";
+import type { Request } from "../replication/replica/index.ts";
+import { ENLARGED_VALUE_MS, WriteCostEstimator } from "./write-cost-estimator.ts";
+
+const MIB = 1024 * 1024;
+
+let nowMs: number;
+let lengths: Map<string, number>;
+let costs: WriteCostEstimator;
+
+beforeEach(() => {
+  nowMs = 0;
+  lengths = new Map([
+    ["small", 10],
+    ["two", 2 * MIB],
+    ["large", VALUE_BYTES_MAX],
+  ]);
+  costs = new WriteCostEstimator({
+    env: { monotonicMs: () => nowMs },
+    admission: { limits: ADMISSION_LIMITS },
+    shardOf: () => groupId(1),
+    replicaOf: () => ({ stateMachine: { level: 2, keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
+  });
+});
+
+const request = (spec: CommandSpec, args: readonly Uint8Array[]): Request => ({
+  spec,
+  args,
+  slot: slot(1),
+  redirect: false,
+  stale: false,
+  complete: () => {},
+});
+
+function parsed(line: string): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } {
+  const [name, ...args] = line.split(" ") as [string, ...string[]];
+  return { spec: commandByName(utf8Bytes(name)) as CommandSpec, args: args.map(utf8Bytes) };
+}
+
+function cost(line: string): number {
+  const { spec, args } = parsed(line);
+  return costs.estimate(request(spec, args));
+}
+
+function costOfExec(...lines: string[]): number {
+  const encoder = new TransactionEncoder();
+  for (const { spec, args } of lines.map(parsed)) encoder.add(spec.opcode, args);
+  return costs.estimate(request(transactions.grow, [encoder.finish([])]));
+}
+
+test("a write is charged for work beyond its arguments, which is none for most writes", () => {
+  expect(cost(`set new ${"v".repeat(2 * MIB)}`)).toBe(0);
+  expect(cost("append small x")).toBe(0);
+  expect(cost("append unknown x")).toBe(0);
+  expect(cost("append two x")).toBe(2 * MIB);
+  expect(cost(`setrange small ${3 * MIB} x`)).toBe(3 * MIB);
+  // Copying and flushing a large value delays other clients.
+  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * VALUE_BYTES_MAX);
+});
+
+test("writing a bit costs as much as the whole bitmap, whatever the offset", () => {
+  expect(cost(`setbit two ${8 * MIB} 1`)).toBe(2 * MIB);
+  expect(cost(`setbit two ${24 * MIB} 1`)).toBe(3 * MIB);
+});
+
+test("a transaction is charged for its commands, including reads of the values that it creates", () => {
+  expect(costOfExec(...Array.from({ length: 400 }, (_, n) => `incr counter:${n}`))).toBe(0);
+  expect(costOfExec(`setrange new ${3 * MIB} x`, "append new x")).toBeGreaterThan(6 * MIB);
+});
+
+test("a value that was just enlarged has its new length before the local replica applies the write", () => {
+  cost(`setrange new ${2 * MIB} x`);
+  expect(cost("append new x")).toBe(2 * MIB);
+  expect(cost("incr counter")).toBe(0);
+  nowMs = ENLARGED_VALUE_MS;
+  expect(cost("append new x")).toBe(0);
+});

@@ -1,0 +1,101 @@
+import { coverageProbe, type GroupId, latin1, SLOT_COUNT, slot as toSlot } from "../../base/index.ts";
+import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
+import {
+  type BatchId,
+  CLUSTER_SNAPSHOT_CODEC,
+  CLUSTER_SNAPSHOT_STEP,
+  SHARD_SNAPSHOT_CODEC,
+  type ShardSnapshot,
+  SNAPSHOT_STEP_CODEC,
+  SnapshotAction,
+} from "../../execution/state-machine/index.ts";
+import type { PendingRequest } from "../replica/index.ts";
+import type { BatchLoopServices } from "./slot-transfer.ts";
+import type { Task } from "./tasks.ts";
+
+/** The snapshots that may wait to be taken. Each stops all writes for a moment. */
+const WAITING_SNAPSHOTS_MAX = 8;
+
+const UNAVAILABLE = errorReply("CLUSTERDOWN", "A snapshot needs every shard, and one of them does not answer");
+const TOO_MANY = errorReply("TRYAGAIN", `${WAITING_SNAPSHOTS_MAX} snapshots are already waiting to be taken`);
+
+/**
+ * Takes cluster snapshots, each as a batch of its own. The batch locks every shard as a whole, and the replicas pin their
+ * rows under that lock. Its commit record proves that no other coordinator has released a lock before all were taken, so
+ * the pinned rows all existed at one moment.
+ */
+export class ClusterSnapshotTaker {
+  readonly #services: BatchLoopServices;
+  /** The requests by their argument, a random token, because a node repeats a request that it has forwarded. */
+  readonly #waiting: Map<string, PendingRequest[]> = new Map();
+
+  constructor(services: BatchLoopServices) {
+    this.#services = services;
+  }
+
+  submit(item: PendingRequest): void {
+    const token = latin1(item.args[0] as Uint8Array);
+    const copies = this.#waiting.get(token);
+    if (copies !== undefined) copies.push(item);
+    else if (this.#waiting.size >= WAITING_SNAPSHOTS_MAX) item.request.complete(TOO_MANY);
+    else this.#waiting.set(token, [item]);
+  }
+
+  /** Removes the requests that have no reply yet, for the next coordinator. */
+  takeAll(): PendingRequest[] {
+    const items = [...this.#waiting.values()].flat();
+    this.#waiting.clear();
+    return items;
+  }
+
+  *run(): Task<never> {
+    for (;;) {
+      yield () => this.#waiting.size > 0;
+      const [token, copies] = this.#waiting.entries().next().value as [string, PendingRequest[]];
+      const reply = yield* this.#services.mutex.run(this.#take());
+      this.#waiting.delete(token);
+      for (const { request } of copies) request.complete(reply);
+    }
+  }
+
+  *#take(): Task<Reply> {
+    const { deps, shards } = this.#services;
+    yield* shards.refresh();
+    const groups = shards.all;
+    if (shards.table.hasGaps || groups.some((group) => shards.isDown(group))) return UNAVAILABLE;
+    const id = this.#services.nextId();
+    const startedMs = Math.floor(deps.env.wallMs());
+    const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.take, id })];
+    const replies = yield* shards.sendAll(groups.map((group) => ({ group, spec: CLUSTER_SNAPSHOT_STEP, args })));
+    const parts = replies.flatMap((bytes) => (bytes === undefined ? [] : [SHARD_SNAPSHOT_CODEC.decode(bytes)]));
+    const coversAllSlots = ownEachSlotOnce(parts);
+    if (coversAllSlots) yield* this.#services.commit(id, []);
+    shards.finish(groups, id);
+    if (!coversAllSlots) return this.#abandon(groups, id);
+    const timeMs = Math.max(startedMs, ...parts.map(({ logTimeMs }) => logTimeMs));
+    return bulk(CLUSTER_SNAPSHOT_CODEC.encode({ id, timeMs, shards: parts }));
+  }
+
+  /** Releases the pins without waiting. Those that this misses end with their lease. */
+  #abandon(groups: readonly GroupId[], id: BatchId): Reply {
+    coverageProbe("coordinator: snapshot abandoned");
+    const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.close, id })];
+    const request = {
+      spec: CLUSTER_SNAPSHOT_STEP,
+      args,
+      slot: toSlot(0),
+      redirect: false,
+      stale: false,
+      complete: (): void => {},
+    };
+    for (const group of groups) this.#services.deps.requests().route(group, request, args);
+    return UNAVAILABLE;
+  }
+}
+
+function ownEachSlotOnce(parts: readonly ShardSnapshot[]): boolean {
+  const ranges = parts.flatMap(({ slots }) => slots).sort((one, other) => one.from - other.from);
+  return (
+    ranges.at(-1)?.to === SLOT_COUNT - 1 && ranges.every(({ from }, at) => from === (ranges[at - 1]?.to ?? -1) + 1)
+  );
+}

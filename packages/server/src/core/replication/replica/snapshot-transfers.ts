@@ -1,0 +1,221 @@
+import { coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
+import type { AppliedState } from "../../execution/state-machine/index.ts";
+import { type Keyspace } from "../../storage/store/index.ts";
+import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
+import { SnapshotBackOff } from "./snapshot-back-off.ts";
+import { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { SnapshotSender } from "./snapshot-sender.ts";
+import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+import { WalPins } from "./wal-pins.ts";
+
+/** The positions of this many flushes are remembered, because an engine snapshot opens some time after its flush. */
+const FREEZES_KEPT = 8;
+
+interface InstallingReplica extends ReplicaView {
+  replaceKeyspace(keyspace: Keyspace): void;
+}
+
+/**
+ * The snapshot transfers of one replica. A replica, and also a node, sends at most one and receives at most one at a
+ * time.
+ */
+export class SnapshotTransfers {
+  /** Counters since the start of the process. `sent` and `failed` count outgoing transfers. */
+  readonly counts: { sent: number; failed: number; installed: number } = { sent: 0, failed: 0, installed: 0 };
+  readonly #node: NodeServices;
+  readonly #replica: InstallingReplica;
+  readonly #pins: WalPins;
+  readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
+  #sender: SnapshotSender | undefined;
+  /** The snapshot of an interrupted transfer, kept open for another attempt. */
+  #keptSnapshot: OpenSnapshot | undefined;
+  #receiver: SnapshotReceiver | undefined;
+  #freezes: SnapshotPosition[] = [];
+
+  constructor(node: NodeServices, replica: InstallingReplica) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#pins = new WalPins(node, replica);
+  }
+
+  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
+  frozen(applied: AppliedState): void {
+    this.#freezes.push({ index: applied.index, term: applied.term, confState: applied.confState });
+    if (this.#freezes.length > FREEZES_KEPT) this.#freezes.shift();
+  }
+
+  // --- Sending
+
+  /** The Raft core calls this at about every heartbeat for as long as the peer needs a snapshot. */
+  send(peer: ReplicaId): void {
+    if (this.#sender !== undefined || this.#backOff.waits(peer)) return;
+    // The Raft core may call once more before its group is closed. A sender started then would never be ticked or
+    // release its pins.
+    if (!this.#replica.serves) return;
+    if (!this.#node.transferLocks.claim("send", this)) return;
+    const positionAt = (applied: Index): SnapshotPosition | undefined =>
+      this.#freezes.findLast((freeze) => freeze.index === applied);
+    this.#sender = new SnapshotSender(
+      this.#node,
+      this.#replica,
+      peer,
+      this.#pins,
+      positionAt,
+      this.#takeKeptSnapshot(peer),
+    );
+  }
+
+  /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
+  #takeKeptSnapshot(peer: ReplicaId): OpenSnapshot | undefined {
+    const held = this.#keptSnapshot;
+    if (held?.peer !== peer) return undefined;
+    if (this.#node.log.first(this.#replica.group) > held.position.index + 1) {
+      this.closeKeptSnapshot();
+      return undefined;
+    }
+    this.#keptSnapshot = undefined;
+    return held;
+  }
+
+  /** Closes the snapshot that is kept open for another attempt. */
+  closeKeptSnapshot(): void {
+    this.#keptSnapshot?.close();
+    this.#keptSnapshot = undefined;
+  }
+
+  /** Sends the Raft core's MsgSnapshot. If it belongs to no transfer, the core is told that it has failed. */
+  sendInstall(peer: ReplicaId, message: Uint8Array): void {
+    if (this.#sender?.peer === peer) return this.#sender.install(message);
+    coverageProbe("snapshot: install without its transfer");
+    this.#node.raft.reportSnapshot(this.#replica.group, peer, false);
+  }
+
+  /** The messages in flight to the peer are lost. The transfer resumes when the peer is reachable again. */
+  unreachable(peer: ReplicaId): void {
+    if (this.#sender?.peer === peer) this.#sender.giveUp();
+    this.#removeClosedSender();
+  }
+
+  /** The replica no longer leads, so the next leader takes care of the peers. */
+  stopSending(): void {
+    this.#sender?.giveUp();
+    this.#removeClosedSender();
+    // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
+    if (!this.#replica.serves) this.closeKeptSnapshot();
+    this.#pins.clear();
+    this.#backOff.clear();
+  }
+
+  #removeClosedSender(): void {
+    const sender = this.#sender;
+    if (sender?.closed !== true) return;
+    this.#sender = undefined;
+    this.#node.transferLocks.release("send", this);
+    if (sender.installed) {
+      this.counts.sent += 1;
+      this.#backOff.succeeded(sender.peer);
+    } else {
+      this.counts.failed += 1;
+      this.#backOff.failed(sender.peer);
+      this.#keepSnapshot(sender);
+    }
+  }
+
+  #keepSnapshot({ snapshot }: SnapshotSender): void {
+    if (snapshot === undefined) return;
+    this.closeKeptSnapshot();
+    this.#keptSnapshot = snapshot;
+    this.#node.transferLocks.holdsSnapshot(this);
+  }
+
+  // --- Receiving
+
+  receive(from: ReplicaId, bytes: Uint8Array): void {
+    const message = this.#decode(bytes);
+    if (message === undefined) return;
+    if (message.type === "ask") return this.#onAsk(from, message.id, message.snapshot ?? message.id);
+    if (this.#sender?.peer === from) {
+      this.#sender.receive(message);
+      this.#removeClosedSender();
+    }
+    const receiver = this.#receiver;
+    if (receiver !== undefined && receiver.from === from && receiver.id === message.id && !receiver.receive(message)) {
+      this.stopReceiving();
+    }
+  }
+
+  #onAsk(from: ReplicaId, id: number, snapshot: number): void {
+    const node = this.#node;
+    if (this.#receiver?.from === from && this.#receiver.id === id) return;
+    // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
+    if (this.#receiver?.decided === false) this.stopReceiving();
+    const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
+    if (refuses || !node.transferLocks.claim("receive", this)) {
+      coverageProbe("snapshot: requested while busy");
+      node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
+      return;
+    }
+    this.#receiver = new SnapshotReceiver(node, this.#replica, from, id, snapshot, () => this.stopReceiving());
+  }
+
+  /** A snapshot is being sent or received. */
+  get running(): boolean {
+    return this.#sender !== undefined || this.#receiver !== undefined;
+  }
+
+  get installing(): boolean {
+    return this.#receiver?.installing === true;
+  }
+
+  /** A Ready carries the snapshot. `done` is called when its rows are durable and serve. */
+  install(index: Index, done: () => void): void {
+    const receiver = this.#receiver;
+    if (receiver === undefined) {
+      this.#node.env.fatal(
+        new Error(`group ${this.#replica.group}: the rows of the snapshot at ${index} were not staged`),
+      );
+    }
+    receiver.install(index, (stage) => {
+      this.#replica.replaceKeyspace(stage.keyspace);
+      this.#node.env.log("info", "snapshot installed", { group: this.#replica.group, index });
+      this.#receiver = undefined;
+      this.counts.installed += 1;
+      this.#node.transferLocks.release("receive", this);
+      done();
+      receiver.send({ type: "installed", id: receiver.id });
+    });
+  }
+
+  stopReceiving(): void {
+    if (this.#receiver === undefined) return;
+    this.#receiver.end();
+    this.#receiver = undefined;
+    this.#node.transferLocks.release("receive", this);
+  }
+
+  tick(): void {
+    this.#sender?.tick();
+    this.#removeClosedSender();
+    if (this.#keptSnapshot !== undefined && this.#node.env.monotonicMs() >= this.#keptSnapshot.untilMs)
+      this.closeKeptSnapshot();
+    this.#pins.tick();
+    this.#backOff.tick();
+    if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();
+  }
+
+  close(): void {
+    this.stopSending();
+    if (!this.installing) this.stopReceiving();
+  }
+
+  #decode(bytes: Uint8Array): TransferMessage | undefined {
+    try {
+      return decodeTransfer(bytes);
+    } catch (error) {
+      if (!(error instanceof ShortInput || error instanceof RangeError)) throw error;
+      this.#node.env.log("warn", "a part of a snapshot transfer is malformed", { group: this.#replica.group });
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,611 @@
+import { beforeEach, expect, test } from "vitest";
+import {
+  COORDINATED_MS_MAX,
+  FORWARDS_INFLIGHT_MAX,
+  type GroupId,
+  groupId,
+  LARGE_REQUEST_LIMITS,
+  LEADERLESS_HOLD_MS,
+  type NodeId,
+  nodeId,
+  REQUEST_MS_MAX,
+  SESSION_IDLE_MS,
+  slot,
+  utf8,
+  utf8Bytes,
+} from "../../base/index.ts";
+import { ReplyMemory } from "../../execution/admission/index.ts";
+import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
+import { NodeSessions, Opcode, RELEASE_REPLY } from "../../execution/state-machine/index.ts";
+import type { ClusterMap } from "../cluster/index.ts";
+import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
+import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
+import type { Forward } from "../messages/index.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
+import { Forwarder } from "./forwarder.ts";
+import type { ForwardDependencies } from "./idempotent-forwarder.ts";
+import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { ReplyReceiver } from "./reply-receiver.ts";
+import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
+
+const GROUP = groupId(1);
+const LARGE = { ...LARGE_REQUEST_LIMITS, wholeBytesMax: 1_000 };
+const A = nodeId("a".repeat(40));
+const B = nodeId("b".repeat(40));
+const SPEC: CommandSpec = defineInternalCommand({
+  name: "append",
+  opcode: 99,
+  level: 1,
+  arity: 2,
+  flags: ["write"],
+  keys: { first: 1, last: 1, step: 1 },
+});
+
+/** A shard whose state survives its leaders: a list of what was applied, and the sessions. */
+class Shard {
+  readonly applied: string[] = [];
+  readonly #sessions = new NodeSessions();
+  #nextSession = 100;
+
+  expireSessions(): void {
+    this.#sessions.expire(Number.POSITIVE_INFINITY);
+  }
+
+  apply(forward: Forward): Reply {
+    if (forward.opcode === Opcode.sessionOpen) {
+      this.#nextSession += 1;
+      this.#sessions.open(this.#nextSession, 0);
+      return { type: "integer", value: this.#nextSession };
+    }
+    const { session, sequence, ackedBelow } = forward.sessionHeader!;
+    const known = this.#sessions.check(session, sequence, ackedBelow, 0);
+    if (known !== undefined) return known;
+    this.applied.push(utf8(forward.args[0]!));
+    const reply: Reply = { type: "integer", value: this.applied.length };
+    this.#sessions.storeReply(session, sequence, forward.slot, reply);
+    return reply;
+  }
+}
+
+let now: number;
+let leader: NodeId | undefined;
+let sent: { to: NodeId; forward: Forward }[];
+let replies: Map<string, Reply>;
+let requeued: PendingRequest[];
+let shard: Shard;
+let out: Forwarder;
+let map: { coordinator?: GroupId };
+
+beforeEach(() => {
+  now = 0;
+  leader = A;
+  sent = [];
+  replies = new Map();
+  requeued = [];
+  shard = new Shard();
+  map = {};
+  let number = 0;
+  const dependencies = {
+    env: { monotonicMs: () => now, requestIteration: () => {} },
+    upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
+    map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
+    largeRequests: LARGE,
+    sessionIdleMs: SESSION_IDLE_MS,
+    replicas: new Map(),
+    busy: { meter: { add: () => {} } },
+    numbers: { next: () => ++number },
+    hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
+  };
+  // No reply in these tests is large, so the receiver never uses the links.
+  const receiver = new ReplyReceiver({ env: dependencies.env, links: undefined as never }, new ReplyMemory(), () => {});
+  out = new Forwarder(
+    dependencies,
+    (to, forward) => void sent.push({ to, forward }),
+    (_group, items) => void requeued.push(...items),
+    receiver,
+    new WriteReplyFetcher(receiver, () => {}),
+  );
+});
+
+function write(name: string, spec = SPEC): void {
+  const args = [utf8Bytes(name)];
+  const complete = (reply: Reply): void => {
+    expect(replies.has(name)).toBe(false);
+    replies.set(name, reply);
+  };
+  const request: Request = { spec, args, slot: slot(1), redirect: false, stale: false, complete };
+  out.write(GROUP, request, args, now);
+}
+
+/** The leader takes what was sent to it and answers. */
+function serve(count = sent.length): void {
+  for (const { forward } of sent.splice(0, count)) out.onReply({ id: forward.id, reply: shard.apply(forward) });
+}
+
+/** It takes effect, but the answer never arrives. */
+function applySilently(count: number): void {
+  for (const { forward } of sent.splice(0, count)) shard.apply(forward);
+}
+
+const kinds = (): string[] => [...replies.values()].map((reply) => (reply.type === "error" ? reply.kind : reply.type));
+
+test("writes go out in order in one session that is opened first", () => {
+  write("w1");
+  write("w2");
+  expect(sent.map(({ forward }) => forward.opcode)).toEqual([Opcode.sessionOpen]);
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["w1", "w2"]);
+  expect(replies.get("w2")).toEqual({ type: "integer", value: 2 });
+});
+
+test("the leader dies with writes applied but not answered: they are sent again and take effect once", () => {
+  write("w1");
+  serve();
+  serve();
+  write("w2");
+  write("w3");
+  applySilently(2);
+  leader = undefined;
+  out.onLinkDown(A);
+  write("w4");
+  leader = B;
+  out.retarget(GROUP);
+  expect(sent.every(({ to }) => to === B)).toBe(true);
+  serve();
+  expect(shard.applied).toEqual(["w1", "w2", "w3", "w4"]);
+  expect(kinds()).toEqual(["integer", "integer", "integer", "integer"]);
+  expect(replies.get("w3")).toEqual({ type: "integer", value: 3 });
+});
+
+test("later writes do not overtake a write that was lost in transit", () => {
+  write("w1");
+  serve();
+  serve();
+  write("w2");
+  write("w3");
+  sent.splice(0, 1);
+  serve();
+  expect(shard.applied).toEqual(["w1"]);
+  out.tick();
+  serve();
+  expect(shard.applied).toEqual(["w1", "w2", "w3"]);
+});
+
+test("writes that a deposed leader returns wait for the next leader", () => {
+  write("w1");
+  serve();
+  leader = undefined;
+  for (const { forward } of sent.splice(0)) out.onReply({ id: forward.id, reply: undefined });
+  out.tick();
+  expect(sent).toEqual([]);
+  leader = B;
+  out.retarget(GROUP);
+  serve();
+  expect(shard.applied).toEqual(["w1"]);
+});
+
+test("a late answer to an earlier attempt does not answer twice", () => {
+  write("w1");
+  serve();
+  const first = sent.splice(0, 1)[0]!.forward;
+  out.onLinkDown(A);
+  out.retarget(GROUP);
+  serve();
+  out.onReply({ id: first.id, reply: shard.apply(first) });
+  expect(shard.applied).toEqual(["w1"]);
+  expect(replies.size).toBe(1);
+});
+
+test("without a leader, unsent writes time out with CLUSTERDOWN and sent writes with INDETERMINATE", () => {
+  write("sent");
+  serve();
+  sent.splice(0);
+  leader = undefined;
+  out.onLinkDown(A);
+  write("unsent");
+  now = LEADERLESS_HOLD_MS;
+  out.tick();
+  expect(replies.size).toBe(0);
+  now = REQUEST_MS_MAX;
+  out.tick();
+  out.tick();
+  expect(replies.get("sent")).toMatchObject({ kind: "INDETERMINATE" });
+  expect(replies.get("unsent")).toMatchObject({ kind: "CLUSTERDOWN" });
+});
+
+test("a write that has waited for seconds survives an ordinary election", () => {
+  write("a");
+  now = LEADERLESS_HOLD_MS + 1_000;
+  out.tick();
+  leader = undefined;
+  now += 100;
+  out.tick();
+  expect(replies.size).toBe(0);
+  now += 1_000;
+  out.tick();
+  expect(kinds()).toEqual(["CLUSTERDOWN"]);
+});
+
+test("if a leader never opens a session, its writes time out with CLUSTERDOWN after one request", () => {
+  write("w1");
+  write("w2");
+  for (now = 0; now < REQUEST_MS_MAX; now += FORWARD_RETRY_MS) out.tick();
+  expect(replies.size).toBe(0);
+  now = REQUEST_MS_MAX - 1;
+  write("young");
+  sent.splice(0);
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect([...replies.keys()]).toEqual(["w1", "w2"]);
+  expect(kinds()).toEqual(["CLUSTERDOWN", "CLUSTERDOWN"]);
+  expect(sent.length).toBe(1);
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["young"]);
+});
+
+test("if the shard has dropped a session, writes that may have run are INDETERMINATE and later writes use a new one", () => {
+  write("w1");
+  serve();
+  applySilently(1);
+  out.onLinkDown(A);
+  out.retarget(GROUP);
+  shard = new Shard();
+  serve();
+  expect(replies.get("w1")).toMatchObject({ kind: "INDETERMINATE" });
+  write("w2");
+  serve();
+  serve();
+  expect(replies.get("w2")).toEqual({ type: "integer", value: 1 });
+  expect(shard.applied).toEqual(["w2"]);
+});
+
+test("a first attempt that is refused for its session runs in a new one", () => {
+  write("w1");
+  serve();
+  shard = new Shard();
+  serve();
+  serve();
+  serve();
+  expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
+});
+
+test("writes that are sent together in an expired session all run, in order, in a new one", () => {
+  write("w1");
+  serve();
+  serve();
+  shard = new Shard();
+  write("w2");
+  write("w3");
+  write("w4");
+  const late = sent.at(-1)!.forward;
+  serve(2);
+  write("w5");
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["w2", "w3", "w4", "w5"]);
+  expect(kinds()).toEqual(["integer", "integer", "integer", "integer", "integer"]);
+  out.onReply({ id: late.id, reply: shard.apply(late) });
+  write("w6");
+  serve();
+  expect(replies.get("w6")).toEqual({ type: "integer", value: 5 });
+});
+
+function read(name: string, to: NodeId = A, retried: () => void = () => {}): void {
+  const args = [utf8Bytes(name)];
+  const complete = (reply: Reply): void => void replies.set(name, reply);
+  const request: Request = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete, retried };
+  out.read(GROUP, to, request, args, now);
+}
+
+const sentNames = (): string[] => sent.map(({ forward }) => utf8(forward.args[0]!));
+const namesOf = (items: readonly PendingRequest[]): string[] => items.map(({ args }) => utf8(args[0]!));
+
+test("reads whose leader is lost are rerouted in order", () => {
+  read("r1");
+  read("r2");
+  read("r3");
+  out.onReply({ id: sent[1]!.forward.id, reply: { type: "nil" } });
+  out.onLinkDown(B);
+  expect(requeued).toEqual([]);
+  out.onLinkDown(A);
+  expect(namesOf(requeued)).toEqual(["r1", "r3"]);
+  expect([...replies.keys()]).toEqual(["r2"]);
+});
+
+test("the node does not resend a write with a client's sequence number, because its outcome is unknown", () => {
+  const replies: Reply[] = [];
+  const sessionHeader = { session: 8192, sequence: 2, ackedBelow: 2 };
+  const complete = (reply: Reply): void => void replies.push(reply);
+  const request: Request = {
+    spec: SPEC,
+    args: [],
+    slot: slot(1),
+    redirect: false,
+    stale: false,
+    sessionHeader,
+    complete,
+  };
+  leader = A;
+  out.read(GROUP, A, request, [], 0);
+  expect(sent.map(({ forward }) => forward.sessionHeader)).toEqual([sessionHeader]);
+  leader = B;
+  out.retarget(GROUP);
+  expect(replies).toMatchObject([{ type: "error", kind: "INDETERMINATE" }]);
+  expect(requeued).toEqual([]);
+});
+
+test("a read that is lost on a link is sent again soon, but not for ever", () => {
+  read("r1");
+  now = FORWARD_RETRY_MS - 1;
+  out.tick();
+  expect(sentNames()).toEqual(["r1"]);
+  now = FORWARD_RETRY_MS;
+  out.tick();
+  expect(sentNames()).toEqual(["r1", "r1"]);
+  expect(new Set(sent.map(({ forward }) => forward.id)).size).toBe(2);
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect(requeued).toEqual([]);
+  expect(replies.get("r1")).toMatchObject({ kind: "CLUSTERDOWN" });
+  expect(out.inFlight).toBe(0);
+});
+
+test("the first reply of a slow leader to a read is used, and later replies are ignored", () => {
+  const told: string[] = [];
+  const retried = (): void => void told.push("retried");
+  read("r1", A, retried);
+  read("r2", A, retried);
+  for (now = 0; now < 3 * FORWARD_RETRY_MS; now += FORWARD_RETRY_MS) out.tick();
+  expect(sentNames()).toEqual(["r1", "r2", "r1", "r2", "r1", "r2"]);
+  const ids = sent.map(({ forward }) => forward.id);
+  out.onReply({ id: ids[0]!, reply: { type: "nil" } });
+  expect([...replies.keys()]).toEqual(["r1"]);
+  expect(told).toEqual([]);
+  // The first attempt at this one was lost: what its client sent since may have overtaken it.
+  out.onReply({ id: ids[3]!, reply: { type: "nil" } });
+  expect([...replies.keys()]).toEqual(["r1", "r2"]);
+  expect(told).toEqual(["retried"]);
+  replies.clear();
+  for (const id of ids) out.onReply({ id, reply: { type: "nil" } });
+  expect(replies.size).toBe(0);
+});
+
+test("reads that are queued at the leader are not resent, unless later reads have overtaken them", () => {
+  for (let n = 0; n < 4; n += 1) read(`r${n}`);
+  // A leader that answers one read in almost the time after which silence counts as loss; the answer to r1 gets lost.
+  for (const answered of [0, 2]) {
+    now += FORWARD_RETRY_MS - 1;
+    out.onReply({ id: sent[answered]!.forward.id, reply: { type: "nil" } });
+    out.tick();
+  }
+  for (const [n, name] of ["young", "younger"].entries()) {
+    expect(sent).toHaveLength(4 + n);
+    read(name);
+    now += FORWARD_RETRY_MS - 1;
+    out.onReply({ id: sent[4 + n]!.forward.id, reply: { type: "nil" } });
+    out.tick();
+  }
+  expect(sentNames().slice(6)).toEqual(["r1", "r3"]);
+  expect([...replies.keys()]).toEqual(["r0", "r2", "young", "younger"]);
+});
+
+test("a read whose reply is too large to buffer is returned to its client, and other reads are retried", () => {
+  const args = [utf8Bytes("k")];
+  const postponed: number[] = [];
+  const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
+  out.read(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
+  out.read(GROUP, A, common, args, now);
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, tooLargeBytes: 5_000_000 });
+  expect(postponed).toEqual([5_000_000]);
+  expect(requeued).toEqual([]);
+  out.rerouteReturned();
+  expect(requeued.map(({ request }) => request)).toEqual([common]);
+  expect(out.inFlight).toBe(0);
+});
+
+test("returned reads go to the router together, once per iteration, in the order of their return", () => {
+  for (let n = 0; n < 3; n += 1) read(`r${n}`);
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
+  expect(requeued).toEqual([]);
+  out.rerouteReturned();
+  expect(namesOf(requeued)).toEqual(["r0", "r1", "r2"]);
+  out.rerouteReturned();
+  expect(requeued).toHaveLength(3);
+});
+
+test("when the leader changes, reads in flight to the old leader are rerouted at once", () => {
+  read("r1");
+  out.retarget(GROUP);
+  expect(requeued).toEqual([]);
+  leader = B;
+  out.retarget(GROUP);
+  expect(namesOf(requeued)).toEqual(["r1"]);
+});
+
+test("a read that the leader had to retry reports that before its reply", () => {
+  const args = [utf8Bytes("k")];
+  const told: string[] = [];
+  const request: Request = {
+    spec: SPEC,
+    args,
+    slot: slot(1),
+    redirect: false,
+    stale: false,
+    retried: () => void told.push("retried"),
+    complete: () => void told.push("complete"),
+  };
+  out.read(GROUP, A, request, args, now);
+  out.onReply({ id: sent[0]!.forward.id, reply: { type: "nil" }, late: true });
+  expect(told).toEqual(["retried", "complete"]);
+});
+
+test("a lost request to open a session is sent again", () => {
+  write("w1");
+  sent.splice(0);
+  now = FORWARD_RETRY_MS;
+  out.tick();
+  serve();
+  serve();
+  expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
+});
+
+test("a write whose reply was lost is sent again and gets its original reply", () => {
+  write("w1");
+  serve();
+  applySilently(1);
+  now = FORWARD_RETRY_MS;
+  out.tick();
+  serve();
+  expect(shard.applied).toEqual(["w1"]);
+  expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
+});
+
+test("if the leader is slower than the retry interval, the reply to the first attempt is used", () => {
+  write("w1");
+  const opening = sent[0]!.forward;
+  for (now = 0; now <= FORWARD_RETRY_MS; now += FORWARD_RETRY_MS) out.tick();
+  out.onReply({ id: opening.id, reply: shard.apply(opening) });
+  sent.splice(0, 2);
+  const first = sent[0]!.forward;
+  now += FORWARD_RETRY_MS;
+  out.tick();
+  expect(sentNames()).toEqual(["w1", "w1"]);
+  out.onReply({ id: first.id, reply: shard.apply(first) });
+  expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
+  serve();
+  expect(shard.applied).toEqual(["w1"]);
+});
+
+test("a write that every leader gave back had no effect, however often it was sent", () => {
+  write("w1");
+  serve();
+  now = FORWARD_RETRY_MS;
+  out.tick();
+  expect(sentNames()).toEqual(["w1", "w1"]);
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
+  leader = undefined;
+  now = LEADERLESS_HOLD_MS;
+  out.tick();
+  expect(kinds()).toEqual(["CLUSTERDOWN"]);
+});
+
+test("a write whose reply was lost is sent again although other writes are answered", () => {
+  write("first");
+  serve();
+  applySilently(1);
+  for (now = 0; now <= FORWARD_OVERTAKEN_MS; now += FORWARD_RETRY_MS / 2) {
+    write(`w${now}`);
+    serve();
+    out.tick();
+    expect(replies.has("first")).toBe(false);
+  }
+  expect(sentNames()).toEqual(["first"]);
+  serve();
+  expect(replies.get("first")).toEqual({ type: "integer", value: 1 });
+  expect(new Set(kinds())).toEqual(new Set(["integer"]));
+});
+
+test("a write with an unknown outcome is sent again, and later writes do not wait for ever", () => {
+  write("w1");
+  serve();
+  write("w2");
+  for (const { forward } of sent.splice(0)) {
+    out.onReply({ id: forward.id, reply: { type: "error", kind: "INDETERMINATE", text: "" } });
+  }
+  out.tick();
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["w1", "w2"]);
+  expect(kinds()).toEqual(["integer", "integer"]);
+});
+
+test("the memory of pending requests is bounded, and is released when they are answered or refused", () => {
+  for (let i = 1; i < FORWARDS_INFLIGHT_MAX; i += 1) write(`w${i}`);
+  expect(out.full).toBe(false);
+  write("last");
+  expect(out.full).toBe(true);
+  leader = undefined;
+  out.onLinkDown(A);
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect(replies.size).toBe(FORWARDS_INFLIGHT_MAX);
+  expect(out.full).toBe(false);
+});
+
+test("other writes overtake a large one, which has a session and more time of its own", () => {
+  const [first, second] = ["a".repeat(2_000), "b".repeat(2_000)];
+  write(first);
+  write(second);
+  serve();
+  const large = sent.splice(0);
+  expect(large).toHaveLength(1);
+  write("small");
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["small"]);
+  now = REQUEST_MS_MAX + FORWARD_OVERTAKEN_MS;
+  out.tick();
+  expect([sent, replies.size]).toEqual([[], 1]);
+  // The reply is lost, so the write is sent again and takes effect once.
+  shard.apply(large[0]!.forward);
+  now = FORWARD_RETRY_MS + LARGE.extraMs;
+  out.tick();
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["small", first, second]);
+  expect(kinds()).toEqual(["integer", "integer", "integer"]);
+});
+
+test("a large write whose shard has lost its leader fails as soon as any other", () => {
+  write("a".repeat(2_000));
+  serve();
+  leader = undefined;
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect(kinds()).toEqual(["INDETERMINATE"]);
+});
+
+test("requests to a coordinator that has a leader wait longer, and the repetitions of a read have one id", () => {
+  map.coordinator = GROUP;
+  write("w");
+  serve();
+  read("r");
+  for (; now < COORDINATED_MS_MAX; now += FORWARD_RETRY_MS) out.tick();
+  expect(replies.size).toBe(0);
+  expect(new Set(sent.flatMap(({ forward }) => (forward.sessionHeader ? [] : [forward.id]))).size).toBe(2);
+  out.tick();
+  expect(kinds()).toEqual(["INDETERMINATE", "CLUSTERDOWN"]);
+});
+
+test("the release of a reply overtakes the requests in the coordinator's queue without leaving a gap", () => {
+  map.coordinator = GROUP;
+  write("queued");
+  serve();
+  const queued = sent.splice(0);
+  write("release", RELEASE_REPLY);
+  serve();
+  serve();
+  sent.push(...queued);
+  serve();
+  out.tick();
+  expect([shard.applied, sent]).toEqual([["release", "queued"], []]);
+});
+
+test("the first write after a session's idle time has a definite outcome, even if it is sent twice", () => {
+  write("w1");
+  serve();
+  serve();
+  now = SESSION_IDLE_MS;
+  out.tick();
+  shard.expireSessions();
+  write("w2");
+  now += FORWARD_RETRY_MS;
+  out.tick();
+  // The coordinator's queue answers only the latest copy.
+  sent.shift();
+  serve();
+  serve();
+  expect(kinds()).toEqual(["integer", "integer"]);
+});

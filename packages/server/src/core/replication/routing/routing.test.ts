@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { groupId, LARGE_REQUEST_LIMITS, LEVEL_2, latin1Bytes, nodeId } from "../../base/index.ts";
+import { ReplyMemory } from "../../execution/admission/index.ts";
+import { array, commandByName, commandByOpcode, type Reply, slotOfKey } from "../../execution/commands/index.ts";
+import { decodeMessage } from "../messages/index.ts";
+import type { Request } from "../replica/index.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { Routing } from "./routing.ts";
+
+test("below level 3, a reply whose statuses exceed a frame is replaced by an error", () => {
+  const [group, key] = [groupId(1), latin1Bytes("k")];
+  const statuses = array(new Array<Reply>(40).fill({ type: "simple", text: "s".repeat(1024 * 1024) }));
+  const submitRead = (request: Request): void => request.complete(statuses);
+  const sent: Uint8Array[] = [];
+  const dependencies = {
+    env: { monotonicMs: () => 0, requestIteration: () => {} },
+    links: { queuedBytes: () => 0, send: (_: unknown, bytes: Uint8Array) => sent.push(bytes.slice()) },
+    map: { current: {}, shardOf: () => group },
+    replicas: new Map([
+      [group, { leads: true, stateMachine: { level: LEVEL_2 }, requests: { accepts: true, submitRead } }],
+    ]),
+    hints: { eligibility: {} },
+    traffic: { countForwarded: () => {} },
+    largeRequests: LARGE_REQUEST_LIMITS,
+    sessionIdleMs: Number.POSITIVE_INFINITY,
+    admission: { replies: new ReplyMemory() },
+    coordinator: { handles: () => false },
+  } as unknown as RoutingDependencies;
+  const { opcode } = commandByName(latin1Bytes("get"))!;
+  const forward = { id: 1, group, opcode, slot: slotOfKey(key), sessionHeader: undefined, args: [key] };
+  new Routing(dependencies, commandByOpcode, { log: () => {} }).onForward(nodeId("b".repeat(40)), forward);
+  expect(sent.map(({ length }) => length < 1_000)).toEqual([true]);
+  expect(JSON.stringify(decodeMessage(sent[0]!))).toContain("the command has run, but its reply exceeds");
+});

@@ -1,0 +1,248 @@
+import {
+  encodedBytesOf,
+  type GroupId,
+  handlingWorkOf,
+  isLargeRequest,
+  LEADERLESS_HOLD_MS,
+  LEVEL_3,
+  type NodeId,
+  type RateLimitedLog,
+  REPLY_BYTES_MAX,
+  REQUEST_MS_MAX,
+} from "../../base/index.ts";
+import { type CommandSpec, err, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
+import { isClientCommand } from "../../execution/state-machine/index.ts";
+import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
+import type { PendingRequest, Request } from "../replica/index.ts";
+import { ArrivalClock } from "./arrival-clock.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { ForwardReceiver } from "./forward-receiver.ts";
+import { Forwarder } from "./forwarder.ts";
+import { LargeMessages } from "./large-messages.ts";
+import { ReplyFlowControl } from "./reply-flow-control.ts";
+import { ReplyReceiver } from "./reply-receiver.ts";
+import { ReplySender } from "./reply-sender.ts";
+import { Router } from "./router.ts";
+import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
+
+/**
+ * Below format level 3 a reply must fit into one frame, which has twice REPLY_BYTES_MAX. The limits of those levels do
+ * not count the statuses that scripts return.
+ */
+const WHOLE_REPLY_BYTES_MAX: number = 1.5 * REPLY_BYTES_MAX;
+const NOT_FORWARDED = err(
+  `the command has run, but its reply exceeds the ${WHOLE_REPLY_BYTES_MAX} bytes that nodes can forward below format level 3`,
+);
+
+export interface RoutingCounts {
+  /** Requests that are waiting for a reachable leader. */
+  readonly waiting: number;
+  /** Requests that were forwarded to another node and have no reply yet. */
+  readonly forwardsInFlight: number;
+  /** All forwarding attempts. A request that is returned and forwarded again counts twice. */
+  readonly forwardsTotal: number;
+  /** Bytes of replies to other nodes that are waiting for capacity on their link. */
+  readonly repliesHeldBytes: number;
+  readonly repliesPostponed: number;
+  readonly repliesDropped: number;
+}
+
+/**
+ * The entry point of routing. It connects the router, the commands that this node forwards, and the commands that are
+ * forwarded to it. A node may also forward to itself.
+ */
+export class Routing {
+  /** The node sends every message through this that may be too large for one frame. */
+  readonly largeMessages: LargeMessages;
+  readonly replySender: ReplySender;
+  readonly replyReceiver: ReplyReceiver;
+  readonly #writeReplies: WriteReplyFetcher;
+  readonly #dependencies: RoutingDependencies;
+  readonly #arrivals: ArrivalClock;
+  readonly #router: Router;
+  readonly #forwarder: Forwarder;
+  readonly #forwardReceiver: ForwardReceiver;
+  readonly #replyFlow: ReplyFlowControl;
+  /**
+   * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
+   * request.
+   */
+  #selfReplies: ForwardReply[] = [];
+  /** The time by which every traced request will have its reply. Undefined once that time has passed. */
+  #tracingUntilMs: number | undefined;
+
+  constructor(
+    dependencies: RoutingDependencies,
+    commandOf: (opcode: number) => CommandSpec | undefined,
+    warnings: Pick<RateLimitedLog, "log">,
+  ) {
+    this.#dependencies = dependencies;
+    this.largeMessages = new LargeMessages(dependencies);
+    this.#replyFlow = new ReplyFlowControl(dependencies.links);
+    const { env, admission } = dependencies;
+    this.replySender = new ReplySender(dependencies, admission.replies);
+    this.replyReceiver = new ReplyReceiver(dependencies, admission.replies, (from, error) => {
+      const fields = { from, detail: String(error) };
+      warnings.log(env.monotonicMs(), "warn", `malformed ${from}`, "dropped a malformed reply from a peer", fields);
+    });
+    this.#writeReplies = new WriteReplyFetcher(this.replyReceiver, (group, request) =>
+      this.route(group, request, request.args),
+    );
+    this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
+    this.#forwarder = new Forwarder(
+      dependencies,
+      (to, forward) => this.#deliver(to, forward),
+      (group, items) => this.#router.requeue(group, items),
+      this.replyReceiver,
+      this.#writeReplies,
+    );
+    this.#router = new Router(dependencies, this.#arrivals, this.#forwarder);
+    this.#forwardReceiver = new ForwardReceiver(dependencies, commandOf, warnings, (to, reply, repeatable, group) =>
+      this.#sendReply(to, reply, repeatable, group),
+    );
+  }
+
+  /** The requests that wait for a route. */
+  get waiting(): number {
+    return this.#router.waiting;
+  }
+
+  /** The requests that have been forwarded and have no reply yet. */
+  get forwarded(): number {
+    return this.#forwarder.inFlight;
+  }
+
+  get counts(): RoutingCounts {
+    return {
+      waiting: this.waiting,
+      forwardsInFlight: this.forwarded,
+      forwardsTotal: this.#forwarder.forwardedTotal,
+      repliesHeldBytes: this.#replyFlow.heldBytes,
+      repliesPostponed: this.#replyFlow.postponed,
+      repliesDropped: this.#replyFlow.dropped,
+    };
+  }
+
+  /**
+   * Whether a request in flight on this node may be traced (`Request.traced`). If so, scripts record the commands that
+   * they call.
+   */
+  get isTracing(): boolean {
+    return this.#tracingUntilMs !== undefined;
+  }
+
+  #trace(): void {
+    this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
+  }
+
+  route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    if (request.traced === true) this.#trace();
+    if (!request.stale && isClientCommand(request.spec.opcode))
+      this.#dependencies.traffic.countLocal(group, request.redirect);
+    this.#router.route(group, request, args);
+  }
+
+  /** See `HostingNode.reroute`. */
+  reroute(group: GroupId, items: readonly PendingRequest[]): void {
+    if (items.length > 0) this.#router.requeue(group, items);
+  }
+
+  /** Routes the group's waiting requests again, because its leader has changed or a link has gone up or down. */
+  retry(group: GroupId): void {
+    this.#forwarder.retarget(group);
+    this.#router.drain(group);
+  }
+
+  /** The group's writes that were in doubt have been resolved, so later ones may proceed. */
+  onWritesResolved(group: GroupId): void {
+    this.#router.drain(group);
+  }
+
+  onForward(from: NodeId, forward: Forward): void {
+    if (forward.traced === true) this.#trace();
+    const request = this.#forwardReceiver.receive(from, forward);
+    if (from === this.#dependencies.self) return this.#router.routeSelfForwarded(forward.group, request, forward.args);
+    if (isClientCommand(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
+    this.#router.route(forward.group, request, forward.args);
+  }
+
+  onReply(from: NodeId, reply: ForwardReply): void {
+    if (reply.largeBytes === undefined) return this.#forwarder.onReply(reply);
+    const offer = { ...reply, from, bytes: reply.largeBytes };
+    this.#forwarder.onReply(reply, offer);
+    this.replyReceiver.declineUnlessFetched(offer);
+  }
+
+  onLinkDown(node: NodeId): void {
+    this.#replyFlow.onLinkDown(node);
+    this.largeMessages.onLinkDown(node);
+    this.replySender.onLinkDown(node);
+    this.replyReceiver.onLinkDown(node);
+    this.#forwarder.onLinkDown(node);
+  }
+
+  /**
+   * Handles the requests that other nodes have returned, and this node's replies to itself. The node calls it once per
+   * iteration, before the replicas run.
+   */
+  beginIteration(): void {
+    this.#arrivals.invalidate();
+    const replies = this.#selfReplies;
+    this.#selfReplies = [];
+    for (const reply of replies) this.#forwarder.onReply(reply);
+    this.#forwarder.rerouteReturned();
+    this.#writeReplies.routeOperations();
+    this.replyReceiver.startWaiting();
+  }
+
+  /** The node calls this at the end of each iteration, after it has flushed the links. */
+  endIteration(): void {
+    this.#arrivals.invalidate();
+    this.#replyFlow.pump();
+    this.replySender.pump();
+    this.largeMessages.pump();
+  }
+
+  /** `graceMs` extends the timeouts of requests, because a node was busy with a long command. */
+  tick(graceMs: number): void {
+    const untilMs = this.#tracingUntilMs;
+    if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
+    this.#router.tick(graceMs);
+    this.#forwarder.tick(graceMs);
+    const nowMs = this.#dependencies.env.monotonicMs();
+    this.replySender.tick(nowMs);
+    this.replyReceiver.tick(nowMs);
+    this.largeMessages.tick();
+  }
+
+  #deliver(to: NodeId, forward: Forward): void {
+    if (to === this.#dependencies.self) this.onForward(to, forward);
+    else if (isLargeRequest(forward.args, this.#dependencies.largeRequests)) {
+      this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
+      this.largeMessages.send(to, encodeForward(forward));
+    } else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+    this.#dependencies.env.requestIteration();
+  }
+
+  #sendReply(to: NodeId, response: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
+    const { self, env } = this.#dependencies;
+    const { id, reply } = response;
+    const bytes = reply === undefined ? 0 : replyBytes(reply);
+    const largeBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;
+    if (to === self) this.#selfReplies.push(largeBytes === undefined ? response : { ...response, largeBytes });
+    else if (largeBytes === undefined)
+      this.#replyFlow.send(to, bytes > WHOLE_REPLY_BYTES_MAX ? { id, reply: NOT_FORWARDED } : response, repeatable);
+    else {
+      this.replySender.hold(to, id, reply as Reply, largeBytes);
+      this.#replyFlow.send(to, { ...response, reply: undefined, largeBytes }, false);
+    }
+    env.requestIteration();
+  }
+
+  /** Below level 3 no reply is large, because an old node may have asked. */
+  #isLarge(bytes: number, group: GroupId | undefined): boolean {
+    const { admission, replicas } = this.#dependencies;
+    if (group === undefined || bytes <= admission.replies.limits.largeBytes) return false;
+    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3;
+  }
+}

@@ -1,0 +1,90 @@
+import { slot as toSlot, withDatabaseNumber, withMultiSlotFlag } from "../../base/index.ts";
+import {
+  AsyncReply,
+  type CommandSpec,
+  checkFlushMode,
+  databasesToSwap,
+  err,
+  errorReply,
+  OK,
+  type Reply,
+  wholeKeyspace,
+} from "../../execution/commands/index.ts";
+import { CLEAR_KEYS, SWAP } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { combinedError } from "./combined-error.ts";
+import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+import type { ShardOperations } from "./shard-operations.ts";
+import { type KeyspaceClient, oneSlotPerShard, slotsInScope } from "./shards.ts";
+
+/** Runs the command on the coordinator, which changes all shards atomically. */
+function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): AsyncReply {
+  const asyncReply = new AsyncReply();
+  const slot = withDatabaseNumber(client.database ?? 0, toSlot(0));
+  recordCoordinatedWrite(
+    client,
+    node,
+    node.map.shards.map(({ group }) => group),
+  );
+  node.coordinate({ spec, args, slot, redirect: false, stale: false, complete: (reply) => asyncReply.complete(reply) });
+  return asyncReply;
+}
+
+/** Keys would survive if their slot moved from a shard that is flushed later to one that was flushed earlier. */
+const SLOTS_ARE_MOVING = errorReply(
+  "TRYAGAIN",
+  "Slots are moving between shards, so nodes cannot be flushed one by one. Send the command to the RESP port of any node, or wait until the move ends",
+);
+
+/**
+ * Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself.
+ */
+export function clearKeys(
+  args: readonly Uint8Array[],
+  client: KeyspaceClient,
+  node: NodeApi,
+  operations: ShardOperations,
+  allDatabases: boolean,
+): Reply | AsyncReply {
+  const refusal = checkFlushMode(args);
+  if (refusal !== undefined) return refusal;
+  if (mayCoordinate(client, node))
+    return coordinate(wholeKeyspace[allDatabases ? "flushall" : "flushdb"], [], client, node);
+  if (node.map.reshard !== undefined) return SLOTS_ARE_MOVING;
+  const asyncReply = new AsyncReply();
+  // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
+  // skipped it.
+  const shards = oneSlotPerShard(slotsInScope(client, node));
+  // The any-slots flag tells the shard to flush only one database.
+  if (!allDatabases) for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
+  operations.send(client, CLEAR_KEYS, [], shards, (replies) => {
+    asyncReply.complete(
+      combinedError(CLEAR_KEYS, replies, "some shards are empty", "Send the command again to flush all shards.") ?? OK,
+    );
+  });
+  return asyncReply;
+}
+
+const NOT_ON_CLUSTER_PORT = err(
+  "SWAPDB is not allowed in cluster mode: cluster clients may send it to one node or to every node. Send it to the RESP port of any node",
+);
+
+/** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
+export function swapDatabases(
+  args: readonly Uint8Array[],
+  client: KeyspaceClient,
+  node: NodeApi,
+  operations: ShardOperations,
+): Reply | AsyncReply {
+  if (client.redirect) return NOT_ON_CLUSTER_PORT;
+  const pair = databasesToSwap(args);
+  if ("type" in pair) return pair;
+  if (pair[0] === pair[1]) return OK;
+  if (mayCoordinate(client, node)) return coordinate(wholeKeyspace.swapdb, args, client, node);
+  const asyncReply = new AsyncReply();
+  operations.send(client, SWAP, [Uint8Array.from(pair)], oneSlotPerShard(slotsInScope(client, node)), (replies) => {
+    const advice = "Sending the command again would undo the swap on those shards.";
+    asyncReply.complete(combinedError(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
+  });
+  return asyncReply;
+}

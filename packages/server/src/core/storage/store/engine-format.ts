@@ -1,0 +1,262 @@
+import { ByteWriter, latin1, type PrefixId, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { newRow } from "./row.ts";
+import type { Block } from "./rows/block-pool.ts";
+import type { KeyIndex } from "./rows/key-index.ts";
+import {
+  DELETED,
+  expiryAt,
+  HEADER_WORDS,
+  keyBytesAt,
+  kindIn,
+  payloadOf,
+  slotIn,
+  versionAt,
+  Word,
+} from "./rows/row-layout.ts";
+import type { Row, RowKind } from "./types.ts";
+
+/**
+ * The class of an engine row: the byte after the slot in its key. These numbers are stored on disk: never change or
+ * reuse one. See docs/formats/store.md.
+ */
+export const RowClass = {
+  /** The primary row of a user's key. */
+  primary: 0x01,
+  /** A B+tree page of a collection. Pages sort after all keys, at slot + PAGE_SLOT_OFFSET. */
+  page: 0x02,
+  /** A system row, which the keyspace's owner writes: applied position, sessions, key counts. */
+  system: 0x40,
+  /** The applied index of the keyspace, which the store writes. */
+  applied: 0x41,
+  /** A row of the expiry index. These rows sort by time, so expired keys are found without a scan. */
+  expiry: 0x42,
+  /** Like `expiry`, for the earliest field expiry of a hash. */
+  fieldExpiry: 0x43,
+  // --- the store's own rows, in keyspace 0
+  format: 0x50,
+  /** The next free keyspace id. */
+  nextPrefix: 0x51,
+  prefixRecord: 0x52,
+  marker: 0x53,
+} as const;
+export type RowClass = (typeof RowClass)[keyof typeof RowClass];
+export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.fieldExpiry;
+
+/** The keyspace id of the store's own rows. */
+export const STORE_PREFIX: PrefixId = 0 as PrefixId;
+/** The slot field of rows that belong to no slot. It sorts after all real slots. */
+export const NO_SLOT: Slot = 0xffff as Slot;
+/** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
+export const PAGE_SLOT_OFFSET: number = SLOT_COUNT;
+/** The keyspace id (u32), the slot (u16) and the class (u8). */
+export const KEY_HEADER_BYTES = 7;
+/** The keyspace id starts the key. The row's checksum excludes it, because other nodes use other ids. */
+export const PREFIX_BYTES = 4;
+
+const CRC_BYTES = 4;
+const FLAG_EXPIRES = 0x01;
+/** The kind (u8), the flags (u8) and the version (u64). */
+const ROW_HEADER_BYTES = 10;
+
+/** Builds an engine key. The prefix is big-endian, so rows sort by keyspace, slot, class and then key. */
+export function rowKey(prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
+  const bytes = new Uint8Array(KEY_HEADER_BYTES + key.length);
+  fillKey(bytes, 0, prefix, slot, rowClass, key);
+  return bytes;
+}
+
+/** Writes the prefix and the key into `bytes` at offset `at`. */
+function fillKey(bytes: Uint8Array, at: number, prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): void {
+  fillKeyHeader(bytes, at, prefix, slot, rowClass);
+  for (let i = 0, to = at + KEY_HEADER_BYTES; i < key.length; i += 1, to += 1) bytes[to] = key.charCodeAt(i);
+}
+
+/** Like `fillKey`, for a row of the given index: a B+tree page or a primary row. */
+export function fillStoredKey(
+  bytes: Uint8Array,
+  at: number,
+  { prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">,
+  slot: Slot,
+  name: string,
+): void {
+  if (hasPages) fillKey(bytes, at, prefixId, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
+  else fillKey(bytes, at, prefixId, slot, RowClass.primary, name);
+}
+
+function fillKeyHeader(bytes: Uint8Array, at: number, prefix: PrefixId, slot: number, rowClass: RowClass): void {
+  fillPrefixId(bytes, at, prefix);
+  bytes[at + 4] = slot >>> 8;
+  bytes[at + 5] = slot;
+  bytes[at + 6] = rowClass;
+}
+
+export function fillPrefixId(bytes: Uint8Array, at: number, prefix: PrefixId): void {
+  bytes[at] = prefix >>> 24;
+  bytes[at + 1] = prefix >>> 16;
+  bytes[at + 2] = prefix >>> 8;
+  bytes[at + 3] = prefix;
+}
+
+/** Returns the lower bound of a keyspace's key range. The upper bound is the start of the next id. */
+export function prefixStart(prefix: number): Uint8Array {
+  const bytes = new Uint8Array(PREFIX_BYTES);
+  fillPrefixId(bytes, 0, prefix as PrefixId);
+  return bytes;
+}
+
+/** Returns the lower bound of a class of rows without a slot. The upper bound is the start of the next class. */
+export const slotlessStart = (prefix: PrefixId, rowClass: number): Uint8Array =>
+  rowKey(prefix, NO_SLOT, rowClass as RowClass, "");
+
+export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
+
+/**
+ * Encodes engine rows into one reused buffer, and verifies and decodes them. A store has one codec.
+ *
+ * The checksum is the value's last field. It covers the key without the keyspace id, and the rest of the value. The
+ * covered bytes are therefore contiguous in the buffer, and the checksum stays valid when a snapshot copies the row to
+ * another node.
+ */
+export class RowCodec {
+  readonly #env: Env;
+  readonly #writer: ByteWriter = new ByteWriter(4096);
+  #keyLength = 0;
+
+  constructor(env: Env) {
+    this.#env = env;
+  }
+
+  /** The key of the last row built. It is valid until the next row is built. */
+  get key(): Uint8Array {
+    return this.#writer.view(0, this.#keyLength);
+  }
+
+  /** The value of the last row built. It is valid until the next row is built. */
+  get value(): Uint8Array {
+    return this.#writer.view(this.#keyLength);
+  }
+
+  buildKey(prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): void {
+    this.#writer.reset();
+    this.#keyLength = KEY_HEADER_BYTES + key.length;
+    this.#writer.skip(this.#keyLength);
+    fillKey(this.#writer.raw, 0, prefix, slot, rowClass, key);
+  }
+
+  /** Encodes the row at word `at` of an arena block. For a tombstone it builds only the key. */
+  buildFromArena({ prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">, block: Block, at: number): void {
+    const { words, bytes } = block;
+    const flags = words[at + Word.flags] as number;
+    const writer = this.#writer;
+    const length = keyBytesAt(words, at);
+    writer.reset();
+    this.#keyLength = KEY_HEADER_BYTES + length;
+    writer.skip(this.#keyLength);
+    const { raw } = writer;
+    if (hasPages) fillKeyHeader(raw, 0, prefixId, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
+    else fillKeyHeader(raw, 0, prefixId, slotIn(flags), RowClass.primary);
+    for (let i = 0, from = (at + HEADER_WORDS) * 4; i < length; i += 1)
+      raw[KEY_HEADER_BYTES + i] = bytes[from + i] as number;
+    const kind = kindIn(flags);
+    if (kind === DELETED) return;
+    const expiresAtMs = expiryAt(words, at);
+    writer.u8(kind);
+    writer.u8(expiresAtMs === 0 ? 0 : FLAG_EXPIRES);
+    writer.u64(versionAt(words, at));
+    if (expiresAtMs !== 0) writer.u64(expiresAtMs);
+    writer.bytes(payloadOf(block, at));
+    this.#appendChecksum();
+  }
+
+  /** Encodes a row without a slot. Its value is `bytes` followed by the checksum. */
+  buildSlotless(prefix: PrefixId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
+    this.buildKey(prefix, NO_SLOT, rowClass, name);
+    this.#writer.bytes(bytes);
+    this.#appendChecksum();
+  }
+
+  /** Encodes a row of the key expiry index or the field expiry index. */
+  buildExpiry(
+    prefix: PrefixId,
+    slot: Slot,
+    key: string,
+    expiresAtMs: number,
+    rowClass: ExpiryClass = RowClass.expiry,
+  ): void {
+    this.buildSlotless(prefix, rowClass, expiryName(expiresAtMs, slot, key), NO_BYTES);
+  }
+
+  buildExpiryKey(
+    prefix: PrefixId,
+    slot: Slot,
+    key: string,
+    expiresAtMs: number,
+    rowClass: ExpiryClass = RowClass.expiry,
+  ): void {
+    this.buildKey(prefix, NO_SLOT, rowClass, expiryName(expiresAtMs, slot, key));
+  }
+
+  #appendChecksum(): void {
+    const covered = this.#writer.view(PREFIX_BYTES);
+    this.#writer.u32(this.#env.checksum(covered));
+  }
+
+  /** Returns true if the checksum matches the key and the value. */
+  isValid(key: Uint8Array, value: Uint8Array): boolean {
+    const end = value.length - CRC_BYTES;
+    if (end < 0 || key.length < KEY_HEADER_BYTES) return false;
+    const stored = u32At(value, end);
+    const seed = this.#env.checksum(key.subarray(PREFIX_BYTES));
+    return this.#env.checksum(value.subarray(0, end), seed) === stored;
+  }
+
+  /** Returns true if a valid primary row has an expiry. */
+  hasExpiry(value: Uint8Array): boolean {
+    return ((value[1] as number) & FLAG_EXPIRES) !== 0;
+  }
+
+  /** Decodes a primary row or a page, or returns undefined if it is corrupt. The payload is a view of `value`. */
+  readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
+    if (value.length < ROW_HEADER_BYTES + CRC_BYTES || !this.isValid(key, value)) return undefined;
+    const expires = this.hasExpiry(value);
+    const start = expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES;
+    const length = value.length - CRC_BYTES - start;
+    if (length < 0) return undefined;
+    const expiresAtMs = expires ? u64At(value, ROW_HEADER_BYTES) : 0;
+    return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, start + length));
+  }
+
+  /** Returns the bytes of a row without a slot, or undefined if the row is corrupt. */
+  readSlotless(key: Uint8Array, value: Uint8Array): Uint8Array | undefined {
+    return this.isValid(key, value) ? value.slice(0, value.length - CRC_BYTES) : undefined;
+  }
+}
+
+const NO_BYTES = new Uint8Array(0);
+/** The expiry (u64) and the slot (u16), both big-endian. */
+const EXPIRY_HEADER_BYTES = 10;
+
+/** Builds the name of an expiry index row. Names sort by time, then slot, then key. */
+export function expiryName(expiresAtMs: number, slot: number, key: string): string {
+  let name = "";
+  const high = Math.floor(expiresAtMs / 2 ** 32);
+  const low = expiresAtMs % 2 ** 32;
+  for (const word of [high, low]) {
+    name += String.fromCharCode(word >>> 24, (word >>> 16) & 0xff, (word >>> 8) & 0xff, word & 0xff);
+  }
+  return name + String.fromCharCode(slot >>> 8, slot & 0xff) + key;
+}
+
+/** Decodes the key of an expiry index row. Returns undefined for any other key. */
+export function readExpiry(rowKey: Uint8Array): { expiresAtMs: number; slot: Slot; key: string } | undefined {
+  if (rowKey.length < KEY_HEADER_BYTES + EXPIRY_HEADER_BYTES) return undefined;
+  const rowClass = keyClass(rowKey);
+  if (rowClass !== RowClass.expiry && rowClass !== RowClass.fieldExpiry) return undefined;
+  const view = new DataView(rowKey.buffer, rowKey.byteOffset + KEY_HEADER_BYTES, EXPIRY_HEADER_BYTES);
+  return {
+    expiresAtMs: view.getUint32(0) * 2 ** 32 + view.getUint32(4),
+    slot: view.getUint16(8) as Slot,
+    key: latin1(rowKey.subarray(KEY_HEADER_BYTES + EXPIRY_HEADER_BYTES)),
+  };
+}

@@ -1,0 +1,208 @@
+import { coverageProbe, latin1, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
+import type { Engine, Env, RangeResult } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import { successor } from "./range-reader.ts";
+import type { MemoryRows } from "./rows/memory-rows.ts";
+import { compareKeyAt, DELETED, expiryAt, keyAt, keyBytesAt, kindIn, slotIn, Word } from "./rows/row-layout.ts";
+import type { KeyCursor, KeyRange, ScannedKey, ScannedKeys } from "./types.ts";
+
+/** Comparing a byte of a key and converting it to text costs about as much as copying this many bytes. */
+const KEY_BYTE_WORK = 16;
+
+/** The first unflushed rows of a range. */
+interface Unflushed {
+  /** The rows in ascending order of their names. A deleted row has no expiry. */
+  readonly rows: readonly UnflushedRow[];
+  /** The range has further unflushed rows. */
+  readonly truncated: boolean;
+}
+
+interface UnflushedRow {
+  readonly name: string;
+  readonly expiresAtMs: number | undefined;
+}
+
+interface ScanRequest {
+  readonly lifecycle: Lifecycle;
+  readonly database: MemoryDatabase;
+  readonly range: KeyRange;
+  readonly done: (page: ScannedKeys | undefined) => void;
+}
+
+/**
+ * Implements `Store.keys` by merging an engine snapshot with the unflushed rows. Both are captured in the same event,
+ * so the page is consistent whatever is applied, flushed or evicted during the read.
+ *
+ * Each page costs an uninterrupted scan of the memtable and holds its rows in memory. Concurrent reads are therefore
+ * limited; otherwise a few hundred simultaneous SCANs would stall the node.
+ *
+ * A row's name is its engine key without the keyspace id, as a latin1 string, so names sort in the engine's order.
+ */
+export class KeyScanner {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+  readonly #rows: MemoryRows;
+  #waiting: ScanRequest[] = [];
+  #reading = 0;
+
+  constructor(env: Env, engine: Engine, codec: RowCodec, memory: MemoryRows) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = codec;
+    this.#rows = memory;
+  }
+
+  read(request: ScanRequest): void {
+    if (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) return this.#start(request);
+    coverageProbe("store: key page read queued");
+    this.#waiting.push(request);
+  }
+
+  #startWaiting(): void {
+    while (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) {
+      const request = this.#waiting.shift();
+      if (request === undefined) return;
+      // A dropped keyspace has lost its unflushed rows, and the engine's rows alone are not a valid state.
+      if (request.lifecycle.state === "dropped") request.done(undefined);
+      else if (request.lifecycle.state !== "corrupt") this.#start(request);
+    }
+  }
+
+  #start(request: ScanRequest): void {
+    const { lifecycle, database, range, done } = request;
+    const { after, toSlot, keysMax, withExpiries, valueBytesMax } = range;
+    const { prefix } = database;
+    const { corruptionCount } = lifecycle;
+    const [offset, rowClass] = placementOf(range);
+    const start = rowKey(prefix, (after.slot + offset) as Slot, rowClass, after.key ?? "");
+    const from = after.key === undefined ? start : successor(start);
+    const end = rowKey(prefix, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
+    const unflushed = this.#findUnflushed(database, range, nameOf(from));
+    // If the unflushed rows were truncated, the page must not extend beyond the last of them.
+    const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
+    const to = last === undefined ? end : successor(keyOf(start, last));
+    const snapshot = this.#engine.snapshot();
+    this.#reading += 1;
+    const values = withExpiries || valueBytesMax !== undefined;
+    const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? SCAN_STEP_BYTES, values };
+    snapshot.range({ from, to, ...limits }, (result) => {
+      snapshot.close();
+      this.#reading -= 1;
+      const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
+      const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
+      if (keys === undefined) {
+        // If the keyspace is still live, it was rewritten from memory without loss. Retry on the new generation.
+        if (lifecycle.state === "live") this.#waiting.unshift(request);
+        return this.#startWaiting();
+      }
+      const complete = result.complete && !unflushed.truncated;
+      const upTo = result.complete ? last : nameOf((result.rows.at(-1) as RangeResult["rows"][number])[0]);
+      done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : cursorOf(upTo) });
+      this.#startWaiting();
+    });
+  }
+
+  /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
+  #findUnflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
+    const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
+    const [offset, rowClass] = placementOf(range);
+    const { keysMax, toSlot } = range;
+    const fromSlot = range.after.slot;
+    const rows: UnflushedRow[] = [];
+    /** The name of the last row, once the page is full. */
+    let last: string | undefined;
+    let endSlot: number = toSlot;
+    const shorten = (): void => {
+      rows.sort((one, other) => (one.name < other.name ? -1 : 1));
+      if (rows.splice(keysMax).length === 0) return;
+      last = (rows.at(-1) as UnflushedRow).name;
+      endSlot = slotOf(last);
+    };
+    this.#rows.eachUnflushed((owner, block, at) => {
+      const flags = block.words[at + Word.flags] as number;
+      const slot = slotIn(flags);
+      if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
+      range.meter?.add(KEY_BYTE_WORK * keyBytesAt(block.words, at));
+      // Keys are compared in place, because most of them lie outside the page and they may be long.
+      if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
+      if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
+      const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
+      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
+        shorten();
+    });
+    shorten();
+    return { rows, truncated: last !== undefined };
+  }
+
+  /** Returns the merged keys, or undefined after reporting corruption. */
+  #mergeWithUnflushed(
+    request: ScanRequest,
+    { rows, complete, damage }: RangeResult,
+    { rows: newer }: Unflushed,
+    withExpiries: boolean,
+  ): ScannedKey[] | undefined {
+    const keys: ScannedKey[] = [];
+    let next = 0;
+    const takeUpTo = (name: string | undefined): void => {
+      for (; next < newer.length; next += 1) {
+        const { name: own, expiresAtMs } = newer[next] as UnflushedRow;
+        if (name !== undefined && own > name) return;
+        if (expiresAtMs !== undefined) keys.push(scannedKeyOf(own, expiresAtMs));
+      }
+    };
+    for (const [key, value] of rows) {
+      const name = nameOf(key);
+      takeUpTo(name);
+      if (newer[next - 1]?.name === name) continue;
+      const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
+      if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
+      keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0));
+    }
+    if (damage !== undefined) return this.#reportCorruption(request, "A key range", damage);
+    if (complete) takeUpTo(undefined);
+    return keys;
+  }
+
+  #reportCorruption({ lifecycle, database }: ScanRequest, what: string, where?: string): undefined {
+    const { group, prefix } = database;
+    lifecycle.reportCorruption(
+      this.#env,
+      corruptionError(`${what} of group ${group} (keyspace ${prefix}) cannot be used`, where),
+    );
+    return undefined;
+  }
+}
+
+const NAME_HEADER_LENGTH = KEY_HEADER_BYTES - PREFIX_BYTES;
+
+/** What the engine's keys add to the slot, and their class. */
+const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
+  ofPages === true ? [PAGE_SLOT_OFFSET, RowClass.page] : [0, RowClass.primary];
+
+const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
+
+const nameOf = (key: Uint8Array): string => latin1(key.subarray(PREFIX_BYTES));
+
+/** Returns the engine key for `name` in the keyspace of the key `like`. */
+function keyOf(like: Uint8Array, name: string): Uint8Array {
+  const key = new Uint8Array(PREFIX_BYTES + name.length);
+  key.set(like.subarray(0, PREFIX_BYTES));
+  for (let i = 0; i < name.length; i += 1) key[PREFIX_BYTES + i] = name.charCodeAt(i);
+  return key;
+}
+
+const slotOf = (name: string): ScannedKey["slot"] =>
+  (((name.charCodeAt(0) << 8) | name.charCodeAt(1)) % PAGE_SLOT_OFFSET) as Slot;
+
+const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_HEADER_LENGTH) });
+
+const scannedKeyOf = (name: string, expiresAtMs: number): ScannedKey => ({
+  slot: slotOf(name),
+  key: name.slice(NAME_HEADER_LENGTH),
+  expiresAtMs,
+});

@@ -1,0 +1,149 @@
+import {
+  compareBytes,
+  coverageProbe,
+  latin1,
+  type PrefixId,
+  SLOT_COUNT,
+  type Slot,
+  type SlotRange,
+} from "../../base/index.ts";
+import type { EngineSnapshot, Env, RangeOptions, RangeResult } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
+import { successor } from "./range-reader.ts";
+import type { Row } from "./row.ts";
+
+/** One read ends after this many rows or bytes. The main thread verifies them in about 2 ms. */
+const READ_ROWS_MAX = 1_000;
+const READ_BYTES_MAX: number = 512 * 1024;
+/** A search for pages reads on for as long as at least one in this many rows is wanted, and seeks otherwise. */
+const SKIP_SCAN_FACTOR = 4;
+/** The engine reads of one search for pages, so that scattered pages do not make it long. */
+const PAGE_READS_MAX = 256;
+
+type EngineRows = RangeResult["rows"];
+
+/** Reads pinned rows from an engine snapshot. */
+export class PinnedRowsReader implements PinnedRows {
+  readonly #env: Env;
+  readonly #codec: RowCodec;
+  readonly #keyspace: MemoryKeyspace;
+  readonly #snapshot: EngineSnapshot;
+  readonly #ids: ReadonlyMap<number, PrefixId>;
+  readonly #corruptionCount: number;
+  #isClosed = false;
+
+  /** `corruptionCount` is that of the keyspace before the flush, which would otherwise hide discarded rows. */
+  constructor(env: Env, codec: RowCodec, keyspace: MemoryKeyspace, snapshot: EngineSnapshot, corruptionCount: number) {
+    this.#env = env;
+    this.#codec = codec;
+    this.#keyspace = keyspace;
+    this.#snapshot = snapshot;
+    this.#corruptionCount = corruptionCount;
+    const recorded = keyspace.databases.all.filter(({ hasPrefixRecord }) => hasPrefixRecord);
+    this.#ids = new Map(recorded.map(({ number, durablePrefix }) => [number, durablePrefix]));
+  }
+
+  get #isLost(): boolean {
+    const { state, corruptionCount } = this.#keyspace.lifecycle;
+    return this.#isClosed || state !== "live" || corruptionCount !== this.#corruptionCount;
+  }
+
+  keys(
+    database: number,
+    slots: SlotRange,
+    after: Uint8Array | undefined,
+    done: (found: KeyedRows | undefined) => void,
+  ): void {
+    const id = this.#ids.get(database);
+    if (id === undefined) return done(this.#isLost ? undefined : { rows: [], complete: true });
+    const start = rowKey(id, slots.from as Slot, RowClass.primary, after === undefined ? "" : latin1(after));
+    const from = after === undefined ? start : successor(start);
+    const to = rowKey(id, (slots.to + 1) as Slot, 0 as RowClass, "");
+    this.#read({ from, to, rowsMax: READ_ROWS_MAX }, (result) => {
+      const rows = result && this.#decode(result.rows);
+      done(rows && { rows, complete: result?.complete === true });
+    });
+  }
+
+  /** An engine snapshot has only range reads, so this is a skip scan. */
+  pages(
+    database: number,
+    names: readonly PageName[],
+    done: (pages: readonly (Uint8Array | null)[] | undefined) => void,
+  ): void {
+    const id = this.#ids.get(database);
+    if (id === undefined || names.length === 0) return done(this.#isLost ? undefined : names.map(() => null));
+    const keys = names.map(({ slot, name }) =>
+      rowKey(id, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, latin1(name)),
+    );
+    const to = successor(keys.at(-1) as Uint8Array);
+    const pages: (Uint8Array | null)[] = [];
+    let [bytes, reads] = [0, 0];
+    const step = (rowsMax: number): void =>
+      this.#read({ from: keys[pages.length] as Uint8Array, to, rowsMax }, (result) => {
+        if (result === undefined) return done(undefined);
+        const before = pages.length;
+        if (!this.#match(keys, result, pages)) return done(undefined);
+        for (const [, value] of result.rows) bytes += value.length;
+        reads += 1;
+        if (pages.length === keys.length || bytes >= READ_BYTES_MAX || reads >= PAGE_READS_MAX) return done(pages);
+        coverageProbe("store: search for pinned pages goes on");
+        step(Math.min(READ_ROWS_MAX, SKIP_SCAN_FACTOR * (pages.length - before)));
+      });
+    step(Math.min(names.length, SKIP_SCAN_FACTOR ** 2));
+  }
+
+  close(): void {
+    if (!this.#isClosed) this.#snapshot.close();
+    this.#isClosed = true;
+  }
+
+  /** Appends the pages that a range read decides. Returns false after reporting corruption. */
+  #match(keys: readonly Uint8Array[], { rows, complete }: RangeResult, pages: (Uint8Array | null)[]): boolean {
+    for (const [key, value] of rows) {
+      while (pages.length < keys.length) {
+        const order = compareBytes(keys[pages.length] as Uint8Array, key);
+        if (order > 0) break;
+        const page = order < 0 ? null : this.#rowOf(key, value)?.payload;
+        if (page === undefined) return false;
+        pages.push(page);
+      }
+    }
+    while (complete && pages.length < keys.length) pages.push(null);
+    return true;
+  }
+
+  #decode(found: EngineRows): KeyedRow[] | undefined {
+    const rows: KeyedRow[] = [];
+    for (const [key, value] of found) {
+      const row = this.#rowOf(key, value);
+      if (row === undefined) return undefined;
+      const slot = ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot;
+      rows.push({ slot, key: key.subarray(KEY_HEADER_BYTES), row });
+    }
+    return rows;
+  }
+
+  #rowOf(key: Uint8Array, value: Uint8Array): Row | undefined {
+    const row = this.#codec.readRow(key, value);
+    if (row === undefined) this.#reportCorruption(`The row ${JSON.stringify([...key])}`);
+    return row;
+  }
+
+  #read(range: Pick<RangeOptions, "from" | "to" | "rowsMax">, done: (result: RangeResult | undefined) => void): void {
+    if (this.#isLost) return done(undefined);
+    this.#snapshot.range({ ...range, bytesMax: READ_BYTES_MAX, values: true }, (result) => {
+      if (!this.#isLost && result.damage !== undefined) this.#reportCorruption("A key range", result.damage);
+      done(this.#isLost ? undefined : result);
+    });
+  }
+
+  #reportCorruption(what: string, where?: string): void {
+    const { group, prefix, lifecycle } = this.#keyspace;
+    const error = corruptionError(`${what} cannot be read for an export of group ${group} (keyspace ${prefix})`, where);
+    lifecycle.reportCorruption(this.#env, error);
+  }
+}

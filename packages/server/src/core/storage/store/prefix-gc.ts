@@ -1,0 +1,125 @@
+import { BatchSize, type PrefixId } from "../../base/index.ts";
+import type { Engine, Env } from "../../env/index.ts";
+import { prefixStart, type RowCodec } from "./engine-format.ts";
+import { deletePrefixRecord } from "./prefix-records.ts";
+import { RangeReader } from "./range-reader.ts";
+import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
+
+/** The number of keys in one engine read. The main thread decodes them in one event. */
+const GC_ROWS_PER_READ = 500;
+/** The largest batch. With one batch per tick, an idle host deletes 160,000 rows per second. */
+export const GC_ROWS_PER_BATCH_MAX: number = 16 * GC_ROWS_PER_READ;
+/** The smallest batch. A busy host deletes 10,000 rows per second. */
+export const GC_ROWS_PER_BATCH_MIN: number = GC_ROWS_PER_READ;
+/** If a batch takes longer than this, from its first read until it is durable, the next one is half as large. */
+export const GC_BATCH_LONG_MS = 40;
+/** If a batch takes less than this, the next one is twice as large. */
+export const GC_BATCH_SHORT_MS = 15;
+
+/**
+ * Deletes the rows of keyspace ids whose record marks them as garbage, and no other rows. It writes one batch per tick
+ * and adapts the batch size to the host's load. The last batch deletes the record, so a restart continues with the
+ * remaining rows.
+ */
+export class PrefixGc {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+  readonly #writes: WriteQueue;
+  readonly #prefixes: PrefixId[] = [];
+  readonly #batchRows: BatchSize = new BatchSize(
+    GC_ROWS_PER_BATCH_MIN,
+    GC_ROWS_PER_BATCH_MAX,
+    GC_BATCH_SHORT_MS,
+    GC_BATCH_LONG_MS,
+  );
+  #reader: RangeReader | undefined;
+  #busy = false;
+  #stopped = false;
+
+  constructor(env: Env, engine: Engine, codec: RowCodec, writes: WriteQueue) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = codec;
+    this.#writes = writes;
+  }
+
+  add(prefix: PrefixId): void {
+    this.#prefixes.push(prefix);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  tick(): void {
+    const keyspace = this.#prefixes[0];
+    if (this.#busy || this.#stopped || keyspace === undefined) return;
+    this.#busy = true;
+    // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
+    this.#reader ??= new RangeReader(this.#engine, {
+      from: prefixStart(keyspace),
+      to: prefixStart(keyspace + 1),
+      rowsMax: GC_ROWS_PER_READ,
+      bytesMax: Number.MAX_SAFE_INTEGER,
+      values: false,
+    });
+    this.#readKeys(keyspace, this.#reader, [], this.#env.monotonicMs());
+  }
+
+  /** Reads keys until they fill a batch or the range ends. */
+  #readKeys(prefix: PrefixId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
+    reader.next(({ rows, complete }) => {
+      for (const [key] of rows) keys.push(key);
+      if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
+        return this.#readKeys(prefix, reader, keys, sinceMs);
+      }
+      // Unreadable rows cannot be listed. They stay behind under an id that is never used again.
+      const job = new GcJob(this.#codec, keys, complete ? prefix : undefined, () =>
+        this.#batchWritten(complete, sinceMs),
+      );
+      this.#writes.add(job);
+    });
+  }
+
+  #batchWritten(complete: boolean, sinceMs: number): void {
+    this.#busy = false;
+    this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
+    if (!complete) return;
+    this.#reader = undefined;
+    this.#prefixes.shift();
+  }
+}
+
+class GcJob implements WriteJob {
+  readonly #codec: RowCodec;
+  readonly #keys: readonly Uint8Array[];
+  /** The id whose record to delete, if these are its last rows. */
+  readonly #finishedPrefix: PrefixId | undefined;
+  readonly #done: () => void;
+  #next = 0;
+
+  constructor(codec: RowCodec, keys: readonly Uint8Array[], finishes: PrefixId | undefined, done: () => void) {
+    this.#codec = codec;
+    this.#keys = keys;
+    this.#finishedPrefix = finishes;
+    this.#done = done;
+  }
+
+  begin(): boolean {
+    return true;
+  }
+
+  fill(batch: BatchWriter): boolean {
+    for (; this.#next < this.#keys.length; this.#next += 1) {
+      if (batch.full) return false;
+      batch.delete(this.#keys[this.#next] as Uint8Array);
+    }
+    if (this.#finishedPrefix !== undefined) deletePrefixRecord(this.#codec, batch, this.#finishedPrefix);
+    return true;
+  }
+
+  written(): void {
+    this.#done();
+  }
+}
