@@ -86,9 +86,9 @@ export class Resharding {
   #delayChunks({ node, process }: SimHost): void {
     if (node === undefined || this.#delayed.has(node)) return;
     this.#delayed.add(node);
-    const { requests } = node.components;
-    const route = requests.route.bind(requests);
-    requests.route = (...args) => {
+    const { routing } = node.components;
+    const route = routing.route.bind(routing);
+    routing.route = (...args) => {
       const isChunk = args[1].spec === IMPORT_ROWS_GROWING && node.components.coordinator.transfer !== undefined;
       if (!isChunk || this.#isOver || !this.#random.chance(CHUNK_DELAY_PROBABILITY)) return route(...args);
       const send = (): void => {

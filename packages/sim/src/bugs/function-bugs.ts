@@ -13,9 +13,9 @@ const FINISH_DELAY_MS = 50;
 const preparedIgnored: Sabotage = {
   ...patched(LockingBatch, () => ({ blocksLibraries: () => false })),
   node(node, { world, process }) {
-    const { requests } = node.components;
-    const route = requests.route.bind(requests);
-    requests.route = (...args) => {
+    const { routing } = node.components;
+    const route = routing.route.bind(routing);
+    routing.route = (...args) => {
       if (args[1].spec !== FINISH) return route(...args);
       const send = (): void => {
         route(...args);

@@ -130,8 +130,8 @@ function listenersOf(node: Node): StepListener[] {
   if (known !== undefined) return known;
   const all: StepListener[] = [];
   listeners.set(node, all);
-  const { requests } = node.components;
-  const route = requests.route.bind(requests);
+  const { routing } = node.components;
+  const route = routing.route.bind(routing);
   const steps = new Map([
     [LOCK, "lock"],
     [FETCH, "fetch"],
@@ -139,7 +139,7 @@ function listenersOf(node: Node): StepListener[] {
     [PREPARE_GROWING, "prepare"],
     [FINISH, "finish"],
   ] as const);
-  requests.route = (group, request, ...rest) => {
+  routing.route = (group, request, ...rest) => {
     const step = steps.get(request.spec);
     if (step === undefined || node.replicaOf(coordinatorOf(node.map) ?? group)?.leads !== true)
       return route(group, request, ...rest);

@@ -69,7 +69,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
         const group = groupOf(transfer, role);
         const { process, node } = leaderOf(context, group) ?? {};
         const send = (spec: CommandSpec, at: Slot, args: Uint8Array[]): void =>
-          node?.components.requests.route(
+          node?.components.routing.route(
             group,
             { spec, args, slot: at, redirect: false, stale: false, complete() {} },
             args,
@@ -136,10 +136,10 @@ function listenersOf(node: Node): StepListener[] {
   if (known !== undefined) return known;
   const all: StepListener[] = [];
   listeners.set(node, all);
-  const { requests, coordinator } = node.components;
-  const route = requests.route.bind(requests);
+  const { routing, coordinator } = node.components;
+  const route = routing.route.bind(routing);
   let isHandover = false;
-  requests.route = (group, request, ...rest) => {
+  routing.route = (group, request, ...rest) => {
     const { spec, args } = request;
     const { transfer } = coordinator;
     if (spec === LOCK) isHandover = LOCK_CODEC.decode(args[0] as Uint8Array).range !== undefined;

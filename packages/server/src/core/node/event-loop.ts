@@ -41,9 +41,9 @@ interface EventLoopDependencies {
   readonly scheduler: ReplicaScheduler;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
-  readonly requests: Routing;
+  readonly routing: Routing;
   readonly coordinator: Coordinator;
-  readonly slotFollower: MovedSlotRouter;
+  readonly movedSlots: MovedSlotRouter;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
@@ -52,7 +52,7 @@ interface EventLoopDependencies {
   readonly recovery: Pick<RecoveryAgent, "isFrozen">;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
-  readonly members: MembershipController;
+  readonly membership: MembershipController;
 }
 
 /**
@@ -98,10 +98,10 @@ export class EventLoop {
   /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
     if (this.#deps.recovery.isFrozen) return this.#runRecoveryIteration();
-    const { env, raft, raftEvents, log, store, links, admission, scheduler, host, requests, hints } = this.#deps;
+    const { env, raft, raftEvents, log, store, links, admission, scheduler, host, routing, hints } = this.#deps;
     const startedMs = env.monotonicMs();
     if (this.#ticks.beginIteration()) this.#processTick();
-    requests.beginIteration();
+    routing.beginIteration();
     this.#deps.coordinator.runIteration();
     scheduler.submitToRaft();
     let more = true;
@@ -111,7 +111,7 @@ export class EventLoop {
     links.writeQueued();
     const executingSinceMs = env.monotonicMs();
     scheduler.applyAndServe();
-    this.#deps.slotFollower.learnAcquiredSlots();
+    this.#deps.movedSlots.learnAcquiredSlots();
     this.#deps.coordinatorSetup.check();
     this.#deps.reconciler.checkMap();
     admission.runIteration();
@@ -123,7 +123,7 @@ export class EventLoop {
     for (const listener of this.#endListeners) listener();
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
     links.writeQueued();
-    requests.endIteration();
+    routing.endIteration();
     this.#deps.busy.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
@@ -143,7 +143,7 @@ export class EventLoop {
   }
 
   #processTick(): void {
-    const { env, log, store, admission, requests, hints, leadership, mapChanges } = this.#deps;
+    const { env, log, store, admission, routing, hints, leadership, mapChanges } = this.#deps;
     const { elapsed } = this.#ticks;
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
@@ -163,16 +163,16 @@ export class EventLoop {
     this.#deps.emptyShards.tick(nowMs);
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
-    requests.tick(this.#deps.busy.graceMs);
+    routing.tick(this.#deps.busy.graceMs);
     this.#deps.coordinator.tick();
-    this.#deps.slotFollower.tick();
+    this.#deps.movedSlots.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
     this.#deps.keyChanges.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);
     if (elapsed % HINT_TICKS === 0) {
       hints.send();
-      this.#deps.members.tick();
+      this.#deps.membership.tick();
       if (hints.eligibility.diskFull) leadership.transferAll();
       if (!hints.eligibility.shuttingDown) mapChanges.retry();
     }
@@ -180,8 +180,8 @@ export class EventLoop {
 
   /** Ticks every Raft group. The node becomes quiescent if all groups are and no request is waiting. */
   #tickReplicas(nowMs: number): void {
-    const { raft, replicas, requests, hints } = this.#deps;
-    let isQuiescent = requests.waiting === 0;
+    const { raft, replicas, routing, hints } = this.#deps;
+    let isQuiescent = routing.waiting === 0;
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, hints.quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;

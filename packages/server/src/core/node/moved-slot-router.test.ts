@@ -26,7 +26,7 @@ function nodeWithOldMap() {
     env: { monotonicMs: () => clock.ms },
     map,
     replicas,
-    requests: { route: (group, { complete }) => complete(group === SECOND ? integer(7) : NEEDS_COORDINATOR) },
+    routing: { route: (group, { complete }) => complete(group === SECOND ? integer(7) : NEEDS_COORDINATOR) },
   });
   const replies: Reply[] = [];
   const complete = (reply: Reply): void => void replies.push(reply);

@@ -15,7 +15,7 @@ interface MovedSlotRouterDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly requests: Pick<Routing, "route">;
+  readonly routing: Pick<Routing, "route">;
 }
 
 /** Keeps a node's routing right between a handover of slots and the arrival of the map that records it. */
@@ -43,7 +43,7 @@ export class MovedSlotRouter {
 
   /** Sends a read that lists or counts the keys of slots. The coordinator cannot run it, so after an escalation it waits for a tick. */
   readKeys(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
-    const { env, map, requests } = this.#deps;
+    const { env, map, routing } = this.#deps;
     const complete = (reply: Reply): void => {
       if (!needsCoordinator(reply)) return request.complete(reply);
       coverageProbe("move: read of keys waits for the map");
@@ -52,7 +52,7 @@ export class MovedSlotRouter {
     };
     const group = map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
-    else requests.route(group, { ...request, complete }, request.args);
+    else routing.route(group, { ...request, complete }, request.args);
   }
 
   tick(): void {

@@ -115,18 +115,18 @@ export class Node implements NodeApi {
 
   execute(request: Request): void {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
-    const { map, requests, slotFollower } = this.components;
-    if (isSlotRead(request.spec.opcode)) return slotFollower.readKeys(request);
+    const { map, routing, movedSlots } = this.components;
+    if (isSlotRead(request.spec.opcode)) return movedSlots.readKeys(request);
     const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
-    else requests.route(group, request, request.args);
+    else routing.route(group, request, request.args);
   }
 
   coordinate(request: Request): void {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group === undefined) request.complete(request.spec.name.startsWith("evalsha") ? NO_SCRIPT : NO_COORDINATOR);
-    else this.components.requests.route(group, request, request.args);
+    else this.components.routing.route(group, request, request.args);
   }
 
   costOf(request: Request): number {
@@ -143,7 +143,7 @@ export class Node implements NodeApi {
       stale: false,
       complete: (reply) => complete(decodeProgress(reply)),
     };
-    this.components.requests.route(group, request, request.args);
+    this.components.routing.route(group, request, request.args);
   }
 
   // --- Pub/sub

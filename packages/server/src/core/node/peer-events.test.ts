@@ -31,7 +31,7 @@ beforeEach(() => {
     warnings: { log: () => (warned += 1) },
     raft: { step: take },
     recovery: { intercepts: () => false },
-    requests: { onForward: take, onReply: take },
+    routing: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },
     replicas: new Map([[GROUP, replica]]),
   } as unknown as PeerEventsDependencies;

@@ -20,7 +20,7 @@ export interface PeerEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "writeQueued">;
   readonly raft: RaftCore;
-  readonly requests: Routing;
+  readonly routing: Routing;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
@@ -31,7 +31,7 @@ export interface PeerEventsDependencies {
   readonly recovery: Pick<RecoveryAgent, "isFrozen" | "intercepts">;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
-  readonly members: MembershipController;
+  readonly membership: MembershipController;
   readonly queries: PeerQueries;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
@@ -52,20 +52,20 @@ export class PeerEvents implements PeerLinksHandler {
     const message = this.#decode(from, bytes);
     // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.
     if (message !== undefined && !this.#deps.recovery.intercepts(from, message)) this.#dispatch(from, message);
-    const { requests, links, env } = this.#deps;
+    const { routing, links, env } = this.#deps;
     // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
-    if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.writeQueued();
+    if (message?.tag === MessageTag.hints && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
 
   onUp(node: NodeId): void {
     if (this.#deps.recovery.isFrozen) return;
-    const { env, bootstrapBarrier, hints, leadership, replicas, requests, map, mapChanges } = this.#deps;
+    const { env, bootstrapBarrier, hints, leadership, replicas, routing, map, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
     hints.send();
     leadership.campaignWherePreferred();
-    for (const group of replicas.keys()) requests.retry(group);
+    for (const group of replicas.keys()) routing.retry(group);
     if (!map.isCurrent) mapChanges.retry();
     env.requestIteration();
   }
@@ -73,12 +73,12 @@ export class PeerEvents implements PeerLinksHandler {
   /** `refused` means that the peer's host refuses connections, so the peer's process has exited. */
   onDown(node: NodeId, refused: boolean): void {
     if (this.#deps.recovery.isFrozen) return;
-    const { env, hints, upgrade, requests, leadership } = this.#deps;
+    const { env, hints, upgrade, routing, leadership } = this.#deps;
     hints.linkDown(node);
     this.#deps.busy.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
-    requests.onLinkDown(node);
+    routing.onLinkDown(node);
     this.#deps.queries.linkDown(node);
     leadership.unreachable(node);
     if (refused) leadership.nodeGone(node);
@@ -116,13 +116,13 @@ export class PeerEvents implements PeerLinksHandler {
         return replica.transfers.receive(message.from, message.part);
       }
       case MessageTag.forward:
-        return deps.requests.onForward(from, message.forward);
+        return deps.routing.onForward(from, message.forward);
       case MessageTag.forwardReply:
-        return deps.requests.onReply(from, message.reply);
+        return deps.routing.onReply(from, message.reply);
       case MessageTag.replyPull:
-        return deps.requests.replySender.onPull(from, message.pull);
+        return deps.routing.replySender.onPull(from, message.pull);
       case MessageTag.replyPiece:
-        return deps.requests.replyReceiver.onPiece(from, message.piece);
+        return deps.routing.replyReceiver.onPiece(from, message.piece);
       case MessageTag.hints:
         deps.map.fetchIfNewer(from, message.hints.mapVersion);
         deps.upgrade.onReport(from, message.hints.levels, message.hints.hashSeeds);
@@ -145,9 +145,9 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.keyEvents:
         return deps.keyChanges.receive(from, message);
       case MessageTag.members:
-        return deps.members.receive(message.members);
+        return deps.membership.receive(message.members);
       case MessageTag.part: {
-        const whole = deps.requests.largeMessages.receive(from, message.part);
+        const whole = deps.routing.largeMessages.receive(from, message.part);
         return whole && this.onMessage(from, whole);
       }
       default:

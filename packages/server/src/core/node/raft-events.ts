@@ -18,7 +18,7 @@ export interface RaftEventsDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Has the same keys as `replicas`. */
-  readonly persists: ReadonlyMap<GroupId, PersistQueue>;
+  readonly persistQueues: ReadonlyMap<GroupId, PersistQueue>;
 }
 
 /** Routes each event of the Raft core to the replica, the log or the peer that it concerns. */
@@ -56,7 +56,7 @@ export class RaftEventRouter implements RaftEvents {
     const replica = this.#deps.replicas.get(ready.group);
     if (replica === undefined || replica.stopped !== undefined) return;
     replica.onReady(ready);
-    this.#deps.persists.get(ready.group)?.push(ready);
+    this.#deps.persistQueues.get(ready.group)?.push(ready);
   }
 
   onCommitted(group: GroupId, entries: readonly Entry[]): void {

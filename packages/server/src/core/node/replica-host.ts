@@ -53,11 +53,11 @@ interface HostDependencies {
   readonly map: LocalMap;
   /** Only the host modifies these two maps, which have the same keys. Other components read them. */
   readonly replicas: Map<GroupId, Replica>;
-  readonly persists: Map<GroupId, PersistQueue>;
+  readonly persistQueues: Map<GroupId, PersistQueue>;
   readonly raftEvents: RaftEvents;
   readonly scheduler: ReplicaScheduler;
   readonly numbers: UniqueNumbers;
-  readonly requests: Routing;
+  readonly routing: Routing;
   readonly hints: LeaderHints;
   readonly busy: BusyNodes;
   readonly broadcast: Broadcast;
@@ -99,7 +99,7 @@ export class ReplicaHost implements HostingNode {
 
   /** Starts a replica. `start` is the Raft state that was recovered from the log and the store. */
   open(keyspace: Keyspace, start: GroupStart): void {
-    const { replicas, persists, raftEvents } = this.#deps;
+    const { replicas, persistQueues, raftEvents } = this.#deps;
     const replica = new Replica(this, keyspace);
     // The Raft core reports only changes of the term.
     replica.term = start.hardState.term;
@@ -108,7 +108,7 @@ export class ReplicaHost implements HostingNode {
       this.env.requestIteration();
     });
     replicas.set(keyspace.group, replica);
-    persists.set(keyspace.group, persist);
+    persistQueues.set(keyspace.group, persist);
     this.raft.open(start);
     replica.opened();
     this.env.requestIteration();
@@ -116,16 +116,16 @@ export class ReplicaHost implements HostingNode {
 
   /** Stops a replica that was removed from its group, and reroutes the requests that were waiting for it. */
   close(replica: Replica): void {
-    const { replicas, persists, requests } = this.#deps;
+    const { replicas, persistQueues, routing } = this.#deps;
     replica.leave();
     replicas.delete(replica.group);
-    persists.delete(replica.group);
-    requests.retry(replica.group);
+    persistQueues.delete(replica.group);
+    routing.retry(replica.group);
   }
 
   /** The group must have a replica on this node. */
   commitIndexOf(group: GroupId): Index {
-    return (this.#deps.persists.get(group) as PersistQueue).hardState.commit;
+    return (this.#deps.persistQueues.get(group) as PersistQueue).hardState.commit;
   }
 
   /** Returns true if this node has applied a new cluster map as the meta group's leader since the last call. */
@@ -156,7 +156,7 @@ export class ReplicaHost implements HostingNode {
   }
 
   reroute(group: GroupId, items: readonly PendingRequest[]): void {
-    this.#deps.requests.reroute(group, items);
+    this.#deps.routing.reroute(group, items);
   }
 
   roleChanged(replica: Replica): void {
@@ -167,7 +167,7 @@ export class ReplicaHost implements HostingNode {
   }
 
   onWritesResolved(replica: Replica): void {
-    this.#deps.requests.onWritesResolved(replica.group);
+    this.#deps.routing.onWritesResolved(replica.group);
   }
 
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined {
@@ -202,12 +202,12 @@ export class ReplicaHost implements HostingNode {
   }
 
   get scripts(): ScriptDependencies {
-    const { map, requests } = this.#deps;
+    const { map, routing } = this.#deps;
     return {
       engine: this.#options.scripts,
       shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
-      isTracing: () => requests.isTracing,
+      isTracing: () => routing.isTracing,
       meter: this.meter,
       events: this.#deps.keyChanges.events,
     };

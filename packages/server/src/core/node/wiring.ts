@@ -58,9 +58,9 @@ export interface NodeComponents {
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
-  readonly requests: Routing;
+  readonly routing: Routing;
   readonly coordinator: Coordinator;
-  readonly slotFollower: MovedSlotRouter;
+  readonly movedSlots: MovedSlotRouter;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
@@ -77,7 +77,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const { self, env, raft, log, store, links } = options;
   const map = new LocalMap(self, options.map, links);
   const replicas = new Map<GroupId, Replica>();
-  const persists = new Map<GroupId, PersistQueue>();
+  const persistQueues = new Map<GroupId, PersistQueue>();
   const warnings = new RateLimitedLog(env);
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
@@ -93,13 +93,13 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     links,
     map,
     replicas,
-    persists,
+    persistQueues,
     warnings,
     admission,
     numbers,
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
-    recovery: new RecoveryAgent(options, { map, links, replicas, persists, hasLeader }),
+    recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
@@ -122,7 +122,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
   const onLeaderChange = (group: GroupId): void => {
     coordinator.checkLeadership();
-    requests.retry(group);
+    routing.retry(group);
     // Clients are not admitted until the map records this start of the node, so do not wait for the periodic retry.
     if (group === META_GROUP && !map.isCurrent) mapChanges.retry();
   };
@@ -134,16 +134,16 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const leadership = new Leadership({ ...base, hints });
   const coordinator: Coordinator = new Coordinator({
     ...base,
-    requests: () => requests,
+    requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
     moveLimits: options.moveLimits,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
-  const requests: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
-  const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
-  const members = new MembershipController({
+  const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
+  const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, routing });
+  const membership = new MembershipController({
     ...base,
     hints,
     upgrade,
@@ -156,10 +156,10 @@ export function wireNode(options: NodeOptions): NodeComponents {
     hints,
     leadership,
     coordinator,
-    requests,
-    slotFollower: new MovedSlotRouter({ ...base, requests }),
+    routing,
+    movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
-    members,
+    membership,
     queries: new PeerQueries({ ...base, upgrade }),
   };
   map.onChange((newer) => {

@@ -35,7 +35,7 @@ interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
-  readonly requests: Pick<Routing, "route">;
+  readonly routing: Pick<Routing, "route">;
   readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
 }
 
@@ -176,6 +176,6 @@ export class MapChanges {
       complete,
       ...(retried !== undefined && { retried }),
     };
-    this.#deps.requests.route(META_GROUP, request, args);
+    this.#deps.routing.route(META_GROUP, request, args);
   }
 }

@@ -37,7 +37,7 @@ interface AgentDependencies {
   readonly map: LocalMap;
   readonly links: PeerLinks;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly persists: ReadonlyMap<GroupId, PersistQueue>;
+  readonly persistQueues: ReadonlyMap<GroupId, PersistQueue>;
   readonly hasLeader: (group: GroupId) => boolean;
 }
 
@@ -89,7 +89,7 @@ export class RecoveryAgent implements RecoveryControl {
 
   survey(): NodeSurvey {
     const { self, log } = this.#options;
-    const { map, links, replicas, persists } = this.#deps;
+    const { map, links, replicas, persistQueues } = this.#deps;
     const state = this.#state;
     const meta = replicas.get(META_GROUP);
     const hasMeta = state === "frozen" && meta !== undefined && meta.corruption === undefined && meta.applied > 0;
@@ -100,7 +100,7 @@ export class RecoveryAgent implements RecoveryControl {
       map: map.current,
       loggedMap: hasMeta ? mapOfWholeLog(log, meta.keyspace) : undefined,
       replicas: Array.from(replicas.values(), (replica) => {
-        const { commit } = (persists.get(replica.group) as PersistQueue).hardState;
+        const { commit } = (persistQueues.get(replica.group) as PersistQueue).hardState;
         return surveyReplica(log, replica, commit, state === "frozen");
       }),
     };

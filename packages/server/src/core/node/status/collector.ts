@@ -42,7 +42,7 @@ interface CollectorDependencies {
   readonly hints: LeaderHints;
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
-  readonly requests: Routing;
+  readonly routing: Routing;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
@@ -98,7 +98,7 @@ export class StatusCollector {
   }
 
   #observe(): NodeObservations {
-    const { raft, log, store, map, replicas, hints, upgrade, requests, host } = this.#deps;
+    const { raft, log, store, map, replicas, hints, upgrade, routing, host } = this.#deps;
     const { lastBackupAtMs } = map.current;
     const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
     return {
@@ -120,7 +120,7 @@ export class StatusCollector {
       disk: { full: hints.eligibility.diskFull, freeBytes: this.diskFreeBytes },
       clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.isSkewed },
       iterations: this.#deps.loop.iterations,
-      requests: requests.counts,
+      requests: routing.counts,
       coordinator: this.#deps.coordinator.counts,
       move: this.#moveTimer.state,
       lastBackupAtMs,
