@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { appended, canRetainWithoutCopy, markImmutable } from "./append-buffer.ts";
+import { appended } from "./append-buffer.ts";
 import { concatBytes } from "./bytes.ts";
+import { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 
 test("a large value grows in place without changing views of the shorter value", () => {
   const first = appended(new Uint8Array(100_000).fill(1), Uint8Array.of(2));

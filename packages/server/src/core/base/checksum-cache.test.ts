@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { markImmutable } from "./append-buffer.ts";
 import { cachedChecksum } from "./checksum-cache.ts";
+import { markImmutable } from "./immutable-buffers.ts";
 
 test("a cached checksum equals zlib's for any seed, and reads a large immutable array once", () => {
   const seeds = fc.array(fc.integer({ min: 0, max: 2 ** 32 - 1 }), { minLength: 2, maxLength: 4 });

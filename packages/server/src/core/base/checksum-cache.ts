@@ -2,7 +2,7 @@
  * Computes the CRC-32 of a large entry once. The entry is checked on its own in the WAL, and also as part of a WAL frame
  * and of a frame to each follower. zlib checks about 1 GB a second, which is ten times slower than copying.
  */
-import { isImmutable } from "./append-buffer.ts";
+import { isImmutable } from "./immutable-buffers.ts";
 import { REFERENCED_BYTES_MIN } from "./zero-copy-writer.ts";
 
 interface Checksummer {

@@ -13,7 +13,7 @@
  * This folder does no I/O, reads no clock, and knows nothing about shards.
  */
 
-export { appended, canRetainWithoutCopy, markImmutable } from "./append-buffer.ts";
+export { appended } from "./append-buffer.ts";
 export { assert, InvariantViolation, unreachable } from "./assert.ts";
 export { BatchSize } from "./batch-size.ts";
 export {
@@ -39,6 +39,7 @@ export { type ErrorCode, errorCatalogue, SherdError } from "./errors.ts";
 export { Glob } from "./glob.ts";
 export { hashTagOfSlot } from "./hash-tags.ts";
 export * from "./ids.ts";
+export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";

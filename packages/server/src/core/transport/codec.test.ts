@@ -26,7 +26,8 @@ import {
   writePreamble,
   writeRefusal,
 } from "./codec.ts";
-import { beginFrame, endFrame, FrameQueue } from "./frames.ts";
+import { FrameQueue } from "./frame-queue.ts";
+import { beginFrame, endFrame } from "./frames.ts";
 import { PEERS_FILE, PeerRegistry } from "./peer-registry.ts";
 import { addresses, testEnv } from "./testing/cluster.ts";
 

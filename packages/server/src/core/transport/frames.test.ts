@@ -8,7 +8,8 @@ import {
   UNSHARED_MESSAGE_BYTES_MIN,
 } from "../base/index.ts";
 import { MalformedPeerBytes } from "./codec.ts";
-import { FrameQueue, FrameReader, forEachMessage } from "./frames.ts";
+import { FrameQueue } from "./frame-queue.ts";
+import { FrameReader, forEachMessage } from "./frame-reader.ts";
 import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
 
 const env = { checksum: crc32 };

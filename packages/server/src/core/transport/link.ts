@@ -1,7 +1,7 @@
 import { assert, LEVEL_3, type NodeId, type RateLimitedLog } from "../base/index.ts";
 import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
-import { FrameQueue } from "./frames.ts";
+import { FrameQueue } from "./frame-queue.ts";
 import { PEER_PING_MS } from "./limits.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
 import type { PeerAddress, PeerStream } from "./stream.ts";

@@ -1,12 +1,13 @@
-import { assert, type ErrorCode, NODES_MAX, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
+import { assert, type ErrorCode, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../env/index.ts";
 import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import { ClusterIdCheck } from "./cluster-id-check.ts";
 import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
 import { gaugesOf, newCounts } from "./counts.ts";
-import { lengthOf } from "./frames.ts";
+import { lengthOf } from "./frame-queue.ts";
 import { HandshakeValidator } from "./handshake-validation.ts";
-import { Link, peerAddress } from "./link.ts";
+import type { Link } from "./link.ts";
+import { LinkTable } from "./link-table.ts";
 import { type Learned, PeerRegistry } from "./peer-registry.ts";
 import { Seeds } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
@@ -41,8 +42,7 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #validator: HandshakeValidator;
   readonly #registry: PeerRegistry;
   readonly #seeds: Seeds;
-  #members: ReadonlySet<NodeId> = new Set();
-  readonly #links = new Map<NodeId, Link>();
+  readonly #links: LinkTable;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
   /** Links with messages for the next flush. */
@@ -61,7 +61,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#self = self;
     const { nodeId: id, name, addresses, bootCounter, directoryId: directory } = self;
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
-    this.#registry = new PeerRegistry(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
+    this.#registry = new PeerRegistry(env, disk, self, (node) => this.#links.has(node));
     this.#seeds = new Seeds(env, options.seeds);
     this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
@@ -71,7 +71,15 @@ class PeerNetwork implements Peers, StreamOwner {
       options.levels,
       () => handler.isBootstrapped?.() ?? false,
     );
-    this.#setMembers(options.map);
+    this.#links = new LinkTable({
+      env,
+      self: id,
+      registry: this.#registry,
+      seeds: this.#seeds,
+      dial: (address, expected) => this.#dialStream(address, expected),
+      drop: (stream) => this.#drop(stream, "failed"),
+    });
+    this.#links.setMembers(options.map);
     this.#registry.save();
     network.listen((connection) => this.#accept(connection));
     this.#dialMissing();
@@ -118,6 +126,11 @@ class PeerNetwork implements Peers, StreamOwner {
     if (this.#dirty.length > 0) this.#dirty = [];
   }
 
+  #writeQueued(link: Link): void {
+    const { messageStream } = link;
+    if (messageStream !== undefined && !messageStream.hasBackpressure) link.queue.writeTo(messageStream);
+  }
+
   isUp(node: NodeId): boolean {
     return this.#links.get(node)?.up ?? false;
   }
@@ -133,7 +146,7 @@ class PeerNetwork implements Peers, StreamOwner {
   update(map: PeersMap): void {
     if (this.#closed) return;
     this.#clusterIds.update(map);
-    this.#setMembers(map);
+    this.#links.setMembers(map);
     this.#dialMissing();
   }
 
@@ -151,7 +164,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (this.#closed) return;
     this.#nowMs += passed * TICK_MS;
     for (const stream of this.#streams) this.#checkStream(stream);
-    for (const link of this.#links.values()) this.#tickLink(link);
+    this.#links.tick(this.#nowMs, this.#warnings);
     this.#dialMissing();
     this.#registry.save();
   }
@@ -171,42 +184,10 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#drop(stream, "failed");
   }
 
-  #tickLink(link: Link): void {
-    link.logDropped(this.#warnings, this.#nowMs, this.#registry.get(link.node)?.name);
-    link.tolerateBlockedPeer();
-    link.sendGossipAndPing(this.#registry, this.#nowMs);
-    if (link.outgoing === undefined && !this.#isWanted(link)) this.#links.delete(link.node);
-  }
-
-  // --- dialing
-
-  /** A link is kept to every member, and to any other node that is connected to this one and expects replies. */
-  #isWanted(link: Link): boolean {
-    return this.#isMember(link.node) || link.incoming !== undefined;
-  }
-
-  /** A node that has no cluster map yet treats every known node as a member. */
-  #isMember(node: NodeId): boolean {
-    return this.#members.has(node) || (this.#members.size === 0 && this.#registry.nodes.has(node));
-  }
+  // --- opening and closing streams
 
   #dialMissing(): void {
-    if (this.#closed) return;
-    if (this.#members.size === 0) for (const node of this.#registry.nodes.keys()) this.#linkTo(node);
-    let missing = this.#members.size === 0;
-    for (const link of this.#links.values()) {
-      if (link.isOutgoingReady) continue;
-      missing = true;
-      if (link.outgoing === undefined && this.#nowMs >= link.backoff.atMs) this.#dial(link);
-    }
-    if (!missing) return;
-    this.#seeds.dialDue(this.#nowMs, (address) => this.#dialStream(address, undefined));
-  }
-
-  #dial(link: Link): void {
-    const { address } = link;
-    if (address === undefined || link.outgoing !== undefined || !this.#isWanted(link)) return;
-    link.outgoing = this.#dialStream(address, link.node);
+    if (!this.#closed) this.#links.dialMissing(this.#nowMs);
   }
 
   #dialStream(address: PeerAddress, expected: NodeId | undefined): PeerStream {
@@ -223,24 +204,6 @@ class PeerNetwork implements Peers, StreamOwner {
     if (!this.#streams.has(stream)) return;
     stream.close();
     this.onEnd(stream, reason);
-  }
-
-  // --- links
-
-  #linkTo(node: NodeId): Link {
-    let link = this.#links.get(node);
-    if (link === undefined) {
-      link = new Link(this.#env, this.#self.nodeId, node);
-      const info = this.#registry.get(node);
-      if (info !== undefined) link.preferAddress(peerAddress(info));
-      this.#links.set(node, link);
-    }
-    return link;
-  }
-
-  #writeQueued(link: Link): void {
-    const { messageStream } = link;
-    if (messageStream !== undefined && !messageStream.hasBackpressure) link.queue.writeTo(messageStream);
   }
 
   // --- stream events
@@ -270,7 +233,7 @@ class PeerNetwork implements Peers, StreamOwner {
   onHello(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
     if (this.#registry.isSelf(sender)) return this.#onReachedSelf(stream);
-    const result = this.#validator.validate(stream, hello, this.#isMember(sender.id), this.#members.size + 1);
+    const result = this.#validator.validate(stream, hello, this.#links.isMember(sender.id), this.#links.clusterSize);
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
     if (result.kind === "end") return this.#shutDown(result.code, result.detail);
     if (result.kind === "hear") return this.#replyWithoutAccepting(stream, sender, result.why);
@@ -326,20 +289,20 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#sendHello(stream, sender.id);
     // The dialer wanted another node, or was probing a seed. It has this node's hello now, and closes the stream.
     if (hello.expected !== this.#self.nodeId) return;
-    const link = this.#linkTo(sender.id);
+    const link = this.#links.getOrCreate(sender.id);
     const before = link.incoming;
     if (before !== undefined) this.#drop(before, "ended");
     stream.accept(sender);
     link.incoming = stream;
     link.refused = false;
     link.backoff.reset();
-    this.#dial(link);
+    this.#links.dial(link);
     link.reportChanges(this.#handler);
   }
 
   /** Completes the handshake of an outgoing stream that reached the expected node. */
   #acceptOutgoing(stream: PeerStream, sender: NodeInfo): void {
-    const link = this.#linkTo(sender.id);
+    const link = this.#links.getOrCreate(sender.id);
     this.#clusterIds.reached(stream.target as PeerAddress);
     assert(link.outgoing === stream, "a link has one outgoing stream");
     stream.accept(sender);
@@ -352,12 +315,12 @@ class PeerNetwork implements Peers, StreamOwner {
    * hello.
    */
   #onReachedOtherNode(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
-    if (this.#isMember(sender.id)) {
-      const link = this.#linkTo(sender.id);
+    if (this.#links.isMember(sender.id)) {
+      const link = this.#links.getOrCreate(sender.id);
       if (!link.isOutgoingReady) {
         link.addFallbackAddress(target);
         link.backoff.reset();
-        this.#dial(link);
+        this.#links.dial(link);
       }
     }
     this.#seeds.answered(stream, this.#nowMs);
@@ -428,23 +391,12 @@ class PeerNetwork implements Peers, StreamOwner {
     } else {
       const link = this.#links.get(target.expected);
       if (link?.outgoing !== stream) return;
-      if (link.outgoingEnded(reason, this.#nowMs)) this.#dial(link);
+      if (link.outgoingEnded(reason, this.#nowMs)) this.#links.dial(link);
       link.reportChanges(this.#handler);
     }
   }
 
-  // --- membership and gossip
-
-  #setMembers({ nodes }: PeersMap): void {
-    assert(nodes.size <= NODES_MAX, "a cluster has a bounded number of nodes");
-    const others = [...nodes.values()].filter((member) => member.id !== this.#self.nodeId);
-    this.#members = new Set(others.map((member) => member.id));
-    for (const member of others) {
-      const learned = this.#registry.learnFromMap(member);
-      this.#linkTo(member.id);
-      if (learned === "news") this.#reconnect(member.id);
-    }
-  }
+  // --- gossip
 
   #learn(node: NodeInfo): void {
     if (this.#closed) return;
@@ -462,19 +414,9 @@ class PeerNetwork implements Peers, StreamOwner {
       const what = "peers report different data directories for the same node";
       this.#warnings.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
     } else if (learned === "news") {
-      this.#reconnect(node.id);
+      this.#links.reconnect(node.id);
       this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
     }
-  }
-
-  /** Handles the restart of a node, possibly at a new address: closes the streams to its earlier start and redials. */
-  #reconnect(node: NodeId): void {
-    const link = this.#links.get(node);
-    const info = this.#registry.get(node);
-    if (link === undefined || info === undefined) return;
-    for (const stream of link.onPeerRestart(info)) this.#drop(stream, "failed");
-    link.backoff.reset();
-    this.#dial(link);
   }
 
   /**

@@ -27,7 +27,8 @@ import {
   writePreamble,
   writeRefusal,
 } from "./codec.ts";
-import { beginFrame, endFrame, FrameReader, forEachMessage } from "./frames.ts";
+import { FrameReader, forEachMessage } from "./frame-reader.ts";
+import { beginFrame, endFrame } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
 import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 

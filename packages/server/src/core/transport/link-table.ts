@@ -1,0 +1,126 @@
+import { assert, NODES_MAX, type NodeId, type RateLimitedLog } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import { Link, peerAddress } from "./link.ts";
+import type { PeerRegistry } from "./peer-registry.ts";
+import type { Seeds } from "./seeds.ts";
+import type { PeerAddress, PeerStream } from "./stream.ts";
+import type { PeersMap } from "./types.ts";
+
+interface LinkTableDependencies {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly registry: PeerRegistry;
+  readonly seeds: Seeds;
+  /** Opens an outgoing stream. `expected` is the node that should answer, or undefined for a seed. */
+  dial(address: PeerAddress, expected: NodeId | undefined): PeerStream;
+  /** Closes a stream, and removes it from its link. */
+  drop(stream: PeerStream): void;
+}
+
+/** Holds the link to each peer, and decides which nodes and seeds are dialed, and when. */
+export class LinkTable {
+  readonly #deps: LinkTableDependencies;
+  readonly #links = new Map<NodeId, Link>();
+  /** The other nodes in the cluster map. The set is empty while this node has no map. */
+  #members: ReadonlySet<NodeId> = new Set();
+
+  constructor(deps: LinkTableDependencies) {
+    this.#deps = deps;
+  }
+
+  /** The number of nodes in the cluster, including this one. */
+  get clusterSize(): number {
+    return this.#members.size + 1;
+  }
+
+  /** Returns true if the node is in the cluster map or has a link. */
+  has(node: NodeId): boolean {
+    return this.#members.has(node) || this.#links.has(node);
+  }
+
+  /** A node that has no cluster map yet treats every known node as a member. */
+  isMember(node: NodeId): boolean {
+    return this.#members.has(node) || (this.#members.size === 0 && this.#deps.registry.nodes.has(node));
+  }
+
+  get(node: NodeId): Link | undefined {
+    return this.#links.get(node);
+  }
+
+  getOrCreate(node: NodeId): Link {
+    let link = this.#links.get(node);
+    if (link === undefined) {
+      link = new Link(this.#deps.env, this.#deps.self, node);
+      const info = this.#deps.registry.get(node);
+      if (info !== undefined) link.preferAddress(peerAddress(info));
+      this.#links.set(node, link);
+    }
+    return link;
+  }
+
+  values(): Iterable<Link> {
+    return this.#links.values();
+  }
+
+  clear(): void {
+    this.#links.clear();
+  }
+
+  /** Creates a link to every member, and reconnects to those of which the map has newer information. */
+  setMembers({ nodes }: PeersMap): void {
+    assert(nodes.size <= NODES_MAX, "a cluster has a bounded number of nodes");
+    const others = [...nodes.values()].filter((member) => member.id !== this.#deps.self);
+    this.#members = new Set(others.map((member) => member.id));
+    for (const member of others) {
+      const learned = this.#deps.registry.learnFromMap(member);
+      this.getOrCreate(member.id);
+      if (learned === "news") this.reconnect(member.id);
+    }
+  }
+
+  /** Runs the periodic work of every link, and deletes the links that are no longer wanted. */
+  tick(nowMs: number, warnings: RateLimitedLog): void {
+    const { registry } = this.#deps;
+    for (const link of this.#links.values()) {
+      link.logDropped(warnings, nowMs, registry.get(link.node)?.name);
+      link.tolerateBlockedPeer();
+      link.sendGossipAndPing(registry, nowMs);
+      if (link.outgoing === undefined && !this.#isWanted(link)) this.#links.delete(link.node);
+    }
+  }
+
+  /** Dials the peers whose backoff has ended. The seeds are dialed too while a peer is missing or there is no map. */
+  dialMissing(nowMs: number): void {
+    const { registry, seeds } = this.#deps;
+    if (this.#members.size === 0) for (const node of registry.nodes.keys()) this.getOrCreate(node);
+    let needsSeeds = this.#members.size === 0;
+    for (const link of this.#links.values()) {
+      if (link.isOutgoingReady) continue;
+      needsSeeds = true;
+      if (link.outgoing === undefined && nowMs >= link.backoff.atMs) this.dial(link);
+    }
+    if (needsSeeds) seeds.dialDue(nowMs, (address) => this.#deps.dial(address, undefined));
+  }
+
+  /** Dials the peer now, regardless of the backoff, if the link is wanted and lacks an outgoing stream. */
+  dial(link: Link): void {
+    const { address } = link;
+    if (address === undefined || link.outgoing !== undefined || !this.#isWanted(link)) return;
+    link.outgoing = this.#deps.dial(address, link.node);
+  }
+
+  /** Handles the restart of a peer, possibly at a new address: closes the streams to its old process and redials. */
+  reconnect(node: NodeId): void {
+    const link = this.#links.get(node);
+    const info = this.#deps.registry.get(node);
+    if (link === undefined || info === undefined) return;
+    for (const stream of link.onPeerRestart(info)) this.#deps.drop(stream);
+    link.backoff.reset();
+    this.dial(link);
+  }
+
+  /** A link is kept to every member, and to any other node that is connected to this one and expects replies. */
+  #isWanted(link: Link): boolean {
+    return this.isMember(link.node) || link.incoming !== undefined;
+  }
+}
