@@ -24,16 +24,20 @@ export interface NodeApi {
   /** This node's copy of the cluster map. */
   readonly map: ClusterMap;
   /**
-   * True once the map includes everything that the meta group had committed when this process started. Only then may
-   * the users in the map be trusted for authentication. It never becomes false again. A node that is frozen for a
-   * recovery also trusts its map, because it serves no data and must admit the operator.
+   * True once `map` includes everything that the meta group had committed when this process started. Until then, the
+   * map's users may be outdated and must not be used for authentication. The value never becomes false again.
+   *
+   * It is also true while the node is frozen by `sherd cluster recover`. Such a node serves no data, and the operator
+   * must be able to log in.
    */
   readonly mapIsCurrent: boolean;
-  /** Returns the shard that owns the slot. */
+  /** Returns the shard that owns the slot, or undefined if this node knows no owner. */
   shardOf(slot: Slot): GroupId | undefined;
-  /** Counts the times that `shardOf` has changed. It stays 0 until slots have moved. */
+  /** Increases whenever a slot gets another owner, which changes the result of `shardOf`. It is 0 until then. */
   readonly ownerChanges: number;
+  /** Returns the leader of the group as far as this node knows. The answer may be out of date. */
   leaderOf(group: GroupId): LeaderHint | undefined;
+  /** Returns true if the node is this one, or is connected to it. */
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
   isVoteOnly(node: NodeId, group: GroupId): boolean;
@@ -43,27 +47,36 @@ export interface NodeApi {
   // --- Requests
 
   /**
-   * Runs a command whose keys are in one slot. If another node leads the shard, the command is forwarded to it, or gets
-   * a MOVED reply if `request.redirect` is set.
+   * Runs a command on the shard that owns `request.slot`, and passes the reply to `request.complete`. If another node
+   * leads the shard, the command is forwarded to that node. If `request.redirect` is set, the reply is MOVED instead.
    *
-   * Reads and writes take different paths and can overtake each other. The caller must therefore hold back a read while
-   * an earlier write of the same connection to the same shard is in flight, and the other way round. A large request
-   * (see `isLargeRequest`) has no order with any other, so the caller must send it alone.
+   * The caller is responsible for the order of a connection's commands:
+   * - Reads and writes take different paths and can overtake each other. A read must therefore wait while an earlier
+   *   write of the same connection to the same shard is in flight, and a write must wait for such a read.
+   * - A large request (see `isLargeRequest`) can overtake or be overtaken by any other request, so it must be the only
+   *   request of its connection in flight.
    */
   execute(request: Request): void;
-  /** What clients may send at the cluster's format level. The limits rise when an upgrade finishes. */
+  /** The size limits for commands at the current format level. The limits rise when an upgrade finishes. */
   readonly requestLimits: RequestLimits;
+  /** The size above which a request is sent and logged in parts. */
   readonly largeRequests: LargeRequestLimits;
-  /** The caller reports work here that may block the event loop for long, so that the node keeps its leaderships. */
+  /**
+   * The caller adds long computations to this meter before it runs them. The node then tells its peers that it is busy,
+   * so that they do not start elections while its event loop is blocked.
+   */
   readonly meter: Pick<WorkMeter, "add">;
   /**
-   * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. A request that a shard has
-   * answered with NEEDS_COORDINATOR must be sent here. `redirect` and `stale` are ignored.
+   * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. The caller must send a
+   * request here if a shard has answered it with NEEDS_COORDINATOR. `request.redirect` and `request.stale` are ignored.
    */
   coordinate(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
-  /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
+  /**
+   * Estimates how many bytes each replica must read or copy to apply the write, not counting the arguments. Returns 0
+   * for a cheap write, such as HSET or a plain SET, which needs no admission.
+   */
   costOf(request: Request): number;
   /**
    * Asks the shard's leader for the replication progress of each replica, for WAIT. Completes with undefined if the
@@ -75,9 +88,12 @@ export interface NodeApi {
 
   /** Sends a message to all other nodes that are reachable now. Delivery is in order and at most once. */
   publish(published: Published): void;
-  /** Registers a listener for messages from other nodes, from scripts and about keys. The bytes are valid only during the call. */
+  /**
+   * Registers a listener for the pub/sub messages that no local client has published: those from other nodes, those
+   * from scripts, and keyspace notifications. The bytes of a message are valid only during the call.
+   */
   onPublished(listener: (published: Published) => void): void;
-  /** The changes of the cluster's keys, for client-side caching. */
+  /** Reports which keys change anywhere in the cluster, for client-side caching (CLIENT TRACKING). */
   readonly keyChanges: KeyChanges;
 
   // --- Administration
@@ -87,18 +103,21 @@ export interface NodeApi {
    * shortly. Completes within REQUEST_MS_MAX.
    */
   changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void;
-  /** Changes the membership. Replies OK once the change is committed. Replicas then move in the background. */
+  /**
+   * Adds, drains, removes or replaces nodes. Replies OK once the change is committed. Replicas then move in the
+   * background.
+   */
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
   /** Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. */
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
   /**
-   * Orders slots to be moved, and adds the shards for them, in one change of the map. Replies OK once this node's map has
-   * the order. The slots then move in the background, until `map.reshard` is undefined again.
+   * Starts resharding. One change of the map records which slots must move, and adds any new shards. Replies OK once
+   * this node has that map. The slots then move in the background, and `map.reshard` is defined until they are done.
    */
   reshard(request: ReshardRequest, complete: ReshardCompletion): void;
-  /** Withdraws the order. The slots that have moved stay where they are. */
+  /** Stops resharding. The slots that have already moved stay with their new shards. */
   cancelReshard(complete: (reply: Reply) => void): void;
   /**
    * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will
@@ -112,14 +131,16 @@ export interface NodeApi {
 
   // --- Monitoring
 
-  /** Collects the status model. */
+  /** Collects the current state and statistics of the node. */
   inspect(): StatusModel;
-  /** Collects the status model and returns its public form. */
+  /** Like `inspect`, but returns the JSON form that `/status` shows. */
   status(): NodeStatus;
-  /** The caller that reads keys of several shards atomically counts here. */
+  /** Counters that the caller increments when it reads keys of several shards atomically. */
   readonly atomicReads: AtomicReadCounts;
   readonly latencySources: readonly LatencySource[];
-  /** Logs a warning about a client or a peer, at most once in LOG_REPEAT_MS for each `key`. */
+  /**
+   * Logs a warning about a client or a peer. Warnings with the same `key` are logged at most once per LOG_REPEAT_MS.
+   */
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void;
 
   // --- The event loop

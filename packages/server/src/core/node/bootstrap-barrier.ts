@@ -9,15 +9,17 @@ import { type CurrentMap, handshakesNeeded } from "../replication/cluster/index.
 export const GRACE_PERIOD_MS = 5_000;
 
 /**
- * Holds back the replicas of a new data directory. The barrier opens when all other nodes have completed a handshake
- * with this directory, or when enough of them have and the grace period has passed. The caller then records that the
- * directory is bootstrapped, so that later starts do not wait.
+ * Keeps the replicas of a new data directory from starting until other nodes have confirmed that the node is really
+ * new.
  *
- * The barrier exists because a wiped directory looks like a new one. Its node could vote twice in a term, and would be
- * counted as holding entries that it has lost. Several such nodes could even bootstrap a second cluster beside the one
- * that continued without them. A node that knew the old directory rejects the new one (`transport/`), but some nodes
- * may be down, and others may never have seen the old directory. `handshakesNeeded` is the number of handshakes that
- * covers both cases.
+ * A wiped directory looks like a new one. If its node simply started, it could vote twice in one term, and it would be
+ * counted as holding entries that it has lost. Several wiped nodes could even bootstrap a second cluster beside the
+ * real one. A peer that knew the old directory prevents this by refusing the handshake (`transport/`). But some peers
+ * may be down, and others may never have seen the old directory, so one successful handshake is not enough.
+ *
+ * The barrier opens when all other nodes have completed a handshake with this directory. It also opens GRACE_PERIOD_MS
+ * after enough of them have (`handshakesNeeded`). The caller then records that the directory is bootstrapped, so that
+ * later starts do not wait.
  */
 export class BootstrapBarrier {
   readonly #self: NodeId;

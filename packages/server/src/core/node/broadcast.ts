@@ -6,8 +6,8 @@ import { encodePublished, type Published } from "../replication/messages/index.t
 const MIB = 1024 * 1024;
 
 /**
- * Published messages to a peer are dropped while more than this is queued for it. The limit bounds the delay of Raft
- * messages on the same link, and pub/sub does not guarantee delivery.
+ * Pub/sub messages to a peer are dropped while more than this many bytes are queued for it. The limit bounds the delay
+ * of Raft messages on the same link. Pub/sub does not guarantee delivery.
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
@@ -28,8 +28,8 @@ interface BroadcastDependencies {
 export class Broadcast {
   readonly #deps: BroadcastDependencies;
   readonly #listeners: ((published: Published) => void)[] = [];
-  /** Bytes published since this class last flushed the links. */
-  #unflushedBytes = 0;
+  /** The bytes that were published since this class last wrote the links' queues to the sockets. */
+  #unwrittenBytes = 0;
 
   constructor(deps: BroadcastDependencies) {
     this.#deps = deps;
@@ -48,11 +48,12 @@ export class Broadcast {
       links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX);
     }
     if (message === undefined) return;
-    this.#unflushedBytes += message.length;
-    if (this.#unflushedBytes >= PEER_FRAME_BYTES_TARGET) {
-      // Flush early, so that a link that keeps up does not appear full merely because one iteration publishes a lot.
+    this.#unwrittenBytes += message.length;
+    if (this.#unwrittenBytes >= PEER_FRAME_BYTES_TARGET) {
+      // Write now instead of at the end of the iteration. Otherwise a burst of messages would fill the queue of a link
+      // that could keep up with them.
       links.writeQueued();
-      this.#unflushedBytes = 0;
+      this.#unwrittenBytes = 0;
     }
     env.requestIteration();
   }

@@ -22,9 +22,15 @@ import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
-/** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */
+/**
+ * The interval, in ticks, at which a node sends its leader hints: a message that tells the other nodes which groups
+ * this node leads. Other infrequent work runs at the same interval.
+ */
 const HINT_TICKS = 10;
-/** The maximum number of calls into the Raft core in one iteration. Further work waits, so that sockets are served. */
+/**
+ * The maximum number of calls into the Raft core in one iteration. The remaining work waits for the next iteration, so
+ * that the process can read its sockets in between.
+ */
 const RAFT_CALLS_PER_ITERATION_MAX = 64;
 
 interface EventLoopDependencies {
@@ -56,11 +62,15 @@ interface EventLoopDependencies {
 }
 
 /**
- * Defines the order in which a node's components run. Inputs only append to queues and request an iteration, which
- * then processes everything that has accumulated as one batch. Periodic work runs on ticks, within an iteration.
+ * Runs a node's components in a fixed order. One such run is an iteration.
+ *
+ * Events such as a client's command, a peer's message or a completed WAL write only add to a queue and request an
+ * iteration. The iteration then processes everything that has accumulated, so that many commands share one entry, one
+ * disk write and one network write (group commit). Periodic work runs in the first iteration after each tick of the
+ * timer.
  */
 export class EventLoop {
-  /** The durations of all iterations. */
+  /** A histogram of how long the iterations have taken. */
   readonly iterations: DurationHistogram = new DurationHistogram();
   readonly #deps: EventLoopDependencies;
   readonly #ticks: TickSchedule = new TickSchedule();
@@ -88,47 +98,73 @@ export class EventLoop {
   }
 
   /**
-   * The number of ticks from the last processed tick to the next one that must be processed. A quiescent node skips
-   * ticks.
+   * The number of ticks until the timer must fire again, counted from the last tick. It is 1 unless the node is idle.
    */
   get ticksAhead(): number {
     return this.#ticks.ticksAhead;
   }
 
-  /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
-    if (this.#deps.recovery.isFrozen) return this.#runRecoveryIteration();
-    const { env, raft, raftEvents, log, store, links, admission, scheduler, host, routing, hints } = this.#deps;
+    const { env, recovery, routing, store, busy } = this.#deps;
+    if (recovery.isFrozen) return this.#runRecoveryIteration();
     const startedMs = env.monotonicMs();
     if (this.#ticks.beginIteration()) this.#processTick();
     routing.beginIteration();
-    this.#deps.coordinator.runIteration();
-    scheduler.submitToRaft();
-    let more = true;
-    for (let round = 0; more && round < RAFT_CALLS_PER_ITERATION_MAX; round += 1) more = raft.exec(raftEvents);
-    if (more) env.requestIteration();
-    log.startWrite();
-    links.writeQueued();
-    const executingSinceMs = env.monotonicMs();
-    scheduler.applyAndServe();
-    this.#deps.movedSlots.learnAcquiredSlots();
-    this.#deps.coordinatorSetup.check();
-    this.#deps.reconciler.checkMap();
-    admission.runIteration();
-    hints.load.add(env.monotonicMs() - executingSinceMs);
+    this.#replicate();
+    this.#execute();
     store.runIteration();
-    // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
-    if (host.takeNewMapFlag()) hints.send();
-    this.#deps.keyChanges.endIteration();
-    for (const listener of this.#endListeners) listener();
-    // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
-    links.writeQueued();
+    this.#writeOutput();
     routing.endIteration();
-    this.#deps.busy.endIteration();
+    busy.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 
-  /** A frozen node only completes its writes to the disk and answers its connections. */
+  /** Proposes the queued writes, runs the Raft core, and starts to write its output to the WAL and to the peers. */
+  #replicate(): void {
+    const { env, coordinator, scheduler, raft, raftEvents, log, links } = this.#deps;
+    coordinator.runIteration();
+    scheduler.submitToRaft();
+    let hasMoreWork = true;
+    for (let calls = 0; hasMoreWork && calls < RAFT_CALLS_PER_ITERATION_MAX; calls += 1) {
+      hasMoreWork = raft.exec(raftEvents);
+    }
+    if (hasMoreWork) env.requestIteration();
+    // Both writes start before any command is executed, so that the disk and the followers work in the meantime.
+    log.startWrite();
+    links.writeQueued();
+  }
+
+  /** Applies the committed entries and serves the reads. Their replies are buffered until `#writeOutput`. */
+  #execute(): void {
+    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, admission, hints } = this.#deps;
+    const startedMs = env.monotonicMs();
+    scheduler.applyAndServe();
+    // The applied entries may have moved slots, raised a format level or changed the cluster map.
+    movedSlots.learnAcquiredSlots();
+    coordinatorSetup.check();
+    reconciler.checkMap();
+    // Expensive requests that admission control has queued get their turn after all cheap ones.
+    admission.runIteration();
+    // A node that spends nearly all its time on executing commands counts as overloaded.
+    hints.load.add(env.monotonicMs() - startedMs);
+  }
+
+  /** Writes what the iteration has produced to the clients and to the peers. */
+  #writeOutput(): void {
+    const { host, hints, keyChanges, links } = this.#deps;
+    // Leader hints include the map's version, so sending them now makes the other nodes fetch a new map at once.
+    if (host.takeNewMapFlag()) hints.send();
+    keyChanges.endIteration();
+    // The client connections write their replies here.
+    for (const listener of this.#endListeners) listener();
+    // Replies to forwarded requests must not wait for the next iteration.
+    links.writeQueued();
+  }
+
+  /**
+   * Replaces the normal iteration while `sherd cluster recover` has frozen the node. The node completes its disk writes
+   * and answers its connections, but runs no Raft group.
+   */
   #runRecoveryIteration(): void {
     const { env, log, store, links, admission } = this.#deps;
     if (this.#ticks.beginIteration()) {
@@ -150,7 +186,8 @@ export class EventLoop {
     this.#deps.busy.tick(nowMs);
     hints.tick(nowMs);
     this.#tickReplicas(nowMs);
-    // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
+    // A node whose clock is wrong must not lead, because its timestamps in the log decide when keys expire, and they
+    // cannot be taken back. The clock is therefore checked on every tick.
     if (hints.clock.changed(env)) hints.send();
     if (hints.clock.reportedSkewed) leadership.transferAll();
     leadership.tick(elapsed, nowMs);
@@ -178,14 +215,18 @@ export class EventLoop {
     }
   }
 
-  /** Ticks every Raft group. The node becomes quiescent if all groups are and no request is waiting. */
+  /**
+   * Ticks every Raft group. A group that has been idle for a while is quiescent: it suspends its heartbeats and
+   * election timers. The whole node becomes quiescent if all its groups are, and no request is waiting.
+   */
   #tickReplicas(nowMs: number): void {
     const { raft, replicas, routing, hints } = this.#deps;
     let isQuiescent = routing.waiting === 0;
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, hints.quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // Quiescent replicas are ticked less often, and staggered by group.
+      // A quiescent replica is ticked only once per HINT_TICKS. The group id spreads these calls over the ticks that a
+      // quiescent node still processes.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busy.graceMs);
     }

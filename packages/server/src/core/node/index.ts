@@ -1,19 +1,35 @@
 /**
- * node: Multi-Raft. All replicas of a node share one Raft core, one write-ahead log, one store and one event loop.
+ * node: runs many Raft groups in one process (Multi-Raft). All replicas of a node share one Raft core, one write-ahead
+ * log (WAL), one store and one event loop.
  *
- * Where to start
- * - `api.ts` is the interface that client connections, gRPC and HTTP use, and `node.ts` is the facade behind it.
- * - `open.ts` recovers a node from disk, and `wiring.ts` constructs its components.
- * - `event-loop.ts` defines the order in which they run, and `replica-host.ts` is what a replica sees of its node.
- * - `raft-events.ts`, `log-events.ts` and `peer-events.ts` handle callbacks of the Raft core, the log and the peers.
- * - `status/` has the one model from which INFO, the metrics and `/status` are rendered.
+ * A write, such as SET or HSET, passes through these files:
+ * 1. `write-cost-estimator.ts` tells admission control whether the write is expensive.
+ * 2. `node.ts`, which implements the interface in `api.ts`, finds the write's shard and hands the write to routing.
+ * 3. `event-loop.ts` runs the next iteration. In it, `replica-scheduler.ts` lets the shard's leader propose its queued
+ *    writes as one entry.
+ * 4. `raft-events.ts` sends the Raft core's messages to the followers, and `persist-queue.ts` appends the entry to the
+ *    WAL.
+ * 5. `peer-events.ts` passes the followers' acknowledgements to the Raft core. When the entry is committed, the replica
+ *    applies it and replies.
+ *
+ * The rest of the folder:
+ * - `open.ts` starts a node from its disk, and `wiring.ts` constructs the node's components.
+ * - `replica-host.ts` provides the services that a replica needs from its node. `replica-reconciler.ts` creates and
+ *   deletes replicas.
+ * - `cluster-map/` keeps the node's copy of the cluster map, and proposes changes to the map.
+ * - `key-changes/` carries keyspace notifications and cache invalidations between nodes.
+ * - `lost-quorum/` is the node's part of `sherd cluster recover`.
+ * - `status/` collects the data from which INFO, the metrics and `/status` are rendered.
  *
  * Invariants
- * - The Raft core runs only within an event-loop iteration. Inputs only queue commands for it and request an iteration.
- * - The output of an iteration is batched: one buffer per peer, one write to the log, one write per client connection.
- * - Messages that depend on a Ready are sent only after it is durable, in the order of the Readys (`persist-queue.ts`).
+ * - The Raft core runs only within an event-loop iteration. Other events only queue input for it and request an
+ *   iteration.
+ * - An iteration combines its output: one buffer per peer, one write to the WAL, and one write per client connection.
+ * - A Raft message that reports stored state, such as a vote, is sent only after that state is durable
+ *   (`persist-queue.ts`).
  *
- * It does not: choose leaders (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
+ * This folder does not choose leaders (`leadership/`), route requests (`routing/`), open files or sockets, or parse
+ * RESP.
  */
 
 export type { LeaderHint } from "../replication/leadership/index.ts";

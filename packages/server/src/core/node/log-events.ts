@@ -15,7 +15,7 @@ interface LogEventsDependencies {
   readonly leadership: Leadership;
 }
 
-/** Handles the events of the write-ahead log. */
+/** Handles the events of the write-ahead log (WAL). `LogHandler` describes them. */
 export class LogEvents implements LogHandler {
   readonly #deps: LogEventsDependencies;
 
@@ -36,7 +36,9 @@ export class LogEvents implements LogHandler {
     env.requestIteration();
   }
 
-  /** Flushes the store to SSTables, after which the replicas can release the entries that they have applied. */
+  /**
+   * Makes the applied rows durable in SSTables. The replicas then tell the WAL that it may drop the applied entries.
+   */
   onFlushNeeded(groups: readonly GroupId[]): void {
     const { store, replicas } = this.#deps;
     if (!groups.some((group) => replicas.get(group)?.serves)) return;

@@ -18,18 +18,24 @@ interface MovedSlotRouterDependencies {
   readonly routing: Pick<Routing, "route">;
 }
 
-/** Keeps a node's routing right between a handover of slots and the arrival of the map that records it. */
+/**
+ * Routes requests correctly while slots move between shards. A shard hands slots over in its own log, and the cluster
+ * map records the new owner only afterwards. This class covers the time in between.
+ */
 export class MovedSlotRouter {
   readonly #deps: MovedSlotRouterDependencies;
+  /** The ownership reports that have been passed to the map. A replica creates a new report when its slots change. */
   readonly #seen: WeakSet<SlotReport> = new WeakSet();
-  /** Each of these reads belongs to a command that waits for it, so their number is limited by that of the clients. */
-  #escalated: { readonly request: Request; readonly untilMs: number }[] = [];
+  /** The reads that wait for the next tick. Each belongs to a command of a client, which limits their number. */
+  #waitingReads: { readonly request: Request; readonly untilMs: number }[] = [];
 
   constructor(deps: MovedSlotRouterDependencies) {
     this.#deps = deps;
   }
 
-  /** Learns of the slots that this node's replicas have acquired. Call this after entries have been applied. */
+  /**
+   * Updates the routing with the slots that local replicas have acquired. Call this after entries have been applied.
+   */
   learnAcquiredSlots(): void {
     const { map, replicas } = this.#deps;
     if (map.current.reshard === undefined) return;
@@ -41,13 +47,17 @@ export class MovedSlotRouter {
     }
   }
 
-  /** Sends a read that lists or counts the keys of slots. The coordinator cannot run it, so after an escalation it waits for a tick. */
+  /**
+   * Routes a read that lists or counts the keys of slots. If the slots have moved, their old shard replies with
+   * NEEDS_COORDINATOR. The coordinator cannot run these reads, so the read is routed again on every tick until
+   * `untilMs`.
+   */
   readKeys(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
     const { env, map, routing } = this.#deps;
     const complete = (reply: Reply): void => {
       if (!needsCoordinator(reply)) return request.complete(reply);
       coverageProbe("move: read of keys waits for the map");
-      if (env.monotonicMs() < untilMs) this.#escalated.push({ request, untilMs });
+      if (env.monotonicMs() < untilMs) this.#waitingReads.push({ request, untilMs });
       else request.complete(OWNER_UNKNOWN);
     };
     const group = map.shardOf(request.slot);
@@ -56,7 +66,7 @@ export class MovedSlotRouter {
   }
 
   tick(): void {
-    if (this.#escalated.length === 0) return;
-    for (const { request, untilMs } of this.#escalated.splice(0)) this.readKeys(request, untilMs);
+    if (this.#waitingReads.length === 0) return;
+    for (const { request, untilMs } of this.#waitingReads.splice(0)) this.readKeys(request, untilMs);
   }
 }

@@ -33,13 +33,14 @@ import type { TickListener } from "./tick-schedule.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
 /**
- * The shards of an upgraded cluster reach level 3, and start to refuse requests, shortly before it has a coordinator.
+ * The reply to a cross-shard request near the end of an upgrade. The shards reach format level 3, and begin to ask for
+ * the coordinator, shortly before the coordinator has been created.
  */
 const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
 
 /**
- * The facade of a node. It has no state of its own: it implements `NodeApi` for clients by delegating to the node's
- * components, and gives the daemon and the simulator the components that they drive.
+ * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's
+ * components. The daemon and the simulator drive the node through `components`.
  */
 export class Node implements NodeApi {
   readonly id: NodeId;
@@ -63,17 +64,20 @@ export class Node implements NodeApi {
     this.recovery = this.components.recovery;
     this.meter = this.components.busy.meter;
     this.largeRequests = this.components.largeRequests;
-    // The limits of a new cluster apply before its groups have raised their level. Its first writes wait for that.
-    const currentLimits = (): RequestLimits => {
-      const isAtLevel3 =
-        options.levels.marks.least >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
-      return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
-    };
-    this.requestLimits = currentLimits();
+    this.requestLimits = this.#currentRequestLimits(options);
     this.onTick(() => {
-      this.requestLimits = currentLimits();
+      this.requestLimits = this.#currentRequestLimits(options);
       return undefined;
     });
+  }
+
+  /**
+   * Returns the limits of format level 3 if the cluster has that level or is about to reach it. A new cluster raises
+   * its level just after it has started, and a write that needs the higher limits waits for that.
+   */
+  #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
+    const isAtLevel3 = levels.marks.least >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
+    return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }
 
   // --- Topology
@@ -114,8 +118,10 @@ export class Node implements NodeApi {
   // --- Requests
 
   execute(request: Request): void {
+    // A node refuses all requests while the cluster recovers from a lost quorum.
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const { map, routing, movedSlots } = this.components;
+    // Reads that list or count the keys of slots, such as the steps of SCAN, need their own retries while slots move.
     if (isSlotRead(request.spec.opcode)) return movedSlots.readKeys(request);
     const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
@@ -173,7 +179,8 @@ export class Node implements NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     const { map, mapChanges } = this.components;
     mapChanges.changeSettings(settings, (reply) => {
-      // The new map travels ahead of the client's next commands, so that their leaders send its notifications.
+      // Send the new map to all nodes before the client gets its reply. The map then arrives before the client's next
+      // forwarded command, so the shard's leader already uses the new settings, for example `notify-keyspace-events`.
       if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
       complete(reply);
     });
@@ -264,7 +271,8 @@ export class Node implements NodeApi {
 
   /**
    * Marks the node as shutting down, and starts leadership transfers. Returns the number of groups that this node still
-   * leads and another replica could take over. The caller repeats the call until that is 0, or until it times out.
+   * leads although another replica could take over. The caller calls this repeatedly, until the result is 0 or its own
+   * timeout expires.
    */
   beginShutdown(): number {
     if (this.recovery.isFrozen) return 0;

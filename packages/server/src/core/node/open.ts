@@ -11,12 +11,13 @@ import type { NodeOptions } from "./options.ts";
 
 export interface OpenNodeOptions extends NodeOptions {
   /**
-   * True if the directory has been bootstrapped. An initial replica that is missing has then been lost, and must not be
-   * created again.
+   * True if the data directory has passed the `BootstrapBarrier` at an earlier start. If one of its initial replicas is
+   * missing, that replica has been lost and must not be created again.
    */
   readonly bootstrapped: boolean;
 }
 
+/** What the WAL has found on disk for each group. */
 type Logs = ReadonlyMap<GroupId, RecoveredGroup>;
 
 interface PlannedReplica {
@@ -26,16 +27,18 @@ interface PlannedReplica {
 }
 
 /**
- * Recovers a node from its write-ahead log and its store.
+ * Starts a node from its write-ahead log (WAL) and its store, in these steps:
  *
- * On the first start this creates the replicas that the initial map assigns to the node, each durably before the next.
- * After an interruption it creates those that are still missing. `ReplicaReconciler` creates the replicas
- * that are added later. Replicas that the map lists as removed are deleted here, because their logs may already
- * be gone.
+ * 1. Delete the replicas that the map lists as removed. They could not be started, because their logs may be gone.
+ * 2. Carry out this node's part of a recovery from a lost quorum, if one is running.
+ * 3. Create the initial replicas that do not exist yet, each durably before the next. This happens on the first start,
+ *    and again if that start was interrupted. `ReplicaReconciler` creates the replicas that are added later.
+ * 4. Start every replica, and call `ready`.
  *
- * `ready` is called when all replicas exist. New replicas still wait at the `BootstrapBarrier`, and the caller must
- * record when it opens (`BootstrapBarrier.whenOpen`). An error is thrown if it is found before the first asynchronous
- * step, and is otherwise passed to `failed`.
+ * The replicas of a new data directory still wait at the `BootstrapBarrier` then. The caller must record durably when
+ * the barrier opens (`BootstrapBarrier.whenOpen`).
+ *
+ * An error before the first asynchronous step is thrown. A later one is passed to `failed`.
  */
 export function openNode(
   options: OpenNodeOptions,
@@ -84,19 +87,19 @@ function replicasToCreate(options: OpenNodeOptions, removedGroups: ReadonlySet<G
   const present = new Set(store.keyspaces.map(({ group }) => group));
   const missing = initialReplicasOfNode(options).filter(({ group }) => !present.has(group));
   // After a membership change, `ReplicaReconciler` creates the replicas. They are not initial members of their groups.
-  const changed = map.membership !== undefined;
+  const hasMembershipChanged = map.membership !== undefined;
   const hadLog = (group: GroupId): boolean => log.recovered.has(group) && !removedGroups.has(group);
   const added = allShardsOf(map).filter(
     ({ group, creation, replicas }) =>
       creation !== undefined && !present.has(group) && replicas.some(({ node }) => node === self.id),
   );
   const lost =
-    missing.find(({ group }) => bootstrapped && (!changed || hadLog(group))) ??
+    missing.find(({ group }) => bootstrapped && (!hasMembershipChanged || hadLog(group))) ??
     added.find(({ group }) => hadLog(group));
   if (lost !== undefined) {
     throw new SherdError("SHERD_STORE_DAMAGED", `Group ${lost.group} is missing from the store of node ${self.name}.`);
   }
-  return changed ? [] : missing;
+  return hasMembershipChanged ? [] : missing;
 }
 
 function initialReplicasOfNode(options: OpenNodeOptions): PlannedReplica[] {
@@ -127,25 +130,26 @@ function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplic
 function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node: Node) => void): void {
   const { log, store } = options;
   const { bootstrapBarrier, host } = node.components;
-  let resets = 0;
+  let resetsInFlight = 0;
   let started = false;
   const finish = (): void => {
-    if (started && resets === 0) ready(node);
+    if (started && resetsInFlight === 0) ready(node);
   };
   for (const keyspace of store.keyspaces) {
     const recovered = logs.get(keyspace.group);
     const applied = openApplied(keyspace, recovered, options.map);
     const plan = recoverGroup(keyspace.group, recovered, applied);
     if (plan.reset) {
-      resets += 1;
+      resetsInFlight += 1;
       log.reset(keyspace.group, plan.truncated.index, plan.truncated.term, plan.hardState, () => {
-        resets -= 1;
+        resetsInFlight -= 1;
         finish();
       });
     }
     const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan, options));
     if (!options.bootstrapped && hasInitialRaftState(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
     else host.open(keyspace, start);
+    // A vote-only replica must keep its log after this index. If the WAL has dropped those entries, it cannot vote.
     const kept = walKeptAfter(keyspace);
     if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(keyspace.group)?.stopVoting();
   }
@@ -156,23 +160,26 @@ function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: 
   }
   log.startWrite();
   started = true;
-  if (resets === 0) ready(node);
+  if (resetsInFlight === 0) ready(node);
 }
 
 /**
- * Returns the replica's applied state. If the rows do not record it, or are older than the first entry of the log, the
- * entries in between are lost. The rows are then discarded as corrupt, and the replica continues as a voter from the
- * position in its log. The rows of a group's only replica are never discarded: the error is thrown instead.
+ * Returns the replica's applied state, which is stored in its rows.
+ *
+ * The rows are unusable if they are corrupt, or if the log has dropped entries that they do not include yet. The rows
+ * are then discarded, and the replica continues as a vote-only replica from the position in its log. If the replica is
+ * the only voter of its group, the error is thrown instead.
  */
 function openApplied(keyspace: Keyspace, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
   const read = (): AppliedState => AppliedState.read((name) => keyspace.system(name));
-  const lost = keyspace.corruption !== undefined && walKeptAfter(keyspace) === undefined;
+  // A replica that became vote-only at an earlier start is corrupt too, but has stored its applied state again.
+  const isStateLost = keyspace.corruption !== undefined && walKeptAfter(keyspace) === undefined;
   if (log === undefined) {
     // Without a log, there is no record of how the replica voted.
-    if (lost) throw keyspace.corruption;
+    if (isStateLost) throw keyspace.corruption;
     return read();
   }
-  const known = lost ? undefined : read();
+  const known = isStateLost ? undefined : read();
   if (known !== undefined && log.truncated.index <= known.index) return known;
   const voters = membersOf(map, keyspace.group).map(({ replica }) => replica);
   const error = known === undefined ? keyspace.corruption : logGapError(keyspace, known, log);

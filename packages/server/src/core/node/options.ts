@@ -11,7 +11,7 @@ import type { MoveLimits } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
-/** What the daemon or the simulator opens before the node, and passes to it. */
+/** The resources and settings that the daemon or the simulator passes to a new node. */
 export interface NodeOptions {
   readonly self: NodeInfo;
   readonly env: Env;
@@ -19,6 +19,7 @@ export interface NodeOptions {
   readonly log: Log;
   readonly store: Store;
   readonly links: PeerLinks;
+  /** The format levels that are recorded in the data directory. */
   readonly levels: DirectoryLevels;
   readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile">;
   /** Closes the node in a later event, and opens a new one on the same data directory. */
@@ -26,7 +27,7 @@ export interface NodeOptions {
   /** The map that the node uses until its meta replica or a peer provides a newer one. */
   readonly map: ClusterMap;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
-  /** The Lua engine, which all shards on this node share. */
+  /** The Lua interpreters, which all shards on this node share. */
   readonly scripts: LuaRuntimes;
   /** Called with each newer cluster map, before any other listener. Nodes may have joined, left or moved. */
   readonly onMap?: (map: ClusterMap) => void;

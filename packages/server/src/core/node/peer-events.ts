@@ -38,8 +38,8 @@ export interface PeerEventsDependencies {
 }
 
 /**
- * Handles the events of the links to other nodes, and dispatches their messages. A malformed message is dropped and
- * logged.
+ * Handles the events of the transport. Each message from another node is decoded and passed to the component that it is
+ * for. A malformed message is dropped and logged.
  */
 export class PeerEvents implements PeerLinksHandler {
   readonly #deps: PeerEventsDependencies;
@@ -53,7 +53,8 @@ export class PeerEvents implements PeerLinksHandler {
     // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.
     if (message !== undefined && !this.#deps.recovery.intercepts(from, message)) this.#dispatch(from, message);
     const { routing, links, env } = this.#deps;
-    // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
+    // Leader hints arrive twice a second from every peer, and an iteration for each would keep an idle node awake.
+    // Unless requests are pending, any response to hints is therefore written without an iteration.
     if (message?.tag === MessageTag.hints && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
@@ -147,6 +148,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.members:
         return deps.membership.receive(message.members);
       case MessageTag.part: {
+        // A large message arrives in parts. `receive` returns the whole message when it gets the last part.
         const whole = deps.routing.largeMessages.receive(from, message.part);
         return whole && this.onMessage(from, whole);
       }

@@ -27,8 +27,8 @@ export interface PeerQueriesDependencies {
 }
 
 /**
- * Asks other nodes for monitoring data over the links between nodes, which need neither a quorum nor a further open
- * port. Queries and replies are JSON values that this class does not interpret. Either may be lost.
+ * Asks other nodes for monitoring data. The queries use the existing links between nodes, so they need neither a quorum
+ * nor another open port. Queries and replies are JSON values that this class does not interpret. Either may be lost.
  */
 export class PeerQueries {
   readonly #deps: PeerQueriesDependencies;
@@ -45,8 +45,8 @@ export class PeerQueries {
   }
 
   /**
-   * Sends a query, or returns the reason why that is not possible. Otherwise it returns a function that withdraws the
-   * query, which the caller must call if `done` has not been called in time.
+   * Sends a query, and returns a function that cancels it. The caller must cancel the query if `done` has not been
+   * called in time. If the query cannot be sent, the reason is returned instead.
    */
   ask(node: NodeId, query: unknown, done: (result: QueryResult) => void): QueryFailure | (() => void) {
     const { env, links, upgrade, numbers } = this.#deps;

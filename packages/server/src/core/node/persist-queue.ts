@@ -10,9 +10,14 @@ interface PendingReady {
 }
 
 /**
- * Writes the Readys of one Raft group to the write-ahead log. A `Ready` is raft-rs' batch of state to persist and
- * messages to send afterwards. The Raft core is notified, and those messages are sent, strictly in order.
- * `persisted(n)` confirms every Ready up to n, so a Ready that needs no write still waits for the earlier ones.
+ * Persists the Raft state of one replica in the WAL.
+ *
+ * The Raft core (raft-rs) returns its output as a numbered `Ready`. A Ready contains new entries, a new hard state
+ * (term, vote and commit index) or a snapshot, and the messages that may be sent only when those are durable, such as a
+ * follower's acknowledgement. When a Ready is durable, this class tells the Raft core and sends those messages.
+ *
+ * Readys complete strictly in order, because `RaftCore.persisted(n)` confirms every Ready up to number n. A Ready that
+ * needs no write therefore still waits for the earlier ones.
  */
 export class PersistQueue {
   readonly #group: GroupId;
@@ -20,8 +25,12 @@ export class PersistQueue {
   readonly #log: Log;
   readonly #replica: Replica;
   readonly #sendMessages: (group: GroupId, messages: readonly OutMessage[]) => void;
+  /** The Readys that have not been confirmed to the Raft core, oldest first. */
   readonly #pending: PendingReady[] = [];
-  /** Readys that arrived while a snapshot is being installed. The log must be reset before they are written. */
+  /**
+   * The Readys that arrive while a snapshot is being installed. They follow the snapshot, so they are written only
+   * after the group's log has been reset to the snapshot's index.
+   */
   #deferredBySnapshot: Ready[] = [];
   #hardState: HardState;
 
@@ -40,6 +49,7 @@ export class PersistQueue {
     this.#sendMessages = sendMessages;
   }
 
+  /** The newest hard state. It may not be durable yet. */
   get hardState(): HardState {
     return this.#hardState;
   }
@@ -54,25 +64,26 @@ export class PersistQueue {
 
   #write(ready: Ready): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
-    const item: PendingReady = { ready, durable: false };
-    this.#pending.push(item);
-    if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(item);
-    // Always write the newest hard state, which includes commit indexes that did not need a write of their own.
-    this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#onDurable(item));
+    const pending: PendingReady = { ready, durable: false };
+    this.#pending.push(pending);
+    if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(pending);
+    // A change of the commit index alone needs no write (`mustSync` is false), so it is saved with the next write.
+    this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#onDurable(pending));
   }
 
+  /** Replaces the replica's rows with those of the snapshot, and then restarts its log at the snapshot's index. */
   #installSnapshot(ready: Ready, snapshot: NonNullable<Ready["snapshot"]>): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     this.#replica.transfers.install(snapshot.index, () => {
       this.#log.reset(this.#group, snapshot.index, snapshot.term, this.#hardState, () => {});
       this.#write(ready);
-      for (const held of this.#deferredBySnapshot.splice(0)) this.push(held);
+      for (const deferred of this.#deferredBySnapshot.splice(0)) this.push(deferred);
       this.#log.startWrite();
     });
   }
 
-  #onDurable(done: PendingReady): void {
-    done.durable = true;
+  #onDurable(pending: PendingReady): void {
+    pending.durable = true;
     while (this.#pending[0]?.durable === true) {
       const { ready } = this.#pending.shift() as PendingReady;
       if (this.#replica.stopped !== undefined) continue;

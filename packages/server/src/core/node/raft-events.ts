@@ -7,7 +7,10 @@ import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { PersistQueue } from "./persist-queue.ts";
 
-/** `MessageType::MsgSnapshot` in raft-rs. This message is sent within the snapshot transfer, after the rows. */
+/**
+ * `MessageType::MsgSnapshot` in raft-rs. This message is not sent on its own. The snapshot transfer sends it as its
+ * last part, after the snapshot's rows.
+ */
 const MSG_SNAPSHOT = 7;
 
 export interface RaftEventsDependencies {
@@ -21,7 +24,10 @@ export interface RaftEventsDependencies {
   readonly persistQueues: ReadonlyMap<GroupId, PersistQueue>;
 }
 
-/** Routes each event of the Raft core to the replica, the log or the peer that it concerns. */
+/**
+ * Passes each event of the Raft core to the replica, the WAL or the peer that it concerns. `RaftEvents` describes the
+ * events.
+ */
 export class RaftEventRouter implements RaftEvents {
   readonly #deps: RaftEventsDependencies;
 
@@ -48,7 +54,9 @@ export class RaftEventRouter implements RaftEvents {
     const node = nodeOf(map.current, group, message.to);
     if (node === undefined) return;
     const { parts } = message;
-    if (parts === undefined) links.send(node, encodeRaft(group, message.bytes), undefined, true);
+    const isImmutable = true;
+    // A message with large entries comes in parts, so that the entries need not be copied into one buffer first.
+    if (parts === undefined) links.send(node, encodeRaft(group, message.bytes), undefined, isImmutable);
     else links.sendParts(node, [encodeRaft(group, EMPTY_BYTES), ...parts]);
   }
 

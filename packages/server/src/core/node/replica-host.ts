@@ -36,7 +36,7 @@ import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
-import { PersistQueue } from "./persist-queue.ts";
+import { PersistQueue } from "./persistQueue-queue.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { TransferLocks } from "./transfer-locks.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";
@@ -66,7 +66,7 @@ interface HostDependencies {
   readonly onLeaderChange: (group: GroupId) => void;
 }
 
-/** Opens and closes the replicas of a node, and provides the services that they need from it. */
+/** Opens and closes the replicas of a node, and provides the services that they need from it (see `HostingNode`). */
 export class ReplicaHost implements HostingNode {
   readonly env: Env;
   readonly raft: RaftCore;
@@ -76,7 +76,7 @@ export class ReplicaHost implements HostingNode {
   readonly largeRequests: LargeRequestLimits;
   readonly moveLimits: NodeOptions["moveLimits"];
   readonly transferLocks: TransferLocks = new TransferLocks();
-  /** All shards on this node count into these two. */
+  /** Statistics that all shards on this node share: the commands per slot, and the keyspace hits and misses. */
   readonly slotLoad: SlotLoad = new SlotLoad();
   readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
   activeExpiry = true;
@@ -101,14 +101,14 @@ export class ReplicaHost implements HostingNode {
   open(keyspace: Keyspace, start: GroupStart): void {
     const { replicas, persistQueues, raftEvents } = this.#deps;
     const replica = new Replica(this, keyspace);
-    // The Raft core reports only changes of the term.
+    // The Raft core reports the term only when it changes, so the initial term is set here.
     replica.term = start.hardState.term;
-    const persist = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
+    const persistQueue = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
       for (const message of messages) raftEvents.onMessage(group, message);
       this.env.requestIteration();
     });
     replicas.set(keyspace.group, replica);
-    persistQueues.set(keyspace.group, persist);
+    persistQueues.set(keyspace.group, persistQueue);
     this.raft.open(start);
     replica.opened();
     this.env.requestIteration();
@@ -123,7 +123,7 @@ export class ReplicaHost implements HostingNode {
     routing.retry(replica.group);
   }
 
-  /** The group must have a replica on this node. */
+  /** Returns the commit index of the local replica, which must exist. */
   commitIndexOf(group: GroupId): Index {
     return (this.#deps.persistQueues.get(group) as PersistQueue).hardState.commit;
   }
@@ -145,7 +145,10 @@ export class ReplicaHost implements HostingNode {
     return this.#deps.hints.eligibility.diskFull;
   }
 
-  /** The coordinator's group serves no reads, so leases would only delay its failovers. */
+  /**
+   * Whether the group's leader should use read leases. The coordinator's group serves no reads, so leases would only
+   * delay its failovers.
+   */
   wantsLeases(group: GroupId): boolean {
     const map = this.#deps.map.current;
     return clusterSettingsOf(map).readLeases && group !== coordinatorOf(map);

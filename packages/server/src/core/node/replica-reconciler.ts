@@ -20,7 +20,7 @@ import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** After this many ticks, the election of a new shard's first leader is left to Raft's timeout. */
+/** A new shard's preferred leader campaigns for at most this many ticks. Then Raft's election timeout takes over. */
 const CAMPAIGN_TICKS = 40;
 
 interface ReconcilerDependencies {
@@ -43,7 +43,7 @@ export class ReplicaReconciler {
   readonly #deps: ReconcilerDependencies;
   /** Groups whose replica is being created or deleted. */
   readonly #inProgress: Set<GroupId> = new Set();
-  /** The new shards in which this node campaigns, with the number of ticks for which it goes on. */
+  /** The new shards in which this node campaigns, each with the number of ticks that are left. */
   readonly #campaigns: Map<GroupId, number> = new Map();
   #reconciled: ClusterMap | undefined;
   /** The number of corrupt replicas deleted since the process started. */
@@ -67,8 +67,8 @@ export class ReplicaReconciler {
   #reconcile(): void {
     const { self, map, replicas, store } = this.#deps;
     this.#reconciled = map.current;
-    for (const here of replicas.values()) {
-      if (isShardRemoved(map.current, here.group) && !here.transfers.installing) this.#remove(here);
+    for (const local of replicas.values()) {
+      if (isShardRemoved(map.current, local.group) && !local.transfers.installing) this.#remove(local);
     }
     // Until the membership changes, the replicas of the bootstrap plan are created by `openNode`.
     const placements =
@@ -77,9 +77,9 @@ export class ReplicaReconciler {
         : placementsOf(map.current);
     for (const { group, replicas: members } of placements) {
       if (this.#inProgress.has(group)) continue;
-      const here = replicas.get(group);
-      if (here !== undefined) {
-        if (isRemoved(map.current, self, group, here.id) && !here.transfers.installing) this.#remove(here);
+      const local = replicas.get(group);
+      if (local !== undefined) {
+        if (isRemoved(map.current, self, group, local.id) && !local.transfers.installing) this.#remove(local);
         continue;
       }
       const planned = members.find(({ node }) => node === self);
@@ -89,12 +89,12 @@ export class ReplicaReconciler {
       if (isAtBarrier) continue;
       const creation = shardInfoOf(map.current, group)?.creation;
       if (creation?.voters.includes(planned.replica) !== true) this.#createJoiningReplica(group, planned.replica);
-      // A directory that waits at the barrier may be a wiped one, whose replica has voted before.
+      // While the barrier is closed, this may be a wiped directory whose replica has voted before.
       else if (this.#deps.bootstrapBarrier.isOpen) this.#createInitialVoter(group, planned.replica, creation);
     }
   }
 
-  /** Creates a replica that joins an existing group. */
+  /** Creates a replica that joins an existing group. It starts empty, and gets a snapshot from the leader. */
   #createJoiningReplica(group: GroupId, replica: ReplicaId): void {
     const rows = group === META_GROUP ? waitingMetaRows(this.#deps.map.current) : joiningSystemRows();
     this.#create(group, replica, rows, (keyspace) => this.#deps.host.open(keyspace, emptyGroupStart(group, replica)));
@@ -112,8 +112,8 @@ export class ReplicaReconciler {
   }
 
   /**
-   * Spares a new shard its first election timeout. The other nodes drop the pre-vote until they have created their
-   * replicas, so it is repeated on every tick until an election has begun.
+   * Starts an election, so that a new shard need not wait for its first election timeout. The other nodes drop the
+   * pre-vote request until they have created their replicas, so this is repeated on every tick until the term rises.
    */
   #campaign(group: GroupId, ticksLeft: number): void {
     const replica = this.#deps.replicas.get(group);
@@ -129,8 +129,8 @@ export class ReplicaReconciler {
     const { store, env } = this.#deps;
     this.#inProgress.add(group);
     store.createKeyspace(group, replica, rows, (keyspace) =>
-      // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
-      // So the store must be flushed to SSTables before the replica starts.
+      // The WAL records the replica's votes and entries, but not its creation. The new rows must therefore be durable
+      // in SSTables before the replica starts.
       store.flushToTables(() => {
         this.#inProgress.delete(group);
         env.log("info", "replica created", { group, replica });

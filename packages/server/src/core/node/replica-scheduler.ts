@@ -1,7 +1,7 @@
 import type { Env } from "../env/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 
-/** The maximum time for which followers defer applying in favour of new leaders. */
+/** The maximum time for which this node's followers postpone applying, so that its new leaders catch up sooner. */
 export const LEADERS_FIRST_MS_MAX = 5_000;
 
 type Schedulable = Pick<
@@ -9,23 +9,23 @@ type Schedulable = Pick<
   "submitToRaft" | "applyAndServe" | "wantsToSubmit" | "isLeaderCatchingUp" | "mayDeferApplying"
 >;
 
-/** Tracks the replicas that have work to do, and runs them in an event-loop iteration. */
+/**
+ * Tracks which replicas have work to do, so that an iteration visits only those. A replica calls `wake` when it gets
+ * work. The event loop then calls `submitToRaft` before it runs the Raft core, and `applyAndServe` afterwards.
+ */
 export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestIteration" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
-  /**
-   * True between `submitToRaft` and `applyAndServe`. A replica that is woken in this phase runs in the current
-   * iteration.
-   */
+  /** True between `submitToRaft` and `applyAndServe`. A replica that is woken then needs no further iteration. */
   #willApplyInThisIteration = false;
   /**
-   * New leaders that are still applying their backlog. They have priority over followers for reads from the storage
-   * engine, because a shard serves requests as soon as its leader has caught up.
+   * Newly elected leaders that are still applying the entries of earlier terms. Their shards serve no requests until
+   * then, so followers that would compete with them for disk reads must wait.
    */
   readonly #newLeaders: Set<Schedulable> = new Set();
   /**
-   * When the priority of new leaders ends. It must end, because the entries that followers have not applied stay in
-   * memory, and a leader may be waiting for memory that followers have pinned.
+   * When the priority of new leaders ends. Without this limit there could be a deadlock, because a leader may be
+   * waiting for memory that the followers release only by applying their entries. Those entries would also accumulate.
    */
   #priorityUntilMs = 0;
 
@@ -45,8 +45,8 @@ export class ReplicaScheduler {
   }
 
   /**
-   * Lets the replicas apply committed entries and reply. Once a replica has used up the iteration's time slice, the
-   * remaining replicas are deferred, and run first in the next iteration.
+   * Lets the replicas apply committed entries, serve reads and reply. If a replica runs out of time, the remaining
+   * replicas are skipped, and run first in the next iteration.
    */
   applyAndServe(): void {
     const runnable = this.#runnable;

@@ -36,8 +36,8 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     arity: -1,
     flags: ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
-    run(_context, slot, [named]) {
-      const group = named === undefined ? deps.shardOf(slot) : groupId(u32At(named, 0));
+    run(_context, slot, [groupArgument]) {
+      const group = groupArgument === undefined ? deps.shardOf(slot) : groupId(u32At(groupArgument, 0));
       const replica = group === undefined ? undefined : deps.replicaOf(group);
       if (group === undefined || replica === undefined) return ABORTED;
       const all = deps.raft.progress(group);
@@ -52,7 +52,8 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
 }
 
 /**
- * A query names its shard by a slot, as older releases expect. For a shard without slots, its argument is the group.
+ * Returns the slot and the arguments of the query for a shard. Older releases identify the shard by one of its slots. A
+ * shard without slots is identified by its group id, in an argument.
  */
 export function progressQueryOf({ group, slots: [range] }: ShardInfo): Pick<Request, "slot" | "args"> {
   if (range !== undefined) return { slot: range.from as Slot, args: [] };

@@ -7,12 +7,15 @@ interface Tickable {
 }
 
 /**
- * Drives a node's ticks with a single timer, which is set to the next tick that the node has to process. A quiescent
- * node sleeps through most ticks, and the timer is reset when the node becomes active again.
+ * Delivers ticks to the node and its transport with a single timer, which is set to the next tick that the node has to
+ * process. An idle node sleeps through most ticks (see `TickSchedule`). If it gets work meanwhile, the timer is set to
+ * an earlier tick.
  *
- * The owner of the timer must call `onTimer` when it fires, and `afterIteration` after every event-loop iteration.
- * After a stall of any length, only the ticks that the timer was set for are counted, so that the messages that arrived
- * during the stall are read before timeouts expire.
+ * The owner of the timer must call `onTimer` when the timer fires, and `afterIteration` after every event-loop
+ * iteration.
+ *
+ * If the timer fires late because the process has stalled, the lost time is not counted as ticks. The node thus reads
+ * the messages that arrived during the stall before any of its timeouts expire.
  */
 export class TickClock {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -47,7 +50,7 @@ export class TickClock {
     this.#node.tick(elapsedTicks);
   }
 
-  /** Sets the timer if it has fired, or moves it forward if the node needs an earlier tick. */
+  /** Sets the timer if it has fired, or sets it to an earlier tick if the node is no longer idle. */
   afterIteration(): void {
     if (this.#timerTicks === 1) return;
     const ahead = this.#node.ticksAhead;

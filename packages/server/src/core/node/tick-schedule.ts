@@ -10,9 +10,10 @@ export type TickListener = (nowMs: number) => number | undefined;
 export const QUIESCENT_TICK_INTERVAL = 5;
 
 /**
- * Decides which ticks a node processes. The node is quiescent if no group was active in the last tick and no iteration
- * has run since. It then skips the ticks whose number is not a multiple of QUIESCENT_TICK_INTERVAL: they are counted,
- * but the process is not woken for them.
+ * Decides which ticks a node processes, so that an idle node uses almost no CPU. A node is quiescent if none of its
+ * Raft groups was active in the last tick, and no iteration has run since. It then processes only the ticks whose
+ * number is a multiple of QUIESCENT_TICK_INTERVAL, or that a listener has asked for. The other ticks are counted, but
+ * the process sleeps through them.
  */
 export class TickSchedule {
   /** The number of elapsed ticks, including skipped ones. */
@@ -36,7 +37,7 @@ export class TickSchedule {
     this.#listenersDueIn = Math.max(1, Math.ceil((againMs - nowMs) / TICK_MS));
   }
 
-  /** Records that `passed` ticks have elapsed since the last processed one. */
+  /** Records that the timer has fired, `elapsedTicks` after the last processed tick. */
   advance(elapsedTicks: number): void {
     this.elapsed += elapsedTicks;
     this.due = true;

@@ -17,8 +17,8 @@ export class TransferLocks {
   }
 
   /**
-   * Notes that a replica keeps its engine snapshot open in order to resume an interrupted transfer. Only one replica
-   * may do so, because an open snapshot keeps overwritten rows on disk.
+   * Records that a replica keeps its engine snapshot open in order to resume an interrupted transfer, and closes the
+   * one that another replica has kept. An open engine snapshot keeps overwritten rows on disk, so one is the limit.
    */
   holdsSnapshot(replica: TransferHolder): void {
     if (this.#interrupted !== replica) this.#interrupted?.closeKeptSnapshot();

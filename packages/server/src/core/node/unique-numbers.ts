@@ -6,7 +6,7 @@
 const NUMBERS_PER_BOOT = 2 ** 36;
 const BOOTS = 2 ** 17;
 
-/** Generates ids for proposals, read rounds and forwarded requests that are unique across restarts of the node. */
+/** Generates ids for proposals, ReadIndex rounds and forwarded requests that are unique across restarts of the node. */
 export class UniqueNumbers {
   readonly #boot: number;
   #number = 0;

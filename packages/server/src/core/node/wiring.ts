@@ -40,7 +40,7 @@ import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCostEstimator } from "./write-cost-estimator.ts";
 
-/** See `NodeOptions.batchBytesMax`. */
+/** The default of `NodeOptions.batchBytesMax`. */
 const BATCH_BYTES_DEFAULT: number = 256 * 1024 * 1024;
 
 /** The components of a node that `Node` delegates to. */
@@ -108,8 +108,9 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
 }
 
 /**
- * Constructs the components of a node, from the bottom up. Each component declares what it needs in an interface of its
- * own, and is given everything that has been constructed before it. Calls in the other direction are callbacks.
+ * Constructs the components of a node (dependency injection by hand). Each component declares the fields that it needs
+ * in an interface of its own, and receives an object with everything that has been constructed before it. A component
+ * that needs a later one gets a callback.
  */
 export function wireNode(options: NodeOptions): NodeComponents {
   const { self, levels } = options;
@@ -123,12 +124,14 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const onLeaderChange = (group: GroupId): void => {
     coordinator.checkLeadership();
     routing.retry(group);
-    // Clients are not admitted until the map records this start of the node, so do not wait for the periodic retry.
+    // Clients cannot authenticate until the map records this start of the node. Announce the start as soon as the meta
+    // group has a leader, instead of waiting for the periodic retry.
     if (group === META_GROUP && !map.isCurrent) mapChanges.retry();
   };
 
-  // Nodes that miss the bootstrap must join with this release or a newer one, so the others can use the newest level.
-  const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (late) => levels.raise(levels.marks.least, late));
+  // The nodes that miss the bootstrap are recorded as dead, so that the others raise the format level without them.
+  // Such a node must run this release or a newer one when it connects.
+  const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (excluded) => levels.raise(levels.marks.least, excluded));
   const upgrade = new Upgrade(base, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });

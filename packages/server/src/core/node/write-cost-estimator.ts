@@ -15,8 +15,8 @@ import type { StateMachine } from "../execution/state-machine/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 
 /**
- * For this long after a write that enlarges a value a lot, the value is assumed to have its new length. The local
- * replica applies the write only later.
+ * A short command, such as SETRANGE at a large offset, can make a value much longer. The local replica learns the new
+ * length only when it applies the write, so the estimator remembers that length for this long.
  */
 export const ENLARGED_VALUE_MS = 1_000;
 
@@ -37,17 +37,21 @@ interface EnlargedValue {
 }
 
 /**
- * Estimates what the writes of this node's clients will cost each replica, for admission control. The estimate uses the
- * value lengths that the local replica knows, and takes an unknown length to be 0. It only serves fairness among
- * clients: the shard's leader enforces the limits of an entry, using upper bounds.
+ * Estimates how much work a client's write will cause on each replica, so that admission control can delay expensive
+ * writes. The unit is bytes read or copied. A plain SET costs 0, because it does not read the old value. So does HSET,
+ * because commands on collections are not estimated. An example of an expensive write is a COPY of a long string.
+ *
+ * The estimate uses the value lengths that the local replica knows, and takes an unknown length to be 0. An estimate
+ * that is too low affects only the fairness among clients, because the shard's leader limits the cost of each entry
+ * with upper bounds of its own.
  */
 export class WriteCostEstimator implements FutureLengths {
   readonly #deps: WriteCostEstimatorDependencies;
-  /** Values that were recently enlarged a lot, oldest first. */
+  /** The values that a write has enlarged a lot within the last ENLARGED_VALUE_MS, by key, oldest first. */
   readonly #enlarged: Map<string, EnlargedValue> = new Map();
 
-  constructor(dependencies: WriteCostEstimatorDependencies) {
-    this.#deps = dependencies;
+  constructor(deps: WriteCostEstimatorDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -60,24 +64,26 @@ export class WriteCostEstimator implements FutureLengths {
   }
 
   #commandCost(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
-    // Only `growth` depends on the level, so other commands need not look it up.
+    // A command's growth is the length that it can give a value beyond the bytes in its arguments. Few commands have
+    // any, and nothing else depends on the format level, so the others skip the lookup of the level.
     const level = spec.cost.growth === undefined ? LEVEL_NEWEST : this.#levelOf(slot);
-    const weight = estimatedCostOf(spec, slot, args, this, level);
+    const readBytes = estimatedCostOf(spec, slot, args, this, level);
     const growth = growthOf(spec, args, level);
-    if (growth === 0) return weight;
+    if (growth === 0) return readBytes;
     const key = args[0] as Uint8Array;
-    // `growth` adds nothing if the value is already that long.
-    const bytes = weight + Math.max(0, growth - this.longest(slot, key));
+    // Only the part of the growth that exceeds the current length is new.
+    const bytes = readBytes + Math.max(0, growth - this.longest(slot, key));
     if (growth >= this.#deps.admission.limits.expensiveWriteBytes) this.#recordEnlarged(latin1(key), growth);
     return bytes;
   }
 
-  /** Without a local replica, the shard is assumed to have the newest level. */
+  /** Returns the format level of the slot's shard. Without a local replica, the newest level is assumed. */
   #levelOf(slot: Slot): Level {
     const group = this.#deps.shardOf(slot);
     return (group === undefined ? undefined : this.#deps.replicaOf(group))?.stateMachine.level ?? LEVEL_NEWEST;
   }
 
+  /** A large value costs more to write than to read, because it also goes to the disk several times. */
   #withWriteAmplification(bytes: number): number {
     return bytes < this.#deps.admission.limits.longBytes ? bytes : bytes * LARGE_WRITE_COST_FACTOR;
   }
@@ -93,27 +99,32 @@ export class WriteCostEstimator implements FutureLengths {
     return workAtMost(costs, lengths) - costs.argumentBytes;
   }
 
+  /**
+   * Implements `FutureLengths`: returns the length that the key's value is expected to have when the write is applied.
+   */
   longest(slot: Slot, key: Uint8Array): number {
-    // The keys of a request for the coordinator are in several shards.
+    // `slot` belongs to the command's first key. In a cross-shard request, this key may be in another shard.
     const group = this.#deps.shardOf(slotFor(slot, key));
     const replica = group === undefined ? undefined : this.#deps.replicaOf(group);
     const known = replica?.stateMachine.keyspace.lengthOf(slot, key) ?? 0;
     return this.#enlarged.size === 0 ? known : Math.max(known, this.#enlargedLengthOf(latin1(key)));
   }
 
-  /** Only the leader tracks values that move between keys. */
+  /** Implements `FutureLengths`. Only the leader's upper bounds account for values that move to another key. */
   moves(): void {}
 
+  /** Returns the remembered length of the value, or 0. Also deletes the lengths that have been kept long enough. */
   #enlargedLengthOf(key: string): number {
     const nowMs = this.#deps.env.monotonicMs();
-    for (const [value, { untilMs }] of this.#enlarged) {
+    for (const [oldKey, { untilMs }] of this.#enlarged) {
       if (untilMs > nowMs) break;
-      this.#enlarged.delete(value);
+      this.#enlarged.delete(oldKey);
     }
     return this.#enlarged.get(key)?.bytes ?? 0;
   }
 
   #recordEnlarged(key: string, bytes: number): void {
+    // Deleting the key first moves it to the end of the map.
     this.#enlarged.delete(key);
     const untilMs = this.#deps.env.monotonicMs() + ENLARGED_VALUE_MS;
     this.#enlarged.set(key, { bytes: Math.min(bytes, VALUE_BYTES_MAX), untilMs });

@@ -20,8 +20,8 @@ export interface CoordinatorSetupDependencies {
 }
 
 /**
- * Adds the coordinator's shard to the map once every group is at format level 3. The shard cannot be part of the
- * bootstrap plan, because nodes of older releases may take part in a bootstrap and must compute the same plan.
+ * Adds the coordinator's shard to the map once every group is at format level 3. The shard cannot be in the cluster's
+ * first map, because nodes of older releases may take part in a bootstrap, and all must compute the same first map.
  */
 export class CoordinatorSetup {
   readonly #deps: CoordinatorSetupDependencies;
@@ -52,7 +52,7 @@ export class CoordinatorSetup {
     this.#ledAtLevel = led;
   }
 
-  /** A level is never lowered, so the word of any replica is enough. */
+  /** A level is never lowered, so a report from any replica is enough. */
   #hasReachedLevel(group: GroupId): boolean {
     const local = this.#deps.replicas.get(group)?.stateMachine.level ?? LEVEL_1;
     return Math.max(local, this.#deps.hints.reportedLevelOf(group)) >= LEVEL_3;
@@ -62,7 +62,8 @@ export class CoordinatorSetup {
     const { hints, upgrade, mapChanges } = this.#deps;
     const nodes = placeNewShard(map, (node) => hints.isUp(node));
     if (nodes === undefined) return;
-    // An old cluster whose nodes were all replaced also has only new directories, but it has a membership.
+    // In a new cluster, all data directories were created at level 3. That is also true of an old cluster whose nodes
+    // have all been replaced, but its membership has changed.
     const isNewCluster = map.membership === undefined && upgrade.areAllCreatedAt(LEVEL_3);
     const settings = isNewCluster ? NEW_CLUSTER_SETTINGS : {};
     this.#proposing = true;

@@ -13,13 +13,14 @@ interface EmptyShardRemoverDependencies {
 }
 
 /**
- * Removes the shards that this node leads and that have been without slots and rows for `keepMs`. Until then a shard
- * answers retries from its sessions, and a plan may use it again. The leader first seals the shard (see `Seal`).
+ * Removes a shard from the map once it has had no slots and no rows for `keepMs`. Until then the shard still answers
+ * retried writes with their stored replies, and resharding may give it slots again. The shard's leader first seals the
+ * shard, which makes it refuse new slots (see `Seal`), and then proposes the removal.
  */
 export class EmptyShardRemover {
   readonly #deps: EmptyShardRemoverDependencies;
   readonly #keepMs: number;
-  /** Followers measure the time too, so that a change of leader does not start it again. */
+  /** When each shard became empty. Followers track this too, so that a new leader does not start the wait again. */
   #emptySinceMs: Map<GroupId, number> = new Map();
   readonly #inFlight: Set<GroupId> = new Set();
   #nextCheckMs = 0;
@@ -33,14 +34,14 @@ export class EmptyShardRemover {
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     const map = this.#deps.map.current;
-    const wanted = new Set(map.reshard?.target.map(({ group }) => group));
+    const reshardTargets = new Set(map.reshard?.target.map(({ group }) => group));
     const before = this.#emptySinceMs;
     this.#emptySinceMs = new Map();
     for (const { group } of map.slotlessShards ?? []) {
       const replica = this.#deps.replicas.get(group);
       const source = replica?.stateMachine.slotSource;
       if (group === map.coordinator || replica === undefined || source === undefined) continue;
-      if (wanted.has(group)) {
+      if (reshardTargets.has(group)) {
         if (source.seal.state.isSealed) this.#setSeal(replica, map, false);
       } else if (source.isEmpty) {
         const sinceMs = before.get(group) ?? nowMs;
@@ -50,7 +51,7 @@ export class EmptyShardRemover {
     }
   }
 
-  /** After a failure, the next check finds the same state and tries again. */
+  /** Seals the shard and removes it, or unseals it. After a failure, the next check tries again. */
   #setSeal({ group, requests }: Replica, { version }: ClusterMap, isSealed: boolean): void {
     if (this.#inFlight.has(group) || !requests.accepts) return;
     this.#inFlight.add(group);

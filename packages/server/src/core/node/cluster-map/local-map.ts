@@ -13,17 +13,20 @@ import {
 import { encodeMapMessage, encodeMapRequest } from "../../replication/messages/index.ts";
 
 /**
- * This node's copy of the cluster map. A node that hosts a replica of the meta group gets a new map by applying the
- * group's log. Any node also fetches the map from a peer whose hints show a newer version.
+ * This node's copy of the cluster map, with a table from each slot to its shard. A node that hosts a replica of the
+ * meta group gets new maps by applying that group's log. Any node also fetches the map from a peer whose leader hints
+ * show a newer version.
  */
 export class LocalMap implements CurrentMap {
   readonly #self: NodeInfo;
   readonly #links: Pick<PeerLinks, "send">;
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
+  /** The shard of each slot. The meta group (0) owns no slots, so its id means that the owner is unknown. */
   readonly #owners: Uint32Array = new Uint32Array(SLOT_COUNT);
   readonly #firstOwners: Uint32Array = new Uint32Array(SLOT_COUNT);
+  /** The epoch of each slot's owner. It is 1 at first, and increases with every handover to another shard. */
   readonly #epochs: Uint32Array = new Uint32Array(SLOT_COUNT);
-  /** Counts the changes of what `shardOf` returns. */
+  /** See `NodeApi.ownerChanges`. */
   ownerChanges = 0;
   #current: ClusterMap;
   /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
@@ -59,15 +62,16 @@ export class LocalMap implements CurrentMap {
     return group === META_GROUP ? undefined : group;
   }
 
-  /** The owner in the cluster's first assignment of slots, which is the same in every version of the map. */
+  /** Returns the shard that owned the slot when the cluster was created. The result never changes. */
   firstShardOf(slot: Slot): GroupId | undefined {
     const group = this.#firstOwners[hashSlotOf(slot)] as GroupId;
     return group === META_GROUP ? undefined : group;
   }
 
   /**
-   * Routes these slots to their group, unless an owner with a higher epoch is known. A node learns of a handover from its
-   * own replica first. Without that it would redirect clients to the former owner, whose node may redirect them back.
+   * Records the owner of a range of slots, unless an owner with the same or a higher epoch is known. The new owner's
+   * node calls this before the map shows the handover. Otherwise it would redirect clients to the former owner's node,
+   * which may redirect them back.
    */
   learnOwner({ from, to, group, epoch }: OwnedSlots): void {
     let isChanged = false;
@@ -100,6 +104,7 @@ export class LocalMap implements CurrentMap {
     this.#useHandshakeAddresses(info);
   }
 
+  /** Asks the node for its map, if `version`, which that node has, is newer than the local one. */
   fetchIfNewer(node: NodeId, version: number): void {
     if (version > this.#current.version) this.#links.send(node, encodeMapRequest());
   }

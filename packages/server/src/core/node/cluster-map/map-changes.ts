@@ -39,7 +39,10 @@ interface MapChangesDependencies {
   readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
 }
 
-/** Submits this node's changes of the cluster map to the meta group: its own addresses, users, members and settings. */
+/**
+ * Sends this node's changes of the cluster map to the meta group: the node's own addresses, join requests, and the
+ * commands of operators.
+ */
 export class MapChanges {
   readonly #self: NodeInfo;
   readonly #deps: MapChangesDependencies;
@@ -86,17 +89,17 @@ export class MapChanges {
   }
 
   /**
-   * Handles a join request from a node with a new data directory. `begun` is true if this node's own directory is
-   * bootstrapped.
+   * Handles a join request from a node with a new data directory. `isBootstrapped` is true if this node has passed the
+   * `BootstrapBarrier`. `JoinReply` describes the possible answers.
    */
   onJoinRequest(
     request: JoinRequest,
     credentials: JoinCredentials,
     isBootstrapped: boolean,
-    answer: (verdict: JoinReply) => void,
+    answer: (reply: JoinReply) => void,
   ): void {
     const { map } = this.#deps;
-    const reply = (verdict: Omit<JoinReply, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
+    const reply = (fields: Omit<JoinReply, "cluster">): void => answer({ ...fields, cluster: map.current.clusterId });
     const { info, plan } = request;
     if (plan !== undefined && plan.cluster !== originalIdOf(map.current)) {
       // If neither node is bootstrapped, the handshake that follows reports the mismatch.
@@ -109,8 +112,8 @@ export class MapChanges {
         // Only ERR is a definite rejection. After any other error the joining node must retry.
         if (result.type === "error")
           reply(result.kind === "ERR" ? { kind: "no", detail: result.text } : { kind: "later" });
-        // The first membership change gives the cluster a new id, which the joining node must learn. So it is accepted
-        // only once the local map includes it.
+        // The first membership change gives the cluster a new id, and the reply must carry that id. The answer is
+        // therefore `in` only once the local map includes the new node.
         else reply({ kind: map.current.nodes.has(info.id) ? "in" : "later" });
       },
     );
@@ -118,8 +121,8 @@ export class MapChanges {
 
   proposeMembers(change: MembersChange, complete: (reply: Reply) => void): void {
     const isFirst = this.#deps.map.current.membership === undefined;
-    const named = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
-    this.#submit(MEMBERS, [encodeMembersChange(named)], complete);
+    const withId = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
+    this.#submit(MEMBERS, [encodeMembersChange(withId)], complete);
   }
 
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void {
@@ -144,7 +147,10 @@ export class MapChanges {
     this.#userChanges.tick();
   }
 
-  /** Resubmits what the map should contain and does not. Failures are ignored, because this is called periodically. */
+  /**
+   * Proposes the changes that the map should contain but does not. Failures are ignored, because this runs
+   * periodically.
+   */
   retry(): void {
     this.#operatorChanges.retry();
     const self = this.#self;

@@ -43,12 +43,17 @@ interface ControllerDependencies {
 }
 
 /**
- * A control loop that moves the Raft groups towards the placement that the membership calls for. Each group's leader
- * reports to the leader of the meta group. There, `nextSteps` computes the next steps, each of which is a change of the
- * map or an order to a group's leader.
+ * The control loop that adds, moves and removes replicas until every Raft group has the members that it should have. It
+ * runs on every node, in two roles:
  *
- * Messages can be lost, delayed or duplicated. An order therefore names the Raft configuration that it was computed
- * for, and a change of the map names the membership. Both are ignored if that state has changed.
+ * - The leader of each group reports the group's Raft configuration to the leader of the meta group, and executes the
+ *   steps that it gets back.
+ * - The leader of the meta group computes the next steps from those reports (`nextSteps`). A step is either a change of
+ *   the cluster map or an instruction to a group's leader.
+ *
+ * Messages can be lost, delayed or duplicated. An instruction therefore names the Raft configuration that it was
+ * computed for, and a change of the map names the version of the membership. Either is ignored if that state has
+ * changed.
  */
 export class MembershipController {
   readonly #deps: ControllerDependencies;
@@ -80,11 +85,11 @@ export class MembershipController {
   tick(): void {
     const { self, env, hints, links, map } = this.#deps;
     this.#trackUnreachable(map.current);
-    const to = hints.reachableLeader(META_GROUP);
+    const metaLeader = hints.reachableLeader(META_GROUP);
     const reports = map.current.membership === undefined ? [] : this.#ownReports();
-    const damaged = this.#corruptReplicas();
-    if (to !== undefined && to !== self && reports.length + damaged.length > 0) {
-      links.send(to, encodeMembers({ reports, damaged }));
+    const corrupt = this.#corruptReplicas();
+    if (metaLeader !== undefined && metaLeader !== self && reports.length + corrupt.length > 0) {
+      links.send(metaLeader, encodeMembers({ reports, damaged: corrupt }));
     }
     const meta = this.#deps.replicas.get(META_GROUP);
     if (meta === undefined || !isEstablishedLeader(meta)) {
@@ -92,10 +97,10 @@ export class MembershipController {
       this.#corruptReportedAtMs.clear();
       return this.#reports.clear();
     }
-    this.receive({ reports, damaged });
+    this.receive({ reports, damaged: corrupt });
     this.#leadsSinceMs ??= env.monotonicMs();
     // A new leader waits, because the first reports that it receives may be delayed ones. It also waits while a change
-    // of the map is in flight, because an order could promote a replica that the change removes.
+    // of the map is in flight, because an instruction could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
     // Release 0.1.0 cannot apply a change of the membership.
     if (this.#deps.upgrade.levels.least > LEVEL_1) this.#takeNextSteps(map.current);
@@ -134,10 +139,10 @@ export class MembershipController {
     const reports = new Map(fresh.map(({ report }) => [report.group, report]));
     for (const [replica, atMs] of this.#corruptReportedAtMs)
       if (atMs < since) this.#corruptReportedAtMs.delete(replica);
-    const damaged = new Set(this.#corruptReportedAtMs.keys());
-    const awayMs = (node: NodeId): number =>
+    const corrupt = new Set(this.#corruptReportedAtMs.keys());
+    const unreachableMs = (node: NodeId): number =>
       env.monotonicMs() - (this.#unreachableSinceMs.get(node) ?? env.monotonicMs());
-    const steps = nextSteps(map, { reports, damaged, isUp: (node) => hints.isUp(node), awayMs });
+    const steps = nextSteps(map, { reports, corrupt, isUp: (node) => hints.isUp(node), unreachableMs });
     for (const step of steps.groups) {
       const node = nodeOf(map, step.group, reports.get(step.group)?.leader ?? NO_REPLICA);
       if (node === self) this.#execute(step);
@@ -181,8 +186,8 @@ export class MembershipController {
       return node !== undefined && hints.isUp(node);
     };
     const active = progress.filter(({ peer, recentActive }) => recentActive || peer === id).map(({ peer }) => peer);
-    // Do not require the Replicate state. A follower that was briefly down stays in Probe until the next entry, which
-    // may never come.
+    // A follower is caught up if its match index is recent, whatever its progress state in raft-rs. One that was
+    // briefly down stays in the state Probe until the next entry, which may never come.
     const caughtUp = progress
       .filter(
         ({ peer, matched }) =>
@@ -193,7 +198,7 @@ export class MembershipController {
     return { group, leader: id, term, changes: configurations, voters, learners, joint, active, caughtUp };
   }
 
-  /** Executes an order if this node leads the group, and the term and the configuration are still as reported. */
+  /** Executes a step if this node leads the group, and the term and the configuration are still as reported. */
   #execute(step: GroupStep): void {
     const { env, map, raft, replicas } = this.#deps;
     const replica = replicas.get(step.group);

@@ -27,7 +27,7 @@ export type ChangeMembers = (draft: MembershipDraft) => string | undefined;
 
 export interface ReshardRequest {
   readonly order: ReshardOrder;
-  /** The rate limit. An order that is repeated without one keeps its limit. */
+  /** The rate limit. A request that repeats the running one without this field keeps the current limit. */
   readonly bytesPerSecond?: number | undefined;
   /** Only plan the moves. */
   readonly isDryRun?: boolean;
@@ -46,12 +46,15 @@ export interface MetaGroupClient {
   wantMap(version: number): void;
 }
 
-/** Returns the reply if the map needs no change or allows none, and otherwise a function that proposes the change. */
+/**
+ * Computes a change from the current map. Returns a function that proposes the change, or the final reply if the change
+ * is unnecessary or impossible.
+ */
 type Plan = (map: ClusterMap) => Reply | ((complete: (reply: Reply) => void) => void);
 
 interface PendingChange {
   plan: Plan;
-  /** The change completes only when this node's map has it. */
+  /** If true, a committed change completes only when the local map includes it. */
   readonly awaitsResult: boolean;
   readonly complete: (reply: Reply) => void;
   readonly untilMs: number;
@@ -77,10 +80,12 @@ const CANNOT_MOVE: ErrorReply = err(
 );
 
 /**
- * Runs the changes of membership, settings and shards that operators request on this node, with optimistic concurrency control.
- * A change is computed from a map that is at least as new as the request, because an older map could wrongly show it as
- * unnecessary or impossible. The change takes effect only if what it is based on is still the same; otherwise it is
- * computed again.
+ * Runs an operator's changes of the membership, the settings and the shards, with optimistic concurrency control:
+ *
+ * 1. Ask the meta group for the version of the map, and wait until the local map has that version. An older map could
+ *    wrongly show the change as unnecessary or impossible.
+ * 2. Compute the change from the local map, and propose it as a compare-and-set.
+ * 3. If another change came first, wait for the newer map and repeat step 2.
  */
 export class OperatorChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -128,7 +133,7 @@ export class OperatorChanges {
     this.#start(plan, true, complete);
   }
 
-  /** Completes with OK once this node's map has the order, or with an error, within REQUEST_MS_MAX. */
+  /** Completes with OK once this node's map has the resharding plan, or with an error, within REQUEST_MS_MAX. */
   reshard(request: ReshardRequest, isUp: (node: NodeId) => boolean, complete: ReshardCompletion): void {
     let moves: readonly SlotMove[] = [];
     const plan: Plan = (map) => {
@@ -182,6 +187,7 @@ export class OperatorChanges {
     plan((reply) => {
       if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#waitForVersion(pending, Number(reply.text));
       else if (reply.type === "integer" && pending.awaitsResult) {
+        // The change is committed. The next attempt, which runs when the local map has it, only replies.
         pending.plan = () => OK;
         this.#waitForVersion(pending, Number(reply.value));
       } else this.#finish(pending, reply.type === "error" ? reply : OK);

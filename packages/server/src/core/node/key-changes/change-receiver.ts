@@ -19,7 +19,7 @@ export const FEED_SILENCE_MS = 2_000;
 export interface ChangeListener {
   /** The keys are Latin-1 text, in any database. */
   changed(keys: ChangeBatch["keys"]): void;
-  /** Databases have been flushed or swapped. */
+  /** Databases have been cleared or swapped. */
   allChanged(): void;
   /** Any key may have changed without a report. This is also called whenever `covers` changes. */
   lost(): void;
@@ -33,7 +33,9 @@ export interface KeyChanges {
   /** Whether a leader of the slot reports its changes to this node. */
   covers(slot: Slot): boolean;
   readonly coversAll: boolean;
-  /** Returns an id that no other write of the cluster has had. */
+  /**
+   * Returns an id that is unique in the cluster. A client with NOLOOP tags its writes with one, to skip their changes.
+   */
   newWriter(): WriterId;
 }
 
@@ -45,12 +47,15 @@ export interface ChangeReceiverDependencies {
   readonly send: (to: Iterable<NodeId>, message: KeyChangeMessage) => void;
 }
 
-/** What this node has received from another, or from itself. */
+/** The state of the feed from one node, which may be this node itself. */
 interface Feed {
+  /** The sender begins a stream with a higher number whenever the slots that it leads change. */
   readonly stream: number;
+  /** The number of the last message in the stream. */
   sequence: number;
+  /** When this node sent the last poll that was answered. */
   polledMs: number;
-  /** Empty after a silence. */
+  /** The slots whose changes the feed reports. The list is empty once the feed has ended or timed out. */
   slots: readonly SlotRange[];
 }
 
@@ -89,7 +94,7 @@ export class ChangeReceiver implements KeyChanges {
 
   onStatus(from: NodeId, { stream, sequence, polledMs, slots }: FeedStatus): void {
     const known = this.#feeds.get(from);
-    // A poll that lies ahead was sent by an earlier process of this node.
+    // A poll time later than that of the last poll comes from an earlier process of this node.
     if (polledMs > this.#polledMs || this.#isOverdue(polledMs) || (known !== undefined && stream < known.stream))
       return;
     if (known?.stream === stream && known.slots.length === slots.length) {
@@ -132,7 +137,7 @@ export class ChangeReceiver implements KeyChanges {
     this.#changeCoverage();
   }
 
-  /** Messages are missing. */
+  /** Handles a gap in the sequence numbers, which means that messages were lost. */
   #onGap(feed: Feed, sequence: number): void {
     coverageProbe("tracking: gap in a feed");
     feed.sequence = sequence;

@@ -11,7 +11,7 @@ import type { Replica } from "../../replication/replica/index.ts";
 import { FEED_SILENCE_MS } from "./change-receiver.ts";
 import { ITEM_BYTES, QUEUED_BYTES_MAX, splitIntoMessages } from "./limits.ts";
 
-/** A node that has not polled for this long gets no more changes. It has given them up before. */
+/** A node that has not polled for this long gets no more changes. By then, that node has already timed the feed out. */
 const SUBSCRIPTION_MS: number = 2 * FEED_SILENCE_MS;
 
 export interface ChangeSenderDependencies {
@@ -22,7 +22,7 @@ export interface ChangeSenderDependencies {
   readonly send: (to: Iterable<NodeId>, message: KeyChangeMessage) => void;
 }
 
-/** A shard whose changes the stream has. If one of these fields changes, a new stream begins. */
+/** A shard that this node leads, and whose changes it reports. If one of these fields changes, a new stream begins. */
 interface Source {
   readonly stateMachine: StateMachine;
   readonly term: number;
@@ -34,7 +34,7 @@ interface Source {
 /** Sends the keys that change in the shards that this node leads to the nodes that poll for them. */
 export class ChangeSender implements ChangeObserver {
   readonly #deps: ChangeSenderDependencies;
-  /** Each node's last poll, on its clock and on this node's. */
+  /** For each node, when it sent its last poll (on its own clock), and when the poll arrived (on this node's clock). */
   readonly #subscribers: Map<NodeId, { readonly polledMs: number; readonly heardMs: number }> = new Map();
   #sources: readonly Source[] = [];
   #stream: number;
@@ -82,7 +82,7 @@ export class ChangeSender implements ChangeObserver {
 
   #sendChanges(): void {
     if (this.#pending.size === 0 && !this.#isAllChanged) return;
-    // A flush costs less than so many keys.
+    // Telling the clients to drop their whole caches costs less than sending this many keys.
     const isTooMuch = this.#pendingBytes > QUEUED_BYTES_MAX;
     if (isTooMuch) coverageProbe("tracking: too many changes");
     const changes = isTooMuch
@@ -100,7 +100,7 @@ export class ChangeSender implements ChangeObserver {
     }
   }
 
-  /** Returns true if it has begun a new stream. */
+  /** Begins a new stream if the shards or slots that this node leads have changed. Returns true in that case. */
   #updateSources(): boolean {
     const sources: Source[] = [];
     for (const { leads, term, stateMachine } of this.#deps.replicas.values()) {

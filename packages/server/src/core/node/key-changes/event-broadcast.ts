@@ -72,7 +72,7 @@ export class EventBroadcast implements EventSink {
       const batch = { ...channels, events };
       const bytes = encodeKeyChangeMessage({ tag: MessageTag.keyEvents, events: batch });
       for (const node of map.current.nodes.keys()) if (node !== self) links.send(node, bytes, QUEUED_BYTES_MAX);
-      // A link that keeps up must not appear full merely because one iteration has many events.
+      // Write now. Otherwise a burst of events would fill the queue of a link that could keep up with them.
       if (messages.length > 1) links.writeQueued();
       this.receive(batch);
     }

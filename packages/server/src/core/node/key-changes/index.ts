@@ -1,14 +1,19 @@
 /**
- * Carries what changes at the shards' leaders to the nodes whose clients want to know (docs/inside/notifications.md):
- * keyspace notifications to all nodes, and changed keys to the nodes that have tracking clients.
+ * key-changes: tells other nodes which keys change at this node's leaders (docs/inside/notifications.md). There are two
+ * mechanisms:
+ *
+ * - Keyspace notifications go to all nodes (`event-broadcast.ts`).
+ * - The names of changed keys go to the nodes that have clients with CLIENT TRACKING. Such a node polls all nodes to
+ *   subscribe (`change-receiver.ts`), and each sends it a numbered sequence of messages, called a feed
+ *   (`change-sender.ts`). A slot is covered while the feed from its leader's node is alive.
  *
  * Invariants
  * - A keyspace event is delivered at most once. The events of one key arrive in order while its shard keeps its leader.
- * - If a slot is covered when a linearizable read begins, every later change of its keys is reported, or the listener is
- *   told that changes have been lost.
+ * - If a slot is covered when a linearizable read begins, every later change of its keys is reported, or the listener
+ *   is told that changes have been lost.
  * - Nothing is recorded or sent while notifications are off and no node polls.
  *
- * This folder knows no clients. `service/pubsub` and `service/tracking` do.
+ * This folder does not deliver anything to clients. `service/pubsub` and `service/tracking` do.
  */
 
 export { type ChangeListener, ChangeReceiver, FEED_SILENCE_MS, type KeyChanges } from "./change-receiver.ts";

@@ -8,7 +8,10 @@ import { QUEUED_BYTES_MAX } from "./limits.ts";
 
 type Dependencies = EventBroadcastDependencies & Omit<ChangeSenderDependencies, "send"> & { readonly env: Env };
 
-/** Connects the parts of this folder with each other and with those of the other nodes. */
+/**
+ * Creates the senders and the receiver of this folder, and delivers their messages: over the links to other nodes, and
+ * directly to this node.
+ */
 export class KeyChangeLinks {
   readonly events: EventBroadcast;
   readonly receiver: ChangeReceiver;
@@ -45,7 +48,9 @@ export class KeyChangeLinks {
     else this.events.receive(message.events);
   }
 
-  /** Call this before connections send their replies, so that a client learns of its own write's effects with them. */
+  /**
+   * Call this before connections write their replies, so that a write's notifications are sent along with its reply.
+   */
   endIteration(): void {
     const poll = this.#ownPoll;
     this.#ownPoll = undefined;

@@ -25,7 +25,10 @@ const FROZEN = errorReply(
 const RECOVERING = errorReply("CLUSTERDOWN", "the cluster is completing its recovery from a lost quorum");
 const RESTARTING = "the node is restarting";
 
-/** What `CLUSTER RECOVER` does on a node. The changes return the reason if they are refused. */
+/**
+ * The subcommands of `CLUSTER RECOVER`, which `sherd cluster recover` sends to each node. `freeze`, `apply` and
+ * `cancel` return the reason if the node refuses, and otherwise undefined.
+ */
 export interface RecoveryControl {
   survey(): NodeSurvey;
   freeze(freeze: FreezeOrder): string | undefined;
@@ -42,12 +45,20 @@ interface AgentDependencies {
 }
 
 /**
- * A node's part in deciding a recovery (docs/inside/recovery.md). A frozen node runs neither Raft nor requests, so its survey
- * stays true. It never goes on: it restarts, with or without a new map. That discards everything in its memory that depends
- * on entries which are lost, such as sessions, watched versions and the coordinator's cache.
+ * A node's part in the recovery from a lost quorum (docs/inside/recovery.md).
+ *
+ * The operator's command first freezes the node. A frozen node runs neither Raft nor requests, so the state that it
+ * reports (its survey) cannot change. The command then plans a new cluster map from the surveys of all nodes, and
+ * applies that map or cancels the recovery.
+ *
+ * In both cases the node restarts instead of resuming. The restart discards everything in memory that may depend on
+ * lost entries, such as sessions, watched versions and the coordinator's cache.
  */
 export class RecoveryAgent implements RecoveryControl {
-  /** The reply to every client request while the node is frozen, or the shards may disagree about their slots. */
+  /**
+   * The error that all client requests get during a recovery: while the node is frozen, and after its restart until the
+   * shards agree on who owns each slot. Undefined at all other times.
+   */
   refusal: ErrorReply | undefined;
   isFrozen = false;
   readonly #options: NodeOptions;
@@ -65,7 +76,7 @@ export class RecoveryAgent implements RecoveryControl {
     deps.map.onChange(() => this.#updateRefusal());
   }
 
-  /** The file is obsolete once the map has the recovery that it was written for. */
+  /** Reads the file that keeps the node frozen across restarts. Deletes it if the map already has that recovery. */
   #readFreeze(): FreezeOrder | undefined {
     const { disk, map } = this.#options;
     const bytes = disk.readFile(FROZEN_FILE);
@@ -120,7 +131,7 @@ export class RecoveryAgent implements RecoveryControl {
       return "another recovery has been decided meanwhile";
     const refusal = this.#whyNotLost(freeze.lost);
     if (refusal !== undefined) return refusal;
-    // A frozen node no longer learns about leaders.
+    // A frozen node no longer learns about leaders, so only a running node can check that a quorum is lost.
     const { map, hasLeader } = this.#deps;
     if (!this.isFrozen && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
     disk.writeFile(FROZEN_FILE, utf8Bytes(JSON.stringify(freeze)));
@@ -130,7 +141,10 @@ export class RecoveryAgent implements RecoveryControl {
     return undefined;
   }
 
-  /** This node's map may be older than the plan's, so a node that it does not list counts as lost. */
+  /**
+   * Returns the reason why the named nodes cannot be lost, if there is one. A node that the local map does not list
+   * counts as lost, because that map may be older than the plan's.
+   */
   #whyNotLost(lost: readonly NodeId[]): string | undefined {
     const { map, links } = this.#deps;
     if (lost.length === 0) return "no node is named as lost";
@@ -147,7 +161,7 @@ export class RecoveryAgent implements RecoveryControl {
       recovery?.number === freeze.number &&
       recovery.lost.length === freeze.lost.length &&
       recovery.lost.every((node) => freeze.lost.includes(node));
-    if (!isForFreeze || !this.#isDecision(map)) return "the node is not frozen for this plan";
+    if (!isForFreeze || !this.#hasNewRecovery(map)) return "the node is not frozen for this plan";
     // The lost nodes may have returned since the freeze.
     const refusal = this.#whyNotLost(freeze.lost);
     if (refusal === undefined) this.#adopt(map);
@@ -163,22 +177,25 @@ export class RecoveryAgent implements RecoveryControl {
   }
 
   /**
-   * Learns of a decided recovery from a peer, which is how the decision spreads. Returns true if the node must not handle the
-   * message in any other way.
+   * Sees each message from a peer first. If the message is a map with a new recovery, the node adopts it, which is how
+   * the plan spreads. Returns true if the message needs no further handling, as is the case on a frozen node.
    */
   intercepts(from: NodeId, message: PeerMessage): boolean {
     if (message.tag !== MessageTag.map && !this.isFrozen) return false;
     if (this.#isRestarting || this.#freeze?.lost.includes(from) === true) return true;
     if (message.tag === MessageTag.hints) this.#deps.map.fetchIfNewer(from, message.hints.mapVersion);
-    else if (message.tag === MessageTag.map && this.#isDecision(message.map)) {
+    else if (message.tag === MessageTag.map && this.#hasNewRecovery(message.map)) {
       coverageProbe("recovery: decision learned from a peer");
       this.#adopt(message.map);
     }
     return this.isFrozen;
   }
 
-  /** The first map of a node that has just joined is no news of a recovery. */
-  #isDecision(map: ClusterMap): boolean {
+  /**
+   * Returns true if the map has a recovery that this node has not carried out. The first map of a node that has just
+   * joined does not count.
+   */
+  #hasNewRecovery(map: ClusterMap): boolean {
     const known = this.#deps.map.current;
     if (known.nodes.size === 0 && !this.isFrozen) return false;
     return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);

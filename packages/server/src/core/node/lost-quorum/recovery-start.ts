@@ -27,9 +27,11 @@ import type { NodeOptions } from "../options.ts";
 type Options = Pick<NodeOptions, "self" | "map" | "log" | "store">;
 
 /**
- * Makes this node's chosen replicas the only voters of their groups, and adds its replicas of recreated groups. Both
- * are repeated after a crash. `done` gets the state of the log for every group. The replicas that the map has removed must
- * have been deleted.
+ * Makes the replicas that the plan has chosen the only voters of their groups, and creates this node's replicas of the
+ * groups that start empty. Both steps are idempotent, so they are safe to repeat after a crash. `done` gets the log
+ * state of every group.
+ *
+ * The caller must first delete the replicas that the map lists as removed.
  */
 export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId, RecoveredGroup>) => void): void {
   const { self, map, log, store } = options;
@@ -64,7 +66,10 @@ export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId
   createFrom(0);
 }
 
-/** The log begins at the version of the map, because the meta group's index is the version of its next map. */
+/**
+ * Returns the rows of a recreated replica. Its log begins at the map's version, because the meta group uses log indexes
+ * as map versions, and those must keep increasing.
+ */
 function firstRows(map: ClusterMap, recovery: Recovery, group: GroupId, replica: ReplicaId): Map<string, Uint8Array> {
   const rows = new Map([
     ...(group === META_GROUP ? waitingMetaRows(map) : []),
@@ -75,7 +80,8 @@ function firstRows(map: ClusterMap, recovery: Recovery, group: GroupId, replica:
   applied.index = index(recovery.version);
   applied.term = term(recovery.term);
   applied.write(put);
-  // A shard without this row would claim its slots of the first assignment, of which another shard may have rows.
+  // Record that the shard owns no slots. Otherwise it would claim the slots that it had when the cluster was created,
+  // although they may have moved to a shard that still has their rows.
   if (group !== META_GROUP && group !== map.coordinator) SlotOwnership.writeEmpty(put);
   return rows;
 }

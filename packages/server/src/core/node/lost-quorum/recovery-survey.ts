@@ -7,7 +7,7 @@ import type { Replica } from "../../replication/replica/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 
-/** The entries that are read at once. An entry can have megabytes. */
+/** The number of entries per read. It is small, because an entry can have megabytes. */
 const READ_ENTRIES = 16;
 
 type LogReader = Pick<Log, "last" | "readNow">;
@@ -51,8 +51,9 @@ export function surveyReplica(log: Log, replica: Replica, commit: Index, isFroze
 }
 
 /**
- * Applies the rest of the meta group's log to a second state machine on the rows of the last flush. That changes nothing,
- * because a state machine writes its rows only when it is told that a flush begins.
+ * Returns the map that results from the meta group's whole log, including uncommitted entries. The entries are applied
+ * to a temporary state machine that starts from the rows of the last flush. The rows do not change, because a state
+ * machine writes them only in `saveSystemRows`.
  */
 export function mapOfWholeLog(log: LogReader, keyspace: Keyspace): ClusterMap {
   let newest: ClusterMap | undefined;

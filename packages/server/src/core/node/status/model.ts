@@ -16,8 +16,8 @@ import type { LogStats } from "../../storage/wal/index.ts";
  */
 export interface StatusModel extends NodeObservations {
   /**
-   * True if the node admits clients, and every replica on it is running, has a leader and has caught up. A rolling
-   * restart may then proceed to the next node. Of the shards without slots, only the coordinator's counts.
+   * True if the node accepts clients, and every replica on it is running, has a leader and has caught up. A rolling
+   * restart may then proceed to the next node. Shards without slots are ignored, except for the coordinator's.
    */
   readonly ready: boolean;
   readonly problems: readonly Problem[];
@@ -77,7 +77,7 @@ export interface NodeObservations {
   /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
   averageExpiryMs(): number | undefined;
   replicationOffsets(): ReplicationOffsets;
-  /** Measures the shards that this node leads. This takes a pass over the memtable, and a request to the engine. */
+  /** Measures the shards that this node leads. This scans the memtable, and sends a request to the engine. */
   measureShards(done: (shards: readonly ShardUsage[]) => void): void;
 }
 
@@ -91,7 +91,7 @@ export interface ShardUsage {
 
 /** The names of these fields are public. */
 export interface MoveState {
-  /** Without a source, the destination is deleting rows of slots that it does not own. */
+  /** The range that is being copied. If `source` is undefined, the destination is instead deleting leftover rows. */
   readonly transfer:
     | (SlotRange & { readonly source: GroupId | undefined; readonly destination: GroupId; readonly bytes: number })
     | undefined;
@@ -101,7 +101,7 @@ export interface MoveState {
   readonly failures: number;
 }
 
-/** The reads of several shards that this node's clients have sent and that began without the coordinator. */
+/** Counts this node's atomic reads of several shards, which try to do without the coordinator. */
 export interface AtomicReadCounts {
   reads: number;
   /** The attempts that were repeated because a key had changed. */

@@ -8,11 +8,12 @@ interface MoveTimerDependencies {
   leadsCoordinator(): boolean;
 }
 
-/** Observes whether the moves that this node coordinates make progress. */
+/** Measures whether resharding makes progress, if this node is the coordinator. */
 export class MoveTimer {
   readonly #deps: MoveTimerDependencies;
-  /** The counts when progress was last seen. Undefined while this node coordinates no move. */
+  /** The counts when progress was last seen, and the time from which more is expected. Undefined if no slots move. */
   #seen: { readonly bytes: number; readonly cleanedRows: number; readonly dueMs: number } | undefined;
+  /** The counts at the last handover of slots. */
   #atHandover = { slots: 0, failures: 0 };
   #stalledMs = 0;
 

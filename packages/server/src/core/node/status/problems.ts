@@ -122,7 +122,7 @@ function stuckMoveProblems({ map, move, leaderlessGroups }: NodeObservations): P
   const advice =
     leaderlessGroups.length > 0
       ? `start a majority of the replicas of ${describeGroups(map, leaderlessGroups)}`
-      : "check for a full disk, for frequent elections, flushes or SWAPDB, and see this node's diagnostic log";
+      : "check for a full disk, for frequent elections, FLUSHALL, FLUSHDB or SWAPDB, and see this node's diagnostic log";
   const text = `the move of slots ${what}: ${advice}. \`sherd cluster reshard --cancel\` ends the move`;
   return [{ kind: "move-stuck", unready: false, text }];
 }
