@@ -15,6 +15,6 @@ export function hasPendingMoves(map: ClusterMap, isUp: (node: NodeId) => boolean
     const members = { leader: voters[0] as ReplicaId, voters, learners: [], active: voters, caughtUp: voters };
     reports.set(group, { group, term: term(1), changes: 0, joint: false, ...members });
   }
-  const steps = nextSteps(map, { reports, damaged: new Set(), isUp, awayMs: () => 0 });
+  const steps = nextSteps(map, { reports, corrupt: new Set(), isUp, unreachableMs: () => 0 });
   return steps.map !== undefined || steps.groups.length > 0;
 }

@@ -1,6 +1,6 @@
 /**
- * Append buffers for string values. A large value is allocated with spare capacity, so that the next append can write
- * in place instead of copying the value. Existing views of the shorter value are unaffected.
+ * Makes repeated APPENDs cheap. A large string is allocated with spare capacity, as in a dynamic array, so that the
+ * next append can write in place instead of copying the string. Existing views of the shorter string are unaffected.
  */
 const KIB = 1024;
 /** Values below this size get no spare capacity, because copying them is cheap. */

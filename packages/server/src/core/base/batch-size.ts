@@ -25,8 +25,8 @@ export class BatchSize {
   }
 
   /**
-   * Records the duration of a batch. A batch that was not `filled` says nothing about larger ones, so it cannot raise
-   * the size.
+   * Records the duration of a batch. `filled` is false if the batch was smaller than `size`. Such a batch says nothing
+   * about larger ones, so it cannot raise the size.
    */
   record(ms: number, filled: boolean): void {
     if (ms > this.#longMs) this.#size = Math.max(this.#min, this.#size >> 1);

@@ -1,6 +1,8 @@
 /**
- * Computes the CRC-32 of a large entry once. The entry is checked on its own in the WAL, and also as part of a WAL frame
- * and of a frame to each follower. zlib checks about 1 GB a second, which is ten times slower than copying.
+ * Computes the CRC-32 of a large log entry only once. The entry's bytes are part of several checksums: the entry's own
+ * in the WAL, that of its WAL frame, and that of a frame to each follower. CRC-32 is linear, so those can be derived
+ * from one cached value, as zlib's `crc32_combine` does. This matters because zlib checksums about 1 GB a second, which
+ * is ten times slower than copying.
  */
 import { isImmutable } from "./immutable-buffers.ts";
 import { REFERENCED_BYTES_MIN } from "./zero-copy-writer.ts";

@@ -10,7 +10,10 @@ const CARET = 0x5e;
 const DASH = 0x2d;
 const BACKSLASH = 0x5c;
 
-/** A longer part is searched for in a longer text with `ShiftAnd`. Keys below format level 3 are never that long. */
+/**
+ * A part of a pattern is searched for with `ShiftAnd` if both the part and the text are longer than these limits.
+ * Otherwise the naive search is used. Keys below format level 3 never exceed the second limit.
+ */
 const NAIVE_PART_TOKENS_MAX = 32;
 const NAIVE_TEXT_LENGTH_MAX = 1_024;
 
@@ -27,6 +30,7 @@ export class Glob {
   steps = 0;
   /** The total length of the parts between stars, which determines the worst-case cost of a match. */
   readonly searchBytes: number;
+  /** The part before the first star. */
   readonly #prefix: readonly Token[];
   /** The part after the last star, or undefined if the pattern has no star. */
   readonly #suffix: readonly Token[] | undefined;
@@ -37,8 +41,8 @@ export class Glob {
   readonly #searches: Map<readonly Token[], ShiftAnd> = new Map();
 
   /**
-   * The pattern and all texts to match must be latin1 strings, with one character per byte. With `isDirect`, `steps`
-   * has the values that format level 2 fixes also for long texts.
+   * The pattern and all texts to match must be latin1 strings, with one character per byte. `usesNaiveSearch` turns
+   * `ShiftAnd` off. Commands that charge `steps` to their work limit need that, because format level 2 fixes the count.
    */
   constructor(pattern: string, usesNaiveSearch = false) {
     this.#usesNaiveSearch = usesNaiveSearch;

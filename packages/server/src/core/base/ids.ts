@@ -18,8 +18,8 @@ export type GroupId = Brand<number, "GroupId">;
 /** The id of a member of a Raft group, from 1 to 2^53-1. Ids are never reused, within or across groups. */
 export type ReplicaId = Brand<number, "ReplicaId">;
 /**
- * A hash slot from 0 to 16383: the CRC16 of the key or its hash tag, as in Redis Cluster. The slot that accompanies a
- * command can have additional high bits set; see `slots.ts`.
+ * A hash slot from 0 to 16383: the CRC16 of the key or its hash tag, modulo 16384, as in Redis Cluster. The slot of a
+ * command also carries a flag and the database number in its higher bits (see `slots.ts`).
  */
 export type Slot = Brand<number, "Slot">;
 /** A Raft log index, as a safe integer. Index 0 is the position before the first entry. */
@@ -27,9 +27,10 @@ export type Index = Brand<number, "Index">;
 /** A Raft term, as a safe integer. */
 export type Term = Brand<number, "Term">;
 /**
- * The u32 id of one generation of a replica's keyspace in the storage engine. It is local to a node and never reused.
+ * A key prefix: the u32 that begins the storage engine's keys for one database of one replica. FLUSHDB switches to a
+ * new prefix. A prefix is local to a node and never reused.
  */
-export type PrefixId = Brand<number, "SpaceId">;
+export type PrefixId = Brand<number, "PrefixId">;
 /**
  * The number of times a node has started on its data directory. It is made durable before the node sends any message.
  */

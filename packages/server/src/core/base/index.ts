@@ -1,8 +1,13 @@
 /**
  * base: the utilities that all other folders use.
  *
- * This folder has assertions, coded errors, byte readers and writers, branded ids, a checksum, Redis glob patterns,
- * latency histograms, a rate-limited log, and the limits that several folders share.
+ * - Shared definitions: id types (`ids.ts`), hash slots (`slots.ts`), format levels (`level.ts`) and error codes
+ *   (`errors.ts`).
+ * - Limits: `limits.ts` has those that several folders share. Next to it are the limits on the size of requests
+ *   (`request-limits.ts`, `large-requests.ts`), on values (`string-limits.ts`), on CPU time (`work-limits.ts`) and on
+ *   memory (`memory-budget.ts`).
+ * - Helpers: assertions, byte readers and writers, CRC-32, Redis glob patterns, latency histograms and a rate-limited
+ *   log.
  *
  * Invariants
  * - This folder imports nothing from other folders.

@@ -11,7 +11,9 @@ export interface LargeRequestLimits {
   readonly wholeBytesMax: number;
   /** The size of a part. Other requests and Raft's heartbeats pass between two parts. */
   readonly partBytes: number;
-  /** This time is added to each timeout of a large request, for its transfer and for those that are ahead of it. */
+  /**
+   * This time is added to each timeout of a large request, to cover its transfer and that of earlier large requests.
+   */
   readonly extraMs: number;
 }
 
@@ -22,7 +24,7 @@ export const LARGE_REQUEST_LIMITS: LargeRequestLimits = {
   extraMs: 60_000,
 };
 
-/** A request with more arguments is large, because an entry counts the arguments of a command in 16 bits. */
+/** A request with more arguments than this is also large, because an entry stores their number in 16 bits. */
 const UNSPLIT_ARGUMENTS_MAX = 32_768;
 
 /** The maximum size of a command or a message that is assembled from parts. Internal commands may reach it. */

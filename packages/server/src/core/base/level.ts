@@ -1,19 +1,22 @@
 /**
- * A format level names everything that may appear in a log entry, a row, a snapshot or a message between nodes, and the
- * rules by which entries are applied. Each group stores its level in its own state, and a log entry raises it. Replicas
- * see the cluster map at different times, so the state machine never takes the level from there.
+ * A format level is one version number for all of sherd's formats: log entries, rows, snapshots and messages between
+ * nodes. It also fixes the rules by which entries are applied, including limits and error texts
+ * (docs/formats/README.md).
  *
- * Levels 1 and 2 are frozen. Entries that were logged at these levels are applied by the same rules for ever, bugs
- * included, because replicas of an older release may apply the same entries. Code that depends on a level names it by
- * number, never as `LEVEL_NEWEST`.
+ * Each Raft group stores its level in its replicated state, and raises it with a log entry, so all its replicas switch
+ * at the same index. The level is not taken from the cluster map, because replicas see a new map at different times.
+ *
+ * Levels 1 and 2 have been released and never change. Their entries are applied by the same rules for ever, bugs
+ * included, because a replica of an older release may apply the same entries. Code that depends on a level must name it
+ * by number, because `LEVEL_NEWEST` rises with the next release.
  */
 export type Level = number;
 
-/** Written by release 0.1.0. State without a level row has this level. */
+/** The level of release 0.1.0. A group that has not stored a level has this one. */
 export const LEVEL_1: Level = 1;
-/** Written by release 0.2.0. */
+/** The level of release 0.2.0. */
 export const LEVEL_2: Level = 2;
-/** Written by this version. */
+/** The level of release 0.3.0. */
 export const LEVEL_3: Level = 3;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
 export const LEVEL_NEWEST: Level = LEVEL_3;

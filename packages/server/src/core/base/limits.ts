@@ -1,14 +1,23 @@
 /**
  * The limits that several folders share. Sizes are in bytes and times in milliseconds, unless the name says otherwise.
+ *
+ * Some limits depend on the format level (`level.ts`). A limit that is "part of the log format" is checked while an
+ * entry is applied. All replicas must use the same value, so it can change only with a new format level.
  */
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 // --- Client requests
-/** The maximum length of a key at any format level (see `RequestLimits`). A row in memory has 15 bits for it. */
+/**
+ * The maximum length of a key. Older format levels allow less (see `RequestLimits`). The store keeps the length of a
+ * key in 15 bits.
+ */
 export const KEY_BYTES_MAX: number = 16 * KIB;
-/** The maximum length of a value, which must fit into one log entry, one frame and one row. */
+/**
+ * The maximum length of a value below format level 3, where a value must fit into one log entry, one WAL frame and one
+ * row. From level 3 on, longer values are split into pages, and the limits are in `string-limits.ts`.
+ */
 export const VALUE_BYTES_MAX: number = 8 * MIB;
 /**
  * The maximum size of a reply below format level 3. Such a reply is forwarded between nodes in one frame
@@ -16,25 +25,28 @@ export const VALUE_BYTES_MAX: number = 8 * MIB;
  */
 export const REPLY_BYTES_MAX: number = 16 * MIB;
 /**
- * Replaces REPLY_BYTES_MAX from format level 3 on. Each element counts 32 bytes more than its length, so this is 512
- * MiB in two million elements.
+ * The maximum size of a reply from format level 3 on. Each element of a reply counts as its length plus 32 bytes, so
+ * this allows 512 MiB of data in two million elements.
  */
 export const REPLY_BYTES_LEVEL_3_MAX: number = 576 * MIB;
-/** The maximum number of elements in a reply that has an object for each of them, unlike that of HGETALL or LRANGE. */
+/**
+ * The maximum number of elements in a reply that is built from one JavaScript object per element. HGETALL and LRANGE
+ * build theirs without such objects.
+ */
 export const REPLY_OBJECTS_MAX: number = 2_500_000;
-/** The heap that such an object takes, beyond the 32 bytes that the element counts toward the size of its reply. */
+/** The heap memory of one such object, beyond the 32 bytes that its element adds to the size of the reply. */
 export const REPLY_OBJECT_BYTES = 112;
-/** The maximum total size of the sources of one BITOP, which every replica combines without yielding. */
+/** The maximum total size of the sources of one BITOP, which blocks the event loop of every replica while it runs. */
 export const BITOP_BYTES_MAX: number = 4 * VALUE_BYTES_MAX;
 /**
- * The maximum total size of the values that one command or EXEC needs in memory at once. Every replica checks this
- * limit when it applies a write, so it is part of the log format and can only change with a new format level.
+ * The maximum total size of the values that one command or EXEC needs in memory at once. This limit is part of the log
+ * format.
  */
 export const COMMAND_VALUES_BYTES_MAX: number = 64 * MIB;
 /**
  * The maximum number of row lookups by one command or EXEC, from format level 2 on. Repeated lookups count, and each
- * takes about 1 us. The largest EXEC of format level 1 has 73,728 arguments, and a command looks up the row of an
- * argument at most twice. This limit is part of the log format.
+ * takes about 1 µs. The limit admits every EXEC of level 1, which has at most 73,728 arguments and two lookups per
+ * argument. It is part of the log format.
  */
 export const COMMAND_ROWS_MAX: number = 160 * KIB;
 /**
@@ -45,9 +57,9 @@ export const COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
 /** The maximum size of a command that is logged in one entry. A larger one is logged in parts. */
 export const COMMAND_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 /**
- * The maximum size of the values buffered for a client that requests them faster than it reads them. Further values are
- * dropped and read again when the buffer has drained. Two maximum-size values fit, so that one can be fetched while the
- * client reads the other.
+ * The maximum size of the values that are buffered for a client that reads its replies slowly. Further values are
+ * dropped, and are read from the store again when the buffer has drained. Two values of VALUE_BYTES_MAX fit, so that
+ * one can be fetched while the client reads the other.
  */
 export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (VALUE_BYTES_MAX + KIB);
 /**
@@ -93,11 +105,13 @@ export const TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
 
 // --- Key scans
-/** The maximum number of keys in one page of a scan. Reading and converting their rows takes the leader about 4 ms. */
+/** The maximum number of keys in one step of a scan. Reading and converting their rows takes the leader about 4 ms. */
 export const SCAN_STEP_KEYS_MAX = 1_000;
-/** The size limit for the rows of one page, if the scan has to read them. */
+/** The maximum size of the rows that one step of a scan reads, if the step needs their values. */
 export const SCAN_STEP_BYTES: number = 1 * MIB;
-/** A slot with at most this many keys is returned whole, so that the next cursor needs no state on the server. */
+/**
+ * A scan returns a slot with at most this many keys in one step, so that its next cursor needs no state on the server.
+ */
 export const SMALL_SLOT_KEYS = 128;
 /** The maximum length of a pattern for the elements of a collection, and for keys below format level 3. */
 export const PATTERN_BYTES_MAX: number = 8 * KIB;
@@ -111,14 +125,16 @@ export const PREFETCH_ROWS_MAX = 1_024;
 export const GROUP_UNCOMMITTED_BYTES_MAX: number = 16 * MIB;
 
 // --- Timeouts and waiting requests
+/** The interval of the timer that drives Raft's timeouts and all periodic work. */
 export const TICK_MS = 50;
+/** Raft's election timeout, which is randomized between this number of ticks and twice as many. */
 export const ELECTION_TICKS = 10;
 /**
  * The maximum number of requests, and total size of their arguments, that wait on a node for a leader or for capacity.
  */
 export const WAITING_REQUESTS_MAX = 65_536;
 export const WAITING_BYTES_MAX: number = 64 * MIB;
-/** The timeout for a proposed write or a ReadIndex round. The reply then states what is known about the outcome. */
+/** The timeout for a proposed write or a ReadIndex round. The error says whether the write may have taken effect. */
 export const REQUEST_MS_MAX = 10_000;
 /**
  * Replaces REQUEST_MS_MAX for requests to the coordinator while it has a leader. They wait in one queue for the whole
@@ -127,7 +143,10 @@ export const REQUEST_MS_MAX = 10_000;
 export const COORDINATED_MS_MAX = 60_000;
 /** How long a request waits for a leader before it fails with CLUSTERDOWN. */
 export const LEADERLESS_HOLD_MS = 3_000;
-/** The longest election timeout. A request that is already old when its leader changes waits this long for the next. */
+/**
+ * The longest election timeout. When a shard loses its leader, even a request that has already waited for
+ * LEADERLESS_HOLD_MS waits this long for the next one.
+ */
 export const LEADER_CHANGE_MS: number = 2 * TICK_MS * ELECTION_TICKS;
 /** If a WAL write takes longer than this on a disk that is otherwise idle, the node transfers its leaderships. */
 export const LOG_WRITE_SLOW_MS: number = TICK_MS * ELECTION_TICKS;
@@ -137,10 +156,10 @@ export const LOG_WRITE_HANG_MS = 10_000;
 // --- The rate-limited diagnostic log
 /** The same message about the same peer or client is logged at most once in this interval. */
 export const LOG_REPEAT_MS = 10_000;
-/** The number of recent messages that are remembered, which equals the maximum number of nodes. */
+/** The number of recent messages that the rate limit remembers. It allows one message for each of NODES_MAX nodes. */
 export const LOG_REPEAT_KEYS_MAX = 256;
 
-// --- The store
+// --- The store. A flush writes the changed rows in the memtable to the storage engine.
 /** A flush starts when this many bytes are dirty, or fewer with a small memory budget. */
 export const FLUSH_BYTES: number = 32 * MIB;
 /** A flush starts when applying has taken this long since the last flush. This bounds the replay time after a crash. */
@@ -152,16 +171,19 @@ export const FLUSH_AGE_MS = 60_000;
  * flush.
  */
 export const FLUSH_EXPIRED_AGE_MS = 5_000;
-/** Replaces FLUSH_EXPIRED_AGE_MS while clients wait to hear of expired keys. */
+/** Replaces FLUSH_EXPIRED_AGE_MS while clients listen for expired keys, with notifications or CLIENT TRACKING. */
 export const FLUSH_EXPIRY_EVENTS_AGE_MS = 1_000;
 /** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
-/** When only the header of a row is needed, a value up to this size stays in memory, and a larger one is dropped. */
+/**
+ * When a row is fetched only for its metadata, such as its type or TTL, a value up to this size is cached too. A larger
+ * value is dropped.
+ */
 export const SMALL_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
- * The maximum size of the rows held beyond the cache's limit, because they are in use or cannot be evicted yet. Above
- * it, only the most urgent fetch proceeds (see `Fetches`), which adds at most COMMAND_VALUES_BYTES_MAX for a command or
- * ENTRY_COST_MAX for an entry.
+ * The maximum size of the rows that are in memory beyond the cache's limit, because they are in use or cannot be
+ * evicted yet. Above it, only the fetch with the highest priority proceeds (see `Fetches`). That fetch adds at most
+ * COMMAND_VALUES_BYTES_MAX for a command, or ENTRY_COST_MAX for an entry.
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
 /**
@@ -173,7 +195,7 @@ export const DISK_RESERVE_BYTES: number = 128 * MIB;
 /** The interval at which free disk space is checked. */
 export const DISK_CHECK_MS = 1_000;
 
-// --- Sessions
+// --- Sessions, which store the replies to writes so that a retried write takes effect only once
 export const SESSION_REPLIES_MAX = 1_024;
 /**
  * The size limit for a session's stored replies. It is checked before a reply is added, and that reply can be as large
@@ -181,11 +203,14 @@ export const SESSION_REPLIES_MAX = 1_024;
  */
 export const SESSION_REPLY_BYTES_MAX: number = 1 * MIB;
 export const SESSIONS_PER_GROUP_MAX = 10_000;
-/** A session expires after it has been idle for this long, measured in log time. */
+/** A session expires after it has been idle for this long, measured by the timestamps of the entries. */
 export const SESSION_IDLE_MS: number = 30 * 60 * 1000;
 /** The number of sequence numbers that a client session can have in flight. */
 export const CLIENT_SESSION_WINDOW = 1_024;
-/** The session clock advances by at most this much per entry, because a leader's clock may be wrong. */
+/**
+ * Sessions expire by a clock that follows the timestamps of the entries. It advances by at most this much per entry, so
+ * that a leader with a wrong clock cannot expire all sessions at once.
+ */
 export const SESSION_STEP_MS_MAX = 60_000;
 
 // --- Snapshots
@@ -193,12 +218,12 @@ export const SESSION_STEP_MS_MAX = 60_000;
 export const SNAPSHOT_WINDOW_CHUNKS = 4;
 /**
  * How long the state of an interrupted transfer is kept, so that the transfer can resume. That state is the sender's
- * engine snapshot (at most one per node) and the rows that the receiver has staged.
+ * engine snapshot (at most one per node) and the rows that the receiver has stored so far.
  */
 export const SNAPSHOT_KEPT_MS = 180_000;
 
 // --- Peers
-/** Messages are batched into one frame up to this size. A larger message gets its own frame. */
+/** The messages to a peer are combined into one frame up to this size. A larger message gets its own frame. */
 export const PEER_FRAME_BYTES_TARGET: number = 1 * MIB;
 /** A message above this size is received into memory that is never reused, so the receiver may retain views of it. */
 export const UNSHARED_MESSAGE_BYTES_MIN: number = 2 * PEER_FRAME_BYTES_TARGET;

@@ -9,7 +9,7 @@ import { FETCHED_BYTES_MAX, FLUSH_BYTES, ROW_CACHE_BYTES_MAX } from "./limits.ts
 
 const MIB = 1024 * 1024;
 
-/** A smaller budget would leave no memory for rows after the runtime, the engine and the flushes have had theirs. */
+/** With a smaller budget, the runtime, the engine and the flushes would leave no memory for the row cache. */
 export const MEMORY_BUDGET_BYTES_MIN: number = 384 * MIB;
 
 export interface MemoryBudget {
@@ -39,7 +39,7 @@ export interface MemoryBudget {
   readonly outputBytes: number;
 }
 
-/** What the node's budget is used for at present, as far as core does not know it. */
+/** The figures about a node's current memory use that are measured outside core. */
 export interface BudgetUse {
   /** The present limit of the row cache. */
   readonly rowCacheLimitBytes: number;

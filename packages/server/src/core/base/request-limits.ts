@@ -4,7 +4,10 @@ import { COMMAND_BYTES_MAX, KEY_BYTES_MAX, PATTERN_BYTES_MAX, VALUE_BYTES_MAX } 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The limits on what a client may send. They depend on the format level, because older releases must cope with it. */
+/**
+ * The limits on what a client may send. They depend on the format level, because below level 3 every request must also
+ * be acceptable to nodes of older releases.
+ */
 export interface RequestLimits {
   /** The arguments of one command, including its name. */
   readonly argumentsMax: number;
@@ -24,7 +27,7 @@ export interface RequestLimits {
   readonly watchedKeysMax: number;
 }
 
-/** The limits of format levels 1 and 2, at which a command has to fit into one entry. They are frozen. */
+/** The limits of format levels 1 and 2, at which a command has to fit into one entry. They must never change. */
 export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
   argumentsMax: 16_384,
   argumentBytesMax: VALUE_BYTES_MAX,
@@ -39,9 +42,9 @@ export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
 };
 
 /**
- * The limits from format level 3 on. Every replica holds a command in memory and applies it in one step, which takes a
- * few seconds at these sizes. Each limit leaves room for what comes with 2^20 elements or with 128 MiB of data: a key,
- * options and the lengths of the arguments.
+ * The limits from format level 3 on. They admit a command with 2^20 elements or with 128 MiB of data, plus a margin for
+ * its key, its options and the lengths of its arguments. Every replica holds such a command in memory and applies it in
+ * one step, which takes a few seconds.
  */
 export const REQUEST_LIMITS: RequestLimits = {
   argumentsMax: 1_100_000,

@@ -1,18 +1,25 @@
+/**
+ * A command travels with one integer of type `Slot`, which says where its keys are. To save an argument on every call
+ * and a field in every log entry, that integer has three parts:
+ *
+ * - Bits 0 to 13 are the hash slot of the command's first key.
+ * - Bit 14 is MULTI_SLOT_FLAG.
+ * - The bits from 15 on are the database number (see SELECT).
+ *
+ * For most commands, the flag and the database number are 0, so the integer is just the hash slot.
+ */
+
 import { SLOT_COUNT, type Slot, slot as toSlot } from "./ids.ts";
 
 /**
- * Every command is accompanied by the hash slot of its first key. The bits above the hash slot hold a flag and the
- * database number, and are all zero for most commands.
+ * Set if the command's keys may be in different hash slots. The slot of each key must then be computed from the key.
  */
-
-/** Flags a command whose keys may be in any slots of the shard. The slot of each key is then computed from the key. */
 const MULTI_SLOT_FLAG: number = SLOT_COUNT;
 /** The bit position of the database number. */
 const DATABASE_SHIFT = 15;
 /** The number of databases, which is the default of Redis. */
 export const DATABASES = 16;
 
-/** Returns the slot with the `MULTI_SLOT_FLAG` flag set. */
 export const withMultiSlotFlag = (slot: Slot): Slot => toSlot(slot | MULTI_SLOT_FLAG);
 
 export const hasMultiSlotFlag = (slot: Slot): boolean => (slot & MULTI_SLOT_FLAG) !== 0;
@@ -26,7 +33,7 @@ export const databaseOf = (slot: Slot): number => slot >>> DATABASE_SHIFT;
 export const withDatabaseNumber = (database: number, slot: Slot): Slot =>
   toSlot((database << DATABASE_SHIFT) | (slot & (2 * SLOT_COUNT - 1)));
 
-/** Hash slots. Both bounds are inclusive, as in Redis. */
+/** A range of hash slots. Both bounds are inclusive, as in Redis. */
 export interface SlotRange {
   readonly from: number;
   readonly to: number;

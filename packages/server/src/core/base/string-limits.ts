@@ -19,7 +19,8 @@ export const ELEMENT_BYTES_MAX: number = 129 * MIB;
  */
 export interface Paging {
   /**
-   * A longer string is stored in pages, and a longer element gets several overflow pages of this size. A power of two.
+   * A longer string is stored in pages. A longer element of a collection is split into overflow pages of this size. It
+   * must be a power of two.
    */
   readonly rowBytesMax: number;
   /** A longer string is converted to pages when a command changes a part of it. */
@@ -29,9 +30,9 @@ export interface Paging {
 }
 
 export const PAGING: Paging = {
-  // A string in one row is returned without a copy, and needs one disk read. Only a very large row hurts the engine.
+  // A string in one row is returned without a copy and needs one disk read, so only very long strings are split.
   rowBytesMax: 1 * MIB,
-  // Each change of a string in one row copies the whole row, which takes about 1 us at this size.
+  // Each change of a string in one row copies the whole row, which takes about 1 µs at this size.
   editedRowBytesMax: 16 * KIB,
   // A flush writes a whole page for each changed bit. This is also the size of the engine's blocks.
   stringPageBytes: 4 * KIB,

@@ -32,8 +32,9 @@ const HASHED_LENGTH_MAX = 16_000;
 const PACKED = 0x200;
 
 /**
- * Returns a string that identifies a latin1 key in a Map. The longest keys are packed into two bytes per character,
- * because they would all collide, and filling the Map would take quadratic time.
+ * Returns a string that identifies a latin1 key in a Map. That is the key itself, unless it is so long that V8 would
+ * hash only its length. Such keys would collide, and filling the Map would take quadratic time, so they are shortened
+ * by packing two bytes into each character.
  */
 export function mapKeyOf(key: string): string {
   // Packing would not help a longer string, which no valid key is.

@@ -1,23 +1,24 @@
 /**
- * Limits on the cost of commands. Cost is measured in bytes scanned or copied (see commands/level-1/work.ts), which
- * approximates CPU time but is the same on every replica.
+ * Limits on the CPU time of commands. That time would differ between replicas, so it is measured in bytes scanned or
+ * copied instead. The comments call this measure work or cost.
  */
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
  * The maximum number of bytes that the commands of a transaction scan or copy, counting repeats.
  *
- * Every replica applies the transaction without yielding. A node that is unresponsive for an election timeout (500 ms
- * or more) loses its leaderships, and the new leaders then have to do the same work. A byte was measured at 0.3 to 1.4
- * ns on a slow host, so the limit corresponds to 0.05 to 0.2 s, or twice that under load. It allows 16,384 commands
- * with four arguments each.
+ * Every replica applies a transaction without returning to its event loop. A node that is unresponsive for an election
+ * timeout (500 ms or more) loses its leaderships, and the new leaders then have to do the same work. A byte was
+ * measured at 0.3 to 1.4 ns on a slow host, so the limit corresponds to 0.05 to 0.2 s, or twice that under load. It
+ * allows 16,384 commands with four arguments each.
  *
  * Every replica checks this limit when it applies a write, so it is part of the log format and can only change with a
  * new format level.
  */
 export const TRANSACTION_WORK_MAX: number = 144 * MIB;
-/** The fixed cost of an argument, in addition to its length. A key lookup takes 0.9 us, and parsing a number 2 us. */
+/** The fixed cost of an argument, in addition to its length. A key lookup takes 0.9 µs, and parsing a number 2 µs. */
 export const WORK_PER_ARGUMENT_BYTES: number = 2 * KIB;
 /** The cost of one cell of the LCS table. A cell takes less than a nanosecond, but format level 1 fixes this value. */
 export const LCS_CELL_WORK_BYTES = 16;
@@ -36,9 +37,13 @@ export const LCS_CELL_WORK_BYTES = 16;
  */
 export const ENTRY_COST_MAX: number = 256 * MIB;
 /**
- * The maximum estimated cost of the entries that a leader has proposed but not applied, which one entry may exceed.
- * This amounts to seconds of work. Logged entries must be applied before any later request, including reads, even if
- * their clients have given up, whereas a write that has not been proposed can still be rejected in time. The limit
- * allows 256 commands on rows of unknown size, which take longer to read than an entry takes to replicate.
+ * The maximum estimated cost of the entries that a leader has proposed but not yet applied. A single entry may exceed
+ * it.
+ *
+ * The limit bounds the backlog to seconds of work. An entry in the log must be applied before any later request, even
+ * if its clients have given up, whereas a write that has not been proposed can still be rejected in time.
+ *
+ * The limit allows 256 commands on rows of unknown size. That is enough to keep the leader busy, because reading their
+ * rows takes longer than replicating the next entry.
  */
 export const INFLIGHT_COST_MAX: number = 8 * ENTRY_COST_MAX;

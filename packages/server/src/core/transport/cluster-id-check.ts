@@ -13,26 +13,27 @@ type Refused = { readonly code: ErrorCode; readonly detail: string };
  */
 export class ClusterIdCheck {
   #current: ClusterId;
-  #first: ClusterId;
+  #original: ClusterId;
   /** Addresses (`host:port`) of the peers that rejected the new cluster id. */
   readonly #needOriginalId: Set<string> = new Set();
+  /** The nodes that were removed from the cluster. */
   #former: ReadonlySet<NodeId>;
 
   constructor(map: PeersMap) {
     this.#current = map.clusterId;
-    this.#first = originalIdOf(map);
+    this.#original = originalIdOf(map);
     this.#former = new Set(map.membership?.former);
   }
 
   update(map: PeersMap): void {
     this.#current = map.clusterId;
-    this.#first = originalIdOf(map);
+    this.#original = originalIdOf(map);
     this.#former = new Set(map.membership?.former);
   }
 
   /** True once a membership change has given the cluster a new id. */
   get changed(): boolean {
-    return this.#current !== this.#first;
+    return this.#current !== this.#original;
   }
 
   /**
@@ -41,19 +42,19 @@ export class ClusterIdCheck {
    */
   idToSend({ target, receivedClusterId }: PeerStream): ClusterId {
     if (target === undefined) return this.idToReplyWith(receivedClusterId);
-    return this.#needOriginalId.has(text(target)) ? this.#first : this.#current;
+    return this.#needOriginalId.has(text(target)) ? this.#original : this.#current;
   }
 
   /** The cluster id to reply with: the original id if the peer presented it, otherwise the current id. */
   idToReplyWith(cluster: ClusterId | undefined): ClusterId {
-    return cluster === this.#first ? cluster : this.#current;
+    return cluster === this.#original ? cluster : this.#current;
   }
 
   /** Returns the reason to refuse the sender, or undefined if its cluster id is acceptable. */
   validate({ cluster, sender }: Hello, isMember: boolean): Refused | undefined {
-    if (cluster === this.#current || (cluster === this.#first && isMember)) return undefined;
+    if (cluster === this.#current || (cluster === this.#original && isMember)) return undefined;
     const who = `node ${sender.name} (${sender.id})`;
-    if (cluster === this.#first) {
+    if (cluster === this.#original) {
       return { code: "SHERD_NODE_REMOVED", detail: `The initial ${who} was removed from the cluster or replaced.` };
     }
     // The nodes that a recovery has declared lost may have given the cluster an id that no survivor has learned.
@@ -70,7 +71,10 @@ export class ClusterIdCheck {
     return { code: "SHERD_NODE_REMOVED", detail: `Node ${name} (${id}) was removed from the cluster.` };
   }
 
-  /** The verdicts of a removed node do not count, because it may have gone on with other removed nodes. */
+  /**
+   * Returns true for a removed node. Its refusals are ignored, because it may have formed a cluster of its own with
+   * other removed nodes.
+   */
   isRemoved(node: NodeId): boolean {
     return this.#former.has(node);
   }
@@ -80,14 +84,14 @@ export class ClusterIdCheck {
    * original id. Returns the address to dial again, or undefined if the refusal has another cause.
    */
   retryWithOriginalId({ code, cluster }: Refusal, { target, sentClusterId }: PeerStream): DialTarget | undefined {
-    if (code !== "SHERD_PEER_OTHER_CLUSTER" || cluster !== this.#first || sentClusterId === this.#first)
+    if (code !== "SHERD_PEER_OTHER_CLUSTER" || cluster !== this.#original || sentClusterId === this.#original)
       return undefined;
     if (target !== undefined) this.#needOriginalId.add(text(target));
     return target;
   }
 
   /** Call when a handshake with the address has succeeded. Later hellos to it use the current cluster id again. */
-  reached(address: PeerAddress): void {
+  onHandshake(address: PeerAddress): void {
     this.#needOriginalId.delete(text(address));
   }
 }

@@ -57,7 +57,7 @@ const hello: Hello = {
   gossip: [planned],
   levels: undefined,
 };
-const levels = { newest: 2, least: 1, begun: false };
+const levels = { newest: 2, least: 1, isBootstrapped: false };
 const refusal: Refusal = {
   code: "SHERD_DATA_EMPTIED",
   cluster: hello.cluster,
@@ -101,7 +101,7 @@ test("golden bytes", async () => {
     preamble: preamble.copy(),
     hello: frame((out) => writeHello(out, hello)),
     "hello-with-levels": frame((out) => writeHello(out, { ...hello, levels })),
-    "hello-begun": frame((out) => writeHello(out, { ...hello, levels: { ...levels, begun: true } })),
+    "hello-begun": frame((out) => writeHello(out, { ...hello, levels: { ...levels, isBootstrapped: true } })),
     refusal: frame((out) => writeRefusal(out, refusal)),
     messages,
     gossip: frame(gossipBody),
@@ -223,12 +223,12 @@ test("a full registry evicts only nodes that are neither members nor connected",
   const disk = { readFile: (): undefined => undefined, writeFile: (): void => undefined };
   const pinned = new Set(Array.from({ length: NODES_MAX - 1 }, (_, i) => named(i).id));
   const registry = new PeerRegistry(env, disk, self, (id) => pinned.has(id));
-  for (let i = 0; i < NODES_MAX; i += 1) expect(registry.learn(named(i))).toBe("news");
-  expect(registry.learn(named(1_000))).toBe("news");
+  for (let i = 0; i < NODES_MAX; i += 1) expect(registry.learn(named(i))).toBe("updated");
+  expect(registry.learn(named(1_000))).toBe("updated");
   expect(registry.nodes.size).toBe(NODES_MAX);
   expect(registry.get(named(NODES_MAX - 1).id)).toBeUndefined();
   for (const id of pinned) expect(registry.get(id)).toBeDefined();
   pinned.add(named(1_000).id);
-  expect(registry.learn(named(2_000))).toBe("nothing");
+  expect(registry.learn(named(2_000))).toBe("unchanged");
   expect(registry.nodes.size).toBe(NODES_MAX);
 });

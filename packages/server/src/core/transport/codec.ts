@@ -48,11 +48,13 @@ export const FRAME_JOIN_REQUEST = 7;
 export const FRAME_JOIN_REPLY = 8;
 export const FRAME_BUSY = 9;
 
+/** The first frame that each side of a connection sends. */
 export interface Hello {
   readonly cluster: ClusterId;
   /** The node that the dialer expects to reach. Undefined when it dials a seed, where any node may reply. */
   readonly expected: NodeId | undefined;
   readonly sender: NodeInfo & { readonly directory: DirectoryId };
+  /** All other nodes that the sender knows. */
   readonly gossip: readonly NodeInfo[];
   /** Undefined if the sender predates format levels (release 0.1.0), and so supports only level 1. */
   readonly levels: HelloLevels | undefined;
@@ -63,7 +65,7 @@ interface HelloLevels {
   readonly newest: Level;
   readonly least: Level;
   /** True if the sender has passed the bootstrap barrier, so its replicas may have voted or acknowledged entries. */
-  readonly begun: boolean;
+  readonly isBootstrapped: boolean;
 }
 
 export interface Refusal {
@@ -121,10 +123,7 @@ function writeShortText(out: ByteWriter, text: string, bytesMax: number): void {
   out.bytes(bytes);
 }
 
-/**
- * Reads a u64 without `ByteReader.u64`, which asserts: a peer's out-of-range number is a malformed frame, not a broken
- * invariant.
- */
+/** Reads a boot counter. A number beyond the safe integers is a malformed frame. */
 function readCounter(input: ByteReader): BootCounter {
   const low = input.u32();
   const high = input.u32();
@@ -211,12 +210,12 @@ export function readPreamble(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Encodes the format levels as an extra gossip record for the sender, with boot counter 0. Release 0.1.0 ignores the
- * record because it has just read a newer start of the same node. Two port fields hold the levels, and a third holds
- * the bootstrap flag.
+ * The hello of release 0.1.0 has no room for new fields, so the format levels are disguised as one more gossip record.
+ * The record describes the sender with boot counter 0, which that release ignores as outdated. Two port fields hold the
+ * levels, and a third holds the bootstrap flag.
  */
-function levelsAsNode({ id }: NodeInfo, { newest, least, begun }: HelloLevels): NodeInfo {
-  const ports = { peerPort: newest, respPort: least, clusterPort: Number(begun), grpcPort: 0, httpPort: 0 };
+function levelsAsNode({ id }: NodeInfo, { newest, least, isBootstrapped }: HelloLevels): NodeInfo {
+  const ports = { peerPort: newest, respPort: least, clusterPort: Number(isBootstrapped), grpcPort: 0, httpPort: 0 };
   const addresses = { host: "", ...ports };
   return { id, name: "", addresses, bootCounter: bootCounter(0), directory: undefined };
 }
@@ -248,7 +247,7 @@ export function readHello(body: Uint8Array): Hello {
       expected: expected === undefined ? undefined : nodeId(expected),
       sender: { ...sender, directory },
       gossip: nodes.filter(({ id }) => id !== sender.id),
-      levels: levels && { newest: levels.peerPort, least: levels.respPort, begun: levels.clusterPort === 1 },
+      levels: levels && { newest: levels.peerPort, least: levels.respPort, isBootstrapped: levels.clusterPort === 1 },
     };
   });
 }

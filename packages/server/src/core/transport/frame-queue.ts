@@ -29,21 +29,23 @@ export interface FrameSink {
 }
 
 /**
- * The send queue for one peer. A message is copied at most once, into the frame that the next flush sends. If the
- * connection accepts the whole frame at once, the buffer is reused, so a link that keeps up allocates nothing.
+ * The send queue for one peer. `push` appends messages to the current frame, and `writeTo` writes the frames to the
+ * connection. A message is copied at most once. If the connection accepts the whole frame at once, the buffer is
+ * reused, so a link that keeps up allocates no buffers.
  */
 export class FrameQueue {
   readonly #env: Checksummer;
   /** The frame being built: header, kind, then messages. */
   #current: ByteWriter = emptyFrame();
-  /** The checksum of the open frame's body up to the offset `#checksummedTo`. */
+  /** The checksum of the current frame's body up to the offset `#checksummedTo`. */
   #checksum = 0;
   #checksummedTo = FRAME_HEADER_BYTES;
-  /** Complete frames that the connection could not accept yet. A large frame is stored as its separate parts. */
+  /** Complete frames that have not been written yet. A frame that was not copied is stored as its separate parts. */
   #queued: Uint8Array[] = [];
   #queuedBytes = 0;
   /** The buffer that the connection uses until it has drained. */
   #inFlight: ByteWriter | undefined;
+  /** An empty buffer for the next frame. */
   #spare: ByteWriter | undefined;
 
   constructor(env: Checksummer) {
@@ -55,8 +57,9 @@ export class FrameQueue {
   }
 
   /**
-   * Queues a message. Returns false, and drops the message, if the queue is full. With `lasts`, the caller promises
-   * never to modify the message, so it need not be copied. A message given as parts must never be modified.
+   * Queues a message. Returns false, and drops the message, if the queue is full. With `isImmutable`, the caller
+   * promises never to modify the message, so a large one is not copied. A message that is given in parts must always be
+   * immutable.
    */
   push(
     message: Uint8Array | readonly Uint8Array[],
@@ -66,8 +69,8 @@ export class FrameQueue {
     const length = lengthOf(message);
     const size = MESSAGE_HEADER_BYTES + length;
     assert(size < PEER_FRAME_BYTES_MAX, "a message fits into a frame");
-    const waiting = this.bytes;
-    if (waiting > 0 && waiting + size > queuedBytesMax) return false;
+    const queuedBytes = this.bytes;
+    if (queuedBytes > 0 && queuedBytes + size > queuedBytesMax) return false;
     if (this.#current.length > FIRST_MESSAGE_OFFSET && this.#current.length + size > PEER_FRAME_BYTES_TARGET)
       this.#completeCurrentFrame();
     if (message instanceof Uint8Array) {
@@ -78,7 +81,10 @@ export class FrameQueue {
     return true;
   }
 
-  /** Copies the parts, which costs less than a write for each. The checksums of large ones may be known already. */
+  /**
+   * Copies the parts into the current frame, which costs less than a socket write for each. The checksum of a large
+   * part is usually cached, so it is combined with the frame's checksum instead of being computed again.
+   */
   #pushParts(parts: readonly Uint8Array[], length: number): void {
     this.#current.u32(length);
     for (const part of parts) {
@@ -95,7 +101,7 @@ export class FrameQueue {
     return rest.length === 0 ? this.#checksum : this.#env.checksum(rest, this.#checksum);
   }
 
-  /** Fills in the header of the open frame, which the caller must then reset or replace. */
+  /** Fills in the header of the current frame, which the caller must then reset or replace. */
   #writeHeader(): void {
     this.#current.patchU32(0, this.#current.length - FRAME_HEADER_BYTES);
     this.#current.patchU32(4, this.#checksumSoFar());
@@ -110,13 +116,13 @@ export class FrameQueue {
   /** Queues the message without copying, in a frame of its own: first the headers, then the parts. */
   #pushUncopied(parts: readonly Uint8Array[], length: number): void {
     if (this.#current.length > FIRST_MESSAGE_OFFSET) this.#completeCurrentFrame();
-    const start = emptyFrame(FIRST_MESSAGE_OFFSET + MESSAGE_HEADER_BYTES);
-    start.u32(length);
-    start.patchU32(0, start.length - FRAME_HEADER_BYTES + length);
-    let checksum = this.#env.checksum(start.raw.subarray(FRAME_HEADER_BYTES, start.length));
+    const headers = emptyFrame(FIRST_MESSAGE_OFFSET + MESSAGE_HEADER_BYTES);
+    headers.u32(length);
+    headers.patchU32(0, headers.length - FRAME_HEADER_BYTES + length);
+    let checksum = this.#env.checksum(headers.raw.subarray(FRAME_HEADER_BYTES, headers.length));
     for (const part of parts) checksum = cachedChecksum(this.#env, part, checksum);
-    start.patchU32(4, checksum);
-    this.#enqueue(start.view());
+    headers.patchU32(4, checksum);
+    this.#enqueue(headers.view());
     for (const part of parts) this.#enqueue(part);
   }
 
@@ -129,11 +135,11 @@ export class FrameQueue {
     }
     if (this.#current.length === FIRST_MESSAGE_OFFSET) return;
     this.#writeHeader();
-    const taken = stream.writeFrame(this.#current.view());
-    if (taken && this.#current.raw.length <= REUSED_BUFFER_BYTES_MAX) {
+    const isAccepted = stream.writeFrame(this.#current.view());
+    if (isAccepted && this.#current.raw.length <= REUSED_BUFFER_BYTES_MAX) {
       resetFrame(this.#current);
     } else {
-      if (!taken) this.#inFlight = this.#current;
+      if (!isAccepted) this.#inFlight = this.#current;
       this.#current = this.#spare ?? emptyFrame();
       this.#spare = undefined;
     }

@@ -2,7 +2,7 @@ import type { ErrorCode, NodeId } from "../base/index.ts";
 import { type DirectoryLevels, type NodeInfo, wipedNodesMax } from "../replication/cluster/index.ts";
 import type { ClusterIdCheck } from "./cluster-id-check.ts";
 import type { Hello } from "./codec.ts";
-import { advertisedLevels, negotiateLevels, tooOld } from "./levels.ts";
+import { adoptRequiredLevel, advertisedLevels, tooOld } from "./levels.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
 import type { PeerStream } from "./stream.ts";
 
@@ -12,26 +12,31 @@ interface Rejection {
 }
 
 /**
- * The result of validating a hello. `hear`: the sender may receive this node's hello, but nothing else is exchanged.
- * `end`: this node no longer belongs to the cluster and must shut down.
+ * The result of validating a hello.
+ * - `accept`: the sender is a peer.
+ * - `reply only`: the sender may receive this node's hello, but nothing else is exchanged.
+ * - `refuse`: the sender is sent a refusal.
+ * - `shut down`: this node no longer belongs to the cluster.
  */
 export type HandshakeResult =
-  | { readonly kind: "let in" }
-  | { readonly kind: "hear"; readonly why: string }
-  | (Rejection & { readonly kind: "refuse" | "end" });
+  | { readonly kind: "accept" }
+  | { readonly kind: "reply only"; readonly why: string }
+  | (Rejection & { readonly kind: "refuse" | "shut down" });
 
 const OTHER_INCARNATION = "the cluster was bootstrapped again, and either that node or this one has data from before";
 const TOO_NEW = "it requires a newer version of sherd on this node";
 
 /**
- * Validates a hello by its cluster id and by the data directory ids that each side knows.
+ * Decides whether to accept a peer, from the cluster id, the directory ids and the format levels in its hello.
  *
- * Bootstrapping again from the same cluster file creates a cluster with the same cluster id and node ids, but new
- * directory ids. A host that was left out returns with its old directory, and its directory ids conflict with those of
- * all other nodes. If one side has not passed the bootstrap barrier, that side yields, because it has neither voted nor
- * acknowledged anything. If both sides have passed it, more than a minority of directories was wiped, and the cluster
- * has two incarnations. Two nodes cannot tell which incarnation is current, so a node shuts down once it has seen a
- * majority of the nodes in the other incarnation.
+ * The difficult case is a cluster that was wiped and bootstrapped again from the same cluster file. This new
+ * incarnation has the same cluster id and node ids as the old one, but new directory ids. If the operator forgot to
+ * wipe a host, that host returns with its old directory, and each side knows other directory ids for the same nodes.
+ *
+ * - If only one of the two nodes has passed the bootstrap barrier, the other one gives way, because it has neither
+ *   voted nor acknowledged anything.
+ * - If both have passed it, they cannot tell which incarnation is current. A node shuts down once it has seen a
+ *   majority of the nodes in the other incarnation.
  */
 export class HandshakeValidator {
   readonly #clusterIds: ClusterIdCheck;
@@ -66,22 +71,25 @@ export class HandshakeValidator {
     const { sender, gossip } = hello;
     const wrongCluster = this.#clusterIds.validate(hello, isMember);
     if (wrongCluster !== undefined) return { kind: "refuse", ...wrongCluster };
-    const { changed } = this.#clusterIds;
+    // Once the membership has changed, this node is known to be in the current incarnation.
+    const isCurrent = this.#clusterIds.changed;
     const incarnation = this.#incarnationOf(hello, isMember, members);
-    if (incarnation === "later" && !changed) return { kind: "end", ...this.#outlived() };
-    const conflict = incarnation === "same" || changed ? this.#registry.validate(hello) : undefined;
+    if (incarnation === "newer" && !isCurrent) return { kind: "shut down", ...this.#outdatedSelf() };
+    const conflict = incarnation === "same" || isCurrent ? this.#registry.validate(hello) : undefined;
     if (conflict !== undefined) return { kind: "refuse", ...conflict };
     if (incarnation !== "same")
-      return changed ? { kind: "refuse", ...staleIncarnation(sender) } : { kind: "hear", why: OTHER_INCARNATION };
-    // Check before recording the sender: this directory may be used again later, and the sender's may have been wiped
-    // by then.
-    const emptied = this.#registry.checkSelf(gossip);
-    if (emptied !== undefined) return { kind: "end", ...emptied };
-    if (negotiateLevels(this.#levels, hello) === "refuses us" && stream.target === undefined) {
-      return { kind: "hear", why: TOO_NEW };
+      return isCurrent
+        ? { kind: "refuse", ...staleIncarnation(sender) }
+        : { kind: "reply only", why: OTHER_INCARNATION };
+    // Check what the sender knows about this node before the sender is recorded. If this node shuts down and its
+    // directory is used again later, the sender's directory may have been wiped by then.
+    const ownConflict = this.#registry.checkSelf(gossip);
+    if (ownConflict !== undefined) return { kind: "shut down", ...ownConflict };
+    if (!adoptRequiredLevel(this.#levels, hello) && stream.target === undefined) {
+      return { kind: "reply only", why: TOO_NEW };
     }
     const reasonToExclude = this.reasonToExclude(stream, sender);
-    return reasonToExclude === undefined ? { kind: "let in" } : { kind: "refuse", ...reasonToExclude };
+    return reasonToExclude === undefined ? { kind: "accept" } : { kind: "refuse", ...reasonToExclude };
   }
 
   /**
@@ -92,30 +100,37 @@ export class HandshakeValidator {
     return this.#clusterIds.checkRemoved(node) ?? tooOld(this.#levels, stream, node.name);
   }
 
-  #incarnationOf(hello: Hello, isMember: boolean, members: number): "same" | "other" | "later" {
+  /**
+   * Compares the sender's incarnation with this node's. `newer` means that this node's is outdated. `same` includes the
+   * case that one of the two nodes has merely lost its directory, which the registry's checks then detect.
+   */
+  #incarnationOf(hello: Hello, isMember: boolean, members: number): "same" | "other" | "newer" {
     const { sender } = hello;
-    const { ofSender, ofSelf, count } = this.#registry.directoryConflicts(hello);
+    const conflicts = this.#registry.directoryConflicts(hello);
     this.#otherIncarnation.delete(sender.id);
-    if (count === 0) return "same";
-    const many = count > wipedNodesMax(members);
-    const begun = this.#isBootstrapped();
-    if (begun && hello.levels?.begun === true) {
-      if (!many) return "same";
+    if (conflicts.count === 0) return "same";
+    // One incarnation cannot survive the loss of this many directories.
+    const hasTooManyConflicts = conflicts.count > wipedNodesMax(members);
+    const isSelfBootstrapped = this.#isBootstrapped();
+    const isSenderBootstrapped = hello.levels?.isBootstrapped === true;
+    if (isSelfBootstrapped && isSenderBootstrapped) {
+      if (!hasTooManyConflicts) return "same";
       // Only members count. Any other sender belongs to a cluster whose membership has changed, and refuses this node
       // itself.
       if (isMember) this.#otherIncarnation.set(sender.id, sender.name);
-      return this.#otherIncarnation.size > members / 2 ? "later" : "other";
+      return this.#otherIncarnation.size > members / 2 ? "newer" : "other";
     }
-    if (begun) return !ofSender && (ofSelf || many) ? "other" : "same";
-    if (hello.levels?.begun !== true) return "same";
-    if (ofSender) {
+    if (isSelfBootstrapped) return !conflicts.ofSender && (conflicts.ofSelf || hasTooManyConflicts) ? "other" : "same";
+    if (!isSenderBootstrapped) return "same";
+    if (conflicts.ofSender) {
+      // The sender has bootstrapped with another directory than the one that this node knows.
       this.#otherIncarnation.set(sender.id, sender.name);
-      return "later";
+      return "newer";
     }
-    return !ofSelf && many ? "other" : "same";
+    return !conflicts.ofSelf && hasTooManyConflicts ? "other" : "same";
   }
 
-  #outlived(): Rejection {
+  #outdatedSelf(): Rejection {
     const names = [...this.#otherIncarnation.values()].join(", ");
     const detail = `These nodes were bootstrapped with other data directories than this node knows: ${names}.`;
     return { code: "SHERD_DATA_OUTLIVED", detail };

@@ -1,19 +1,29 @@
 /**
- * peer: the transport for messages between nodes, and peer discovery.
+ * transport: carries messages between nodes over TCP, and discovers peers. docs/formats/peer.md describes the wire
+ * format.
  *
- * Each node dials every other node, so a link that is up is known to work in both directions. Of the two connections,
- * the one dialed by the node with the lower id carries the messages of both nodes. A handshake identifies the cluster,
- * the node, its data directory and its boot counter, and lists all other known nodes. Later changes spread by gossip.
- * docs/formats/peer.md describes the wire format.
+ * A stream (`stream.ts`) is one connection to a peer. Each node dials every other node, so two nodes have two streams,
+ * which together form their link (`link.ts`). A link that is up is therefore known to work in both directions. The
+ * stream that the node with the lower id has dialed carries the messages of both nodes.
+ *
+ * A message, such as a Raft append, takes this path:
+ * 1. `peers.ts` adds it to the link's send queue (`frame-queue.ts`).
+ * 2. The event loop has the queue written to the stream, as one checksummed frame with all messages for that peer.
+ * 3. On the other node, `frame-reader.ts` splits the bytes into frames and messages, and `peers.ts` delivers each
+ *    message.
+ *
+ * A stream begins with a handshake, in which each side sends a hello. The hello identifies the cluster, the node, the
+ * node's data directory and its boot counter (the number of times that it has started). It also lists all other nodes
+ * that the sender knows. Later changes to that list spread by gossip.
  *
  * Invariants
  * - No message from a node is delivered before its directory id and boot counter are durable on this node.
  * - A node that presents an unexpected directory id or an older boot counter is refused and told why.
  * - Malformed input can do no more than close its connection.
  * - Time is counted in ticks, so a stall of this process does not make its peers look silent.
- * - Messages are batched per event-loop iteration in a bounded queue. Those that do not fit are dropped and counted.
+ * - The send queue is bounded. Messages that do not fit are dropped and counted.
  *
- * It does not: interpret messages, retransmit lost ones, decide membership, or encrypt.
+ * This folder does not interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
 export { JoinClient } from "./join-client.ts";
 export { PEERS_FILE } from "./peer-registry.ts";

@@ -4,32 +4,33 @@ import type { Hello } from "./codec.ts";
 import type { PeerStream } from "./stream.ts";
 
 /** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
-export const advertisedLevels = ({ newest, marks: { least } }: DirectoryLevels, begun: boolean): Hello["levels"] =>
-  newest === LEVEL_1 ? undefined : { newest, least, begun };
+export const advertisedLevels = (
+  { newest, marks: { least } }: DirectoryLevels,
+  isBootstrapped: boolean,
+): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, least, isBootstrapped });
 
 /**
- * Checks that this node supports the format level that the sender requires. `refuses us`: it does not, and the sender
- * will send a refusal once it has this node's hello. Otherwise the data directory is durably marked with the required
- * level before this function returns: data of a higher level must never reach a directory that an older version would
- * open.
+ * Records durably in the data directory that the cluster uses the format level that the sender requires. Data of a
+ * higher level must never reach a directory that an older version would open. Returns false if this node does not
+ * support the level. The sender then refuses this node once it has this node's hello.
  */
-export function negotiateLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "refuses us" {
+export function adoptRequiredLevel(own: DirectoryLevels, { levels }: Hello): boolean {
   const least = levels?.least ?? LEVEL_1;
-  if (least > own.newest) return "refuses us";
+  if (least > own.newest) return false;
   own.raise(least, []);
-  return "fits";
+  return true;
 }
 
 /** Returns the reason to refuse the peer `name` if it does not support the format level that this node requires. */
 export function tooOld(
   own: DirectoryLevels,
-  { newest }: PeerStream,
+  { peerLevel }: PeerStream,
   name: string,
 ): { readonly code: ErrorCode; readonly detail: string } | undefined {
   const { least } = own.marks;
-  if (newest >= least) return undefined;
-  const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that supports only format level ${newest}.`;
-  if (newest > LEVEL_1) return { code: "SHERD_LEVEL_TOO_LOW", detail };
+  if (peerLevel >= least) return undefined;
+  const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that supports only format level ${peerLevel}.`;
+  if (peerLevel > LEVEL_1) return { code: "SHERD_LEVEL_TOO_LOW", detail };
   // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
   // here.
   const advice =

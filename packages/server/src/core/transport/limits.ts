@@ -3,7 +3,7 @@
 const MIB = 1024 * 1024;
 /** Maximum size of a frame, and so of a message, between nodes. The largest log entry fits with a margin. */
 export const PEER_FRAME_BYTES_MAX: number = 32 * MIB;
-/** A connection is pinged if messages have not flowed in both directions during this interval. */
+/** A connection is pinged unless it has carried messages in both directions during this interval. */
 export const PEER_PING_MS = 1_000;
 /**
  * A connection is closed when nothing was received for this long. Elections do not wait for this timeout, so it can be
@@ -12,11 +12,13 @@ export const PEER_PING_MS = 1_000;
  */
 export const PEER_SILENCE_MS = 5_000;
 /**
- * The silence that is tolerated after a peer's first busy frame. TLS cannot write a second one before the peer's event
- * loop runs again, so this must cover the longest command.
+ * A peer that runs a long command announces in a busy frame that its event loop is blocked. This timeout then replaces
+ * PEER_SILENCE_MS. It must cover the longest command, because over TLS the peer cannot write a second busy frame until
+ * its event loop runs again.
  */
 export const PEER_BUSY_SILENCE_MS = 60_000;
 /**
- * The silence that is tolerated after further busy frames. A step that sends none, such as a sort, can take seconds.
+ * The timeout after the second and later busy frames. The peer evidently can send them while it is blocked, but a
+ * single step of a command, such as a sort, can still take seconds.
  */
 export const PEER_BUSY_GAP_MS = 15_000;

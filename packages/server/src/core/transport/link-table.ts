@@ -74,7 +74,7 @@ export class LinkTable {
     for (const member of others) {
       const learned = this.#deps.registry.learnFromMap(member);
       this.getOrCreate(member.id);
-      if (learned === "news") this.reconnect(member.id);
+      if (learned === "updated") this.reconnect(member.id);
     }
   }
 

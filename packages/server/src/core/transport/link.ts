@@ -42,7 +42,11 @@ export class Backoff {
   }
 }
 
-/** The link to one peer: the outgoing stream, the incoming stream and the send queue. */
+/**
+ * The link to one peer, which consists of two streams and a send queue. Each node has dialed one of the streams. One is
+ * the message stream. The other, the control stream, is nearly idle, so an urgent frame on it never waits behind
+ * messages.
+ */
 export class Link {
   readonly node: NodeId;
   readonly queue: FrameQueue;
@@ -55,16 +59,16 @@ export class Link {
   up = false;
   /** True if the link has been up and the exit of the peer's process has not been reported since. */
   #mayReportExit = false;
-  /** True if a connection to `#provenAddress` was refused. */
+  /** True if a connection to `#provenAddress` was refused, which shows that the peer's process has exited. */
   refused = false;
   /** The address of the last outgoing stream that completed its handshake. */
   #provenAddress: PeerAddress | undefined;
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
   #pingedMs = 0;
-  /** The message that ends a busy period, if the control stream could not take it yet. */
+  /** The message that says that this node's event loop runs again, if backpressure has kept it from being sent. */
   #unsentBusyEnd: Uint8Array | undefined;
-  /** True if the link has messages for the next flush. */
+  /** True if the link has been given messages since the last `Peers.writeQueued`. */
   dirty = false;
   droppedMessages = 0;
   /** At most two addresses to dial, best first: the one that the peer advertises and the one where it was reached. */
@@ -88,7 +92,7 @@ export class Link {
     this.droppedMessages = 0;
   }
 
-  /** The stream that is not the carrier. It is nearly always idle, so a frame on it leaves at once. */
+  /** Returns the control stream, if it has completed its handshake. */
   #controlStream(): PeerStream | undefined {
     const stream = this.#isMessageStreamOutgoing ? this.incoming : this.outgoing;
     return stream?.peer === undefined ? undefined : stream;
@@ -98,7 +102,7 @@ export class Link {
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
     const control = this.#controlStream();
     this.#unsentBusyEnd = undefined;
-    if (control === undefined || control.newest < LEVEL_3) return;
+    if (control === undefined || control.peerLevel < LEVEL_3) return;
     if (!control.hasBackpressure) control.sendBusy(message, isBlocked);
     else if (!isBlocked) this.#unsentBusyEnd = message;
   }
@@ -108,7 +112,7 @@ export class Link {
     if (this.#unsentBusyEnd !== undefined) this.sendBusy(this.#unsentBusyEnd, false);
   }
 
-  /** Call every tick. While the peer is blocked, only the control stream's timeout applies. */
+  /** Call every tick. While the peer's event loop is blocked, its message stream is silent, and must not time out. */
   tolerateBlockedPeer(): void {
     if ((this.#controlStream()?.blockedNotices ?? 0) > 0) this.messageStream?.restartSilenceTimeout();
   }
@@ -137,9 +141,9 @@ export class Link {
   }
 
   /**
-   * The stream that carries the messages of both directions. It is the one dialed by the node with the lower id, so
-   * both ends agree. One stream per direction would double the number of packets, because TCP acknowledgements could
-   * not piggyback on replies.
+   * The stream that carries the messages of both directions, if it has completed its handshake. It is the one that the
+   * node with the lower id has dialed, so both ends agree. One stream per direction would double the number of packets,
+   * because TCP acknowledgements could not piggyback on replies.
    */
   get messageStream(): PeerStream | undefined {
     const stream = this.#isMessageStreamOutgoing ? this.outgoing : this.incoming;
@@ -155,7 +159,7 @@ export class Link {
     if (outgoing === this.#isMessageStreamOutgoing) this.queue.clear();
   }
 
-  /** True if both streams are ready and lead to the same start of the peer. */
+  /** True if both streams have completed their handshakes with the same process of the peer. */
   get usable(): boolean {
     const dialed = this.outgoing?.peer;
     const accepted = this.incoming?.peer;

@@ -23,15 +23,15 @@ const FILE_HEADER_BYTES = 16;
 /**
  * The result of recording information about a node. `conflict`: it names a different data directory than the known one.
  */
-export type Learned = "nothing" | "news" | "conflict";
+export type Learned = "unchanged" | "updated" | "conflict";
 
 /**
- * The peer registry: for every other node ever heard of, its addresses at its latest start and the id of its data
- * directory.
+ * Remembers every other node that this node has heard of: its addresses, its boot counter and the id of its data
+ * directory. The registry is stored in the file `peers`.
  *
- * Addresses are only hints: a wrong one costs time. Directory ids and boot counters matter for safety: they keep a node
- * that lost its disk, or runs on an old copy of it, from voting twice under the same id. So a peer's identity is made
- * durable (`recordHandshake`) before any of its messages is delivered.
+ * Addresses are only hints, and a wrong one merely costs time. Directory ids and boot counters matter for safety. They
+ * reveal a node that has lost its disk or runs on an old copy of it, and that could therefore vote twice in one term. A
+ * peer's identity is made durable (`recordHandshake`) before any of its messages is delivered.
  */
 export class PeerRegistry {
   readonly #env: Env;
@@ -121,22 +121,22 @@ export class PeerRegistry {
   learn(info: NodeInfo): Learned {
     const known = this.#nodes.get(info.id);
     if (known === undefined) {
-      if (!this.#evictIfFull()) return "nothing";
+      if (!this.#evictIfFull()) return "unchanged";
       this.#put(info);
-      return "news";
+      return "updated";
     }
     if (known.directory !== undefined && info.directory !== undefined && known.directory !== info.directory) {
       return "conflict";
     }
     if (info.bootCounter > known.bootCounter) {
       this.#put({ ...info, directory: info.directory ?? known.directory });
-      return "news";
+      return "updated";
     }
     if (known.directory === undefined && info.directory !== undefined && info.bootCounter === known.bootCounter) {
       this.#put(info);
-      return "news";
+      return "updated";
     }
-    return "nothing";
+    return "unchanged";
   }
 
   /** Records a node from the cluster map. A quorum agreed on the map, so it may also change the node's directory id. */
@@ -144,7 +144,7 @@ export class PeerRegistry {
     const learned = this.learn(info);
     if (learned !== "conflict") return learned;
     this.#put(info);
-    return "news";
+    return "updated";
   }
 
   /** Checks what a peer knows about this node. Returns the reason why this node must shut down, if there is one. */

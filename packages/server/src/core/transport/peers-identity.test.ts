@@ -124,7 +124,7 @@ test("two processes with the same id do not shut each other down", () => {
   expect(a.logs.some((line) => line.includes("SHERD_PEER_SAME_ID"))).toBe(true);
 });
 
-/** Connected nodes, all created from the same plan. `begun` says whether they have passed the bootstrap barrier. */
+/** Connected nodes, all created from the same plan. `isBootstrapped` says whether they have passed the bootstrap barrier. */
 function lived(names: readonly string[]): {
   cluster: TestCluster;
   all: TestNode[];
@@ -139,15 +139,15 @@ function lived(names: readonly string[]): {
   };
   run(all);
   expectAllUp(all);
-  for (const node of all) node.begun = true;
+  for (const node of all) node.isBootstrapped = true;
   return { cluster, all, run };
 }
 
-function beginAnew(nodes: readonly TestNode[], begun: boolean): void {
+function beginAnew(nodes: readonly TestNode[], isBootstrapped: boolean): void {
   for (const node of nodes) {
     node.kill();
     node.loseDisk();
-    node.begun = begun;
+    node.isBootstrapped = isBootstrapped;
   }
 }
 
@@ -180,7 +180,7 @@ test("restoring one of three directories from before a second bootstrap does not
   beginAnew(all, false);
   run(all);
   expectAllUp(all);
-  for (const node of all) node.begun = true;
+  for (const node of all) node.isBootstrapped = true;
   const now = { files: c.files, directory: c.directory, boots: c.boots };
   c.kill();
   Object.assign(c, { files, directory, boots });
@@ -214,7 +214,7 @@ test("a new node that knows a peer by a directory that was never used yields to 
   const [a, b, c, d] = all as [TestNode, TestNode, TestNode, TestNode];
   // The node connected before the others had bootstrapped, and was down when they were wiped and bootstrapped.
   d.kill();
-  d.begun = false;
+  d.isBootstrapped = false;
   beginAnew([a, b, c], true);
   run([a, b, c]);
   run([d]);
@@ -270,7 +270,7 @@ test("initial nodes that were bootstrapped again shut down even if the live clus
   const later = cluster.node("later", "hostL:1");
   const another = cluster.node("another", "hostM:1");
   for (const node of [later, another]) {
-    node.begun = true;
+    node.isBootstrapped = true;
     node.start([a, b, c, later, another].map((each) => each.planned()));
   }
   cluster.pass(3_000);
@@ -281,7 +281,7 @@ test("initial nodes that were bootstrapped again shut down even if the live clus
   for (const node of [later, another]) node.kill();
   run(all);
   expectAllUp(all);
-  for (const node of all) node.begun = true;
+  for (const node of all) node.isBootstrapped = true;
   const members = [a, later, another].map((each) => each.planned());
   for (const node of [later, another]) {
     node.start(members, ["hosta:1", "hostb:1", "hostc:1"]);

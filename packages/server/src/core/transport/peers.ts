@@ -32,6 +32,10 @@ export function openPeers(
   return new PeerNetwork(env, network, disk, options, handler);
 }
 
+/**
+ * Sends and delivers messages, and runs the handshake of every stream. `LinkTable` decides whom to dial, and
+ * `HandshakeValidator` whom to accept.
+ */
 class PeerNetwork implements Peers, StreamOwner {
   readonly #env: Env;
   readonly #network: Network;
@@ -45,7 +49,7 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #links: LinkTable;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
-  /** Links with messages for the next flush. */
+  /** The links that have been given messages since the last `writeQueued`. */
   #dirty: Link[] = [];
   /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
@@ -160,9 +164,9 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#registry.save();
   }
 
-  tick(passed: number): void {
+  tick(elapsedTicks: number): void {
     if (this.#closed) return;
-    this.#nowMs += passed * TICK_MS;
+    this.#nowMs += elapsedTicks * TICK_MS;
     for (const stream of this.#streams) this.#checkStream(stream);
     this.#links.tick(this.#nowMs, this.#warnings);
     this.#dialMissing();
@@ -235,8 +239,8 @@ class PeerNetwork implements Peers, StreamOwner {
     if (this.#registry.isSelf(sender)) return this.#onReachedSelf(stream);
     const result = this.#validator.validate(stream, hello, this.#links.isMember(sender.id), this.#links.clusterSize);
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
-    if (result.kind === "end") return this.#shutDown(result.code, result.detail);
-    if (result.kind === "hear") return this.#replyWithoutAccepting(stream, sender, result.why);
+    if (result.kind === "shut down") return this.#shutDown(result.code, result.detail);
+    if (result.kind === "reply only") return this.#replyWithoutAccepting(stream, sender, result.why);
     this.#onLearned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
@@ -303,7 +307,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Completes the handshake of an outgoing stream that reached the expected node. */
   #acceptOutgoing(stream: PeerStream, sender: NodeInfo): void {
     const link = this.#links.getOrCreate(sender.id);
-    this.#clusterIds.reached(stream.target as PeerAddress);
+    this.#clusterIds.onHandshake(stream.target as PeerAddress);
     assert(link.outgoing === stream, "a link has one outgoing stream");
     stream.accept(sender);
     link.onOutgoingReady(stream.target as PeerAddress, this.#nowMs);
@@ -328,9 +332,9 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void {
-    this.#handler.onJoinRequest?.(joinRequest, (verdict) => {
+    this.#handler.onJoinRequest?.(joinRequest, (reply) => {
       if (stream.closed) return;
-      stream.sendJoinReply(verdict);
+      stream.sendJoinReply(reply);
       this.#drop(stream, "failed");
     });
   }
@@ -342,11 +346,12 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onRefusal(stream: PeerStream, refusal: Refusal): void {
     const { code, cluster, node } = refusal;
-    const again = this.#clusterIds.retryWithOriginalId(refusal, stream);
-    if (again === undefined) this.#logError(code, stream, refusal.detail);
+    const retryTarget = this.#clusterIds.retryWithOriginalId(refusal, stream);
+    if (retryTarget === undefined) this.#logError(code, stream, refusal.detail);
     this.#drop(stream, "failed");
     // Only seeds are redialed here. A link redials by itself.
-    if (again !== undefined && again.expected === undefined) this.#dialStream(again, undefined);
+    if (retryTarget !== undefined && retryTarget.expected === undefined) this.#dialStream(retryTarget, undefined);
+    // A refusal from another cluster must not shut this node down.
     if (cluster !== (stream.sentClusterId ?? this.#clusterIds.idToReplyWith(undefined))) return;
     const who = this.#registry.get(node)?.name ?? node;
     if (FATAL_REFUSALS.has(code) && !this.#clusterIds.isRemoved(node))
@@ -404,8 +409,8 @@ class PeerNetwork implements Peers, StreamOwner {
       this.#onLearned(this.#registry.learn(node), node);
       return;
     }
-    const verdict = this.#registry.checkSelf([node]);
-    if (verdict !== undefined) this.#shutDown(verdict.code, verdict.detail);
+    const conflict = this.#registry.checkSelf([node]);
+    if (conflict !== undefined) this.#shutDown(conflict.code, conflict.detail);
   }
 
   #onLearned(learned: Learned, node: NodeInfo): void {
@@ -413,7 +418,7 @@ class PeerNetwork implements Peers, StreamOwner {
       const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
       const what = "peers report different data directories for the same node";
       this.#warnings.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
-    } else if (learned === "news") {
+    } else if (learned === "updated") {
       this.#links.reconnect(node.id);
       this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
     }

@@ -71,9 +71,9 @@ export interface StreamOwner {
 }
 
 /**
- * One connection to a peer, in the protocol of docs/formats/peer.md: a preamble and a hello in each direction, then
- * frames. Both sides send messages. The dialing side also sends gossip and pings, and the accepting side replies to the
- * pings.
+ * One TCP connection to a peer, in the protocol of docs/formats/peer.md. Each side sends a preamble with the protocol
+ * version and a hello with its identity, and then frames. Both sides may send messages. The dialing side also sends
+ * gossip and pings, and the accepting side replies to the pings.
  *
  * Malformed input can cause nothing worse than `onBroken`.
  */
@@ -86,7 +86,7 @@ export class PeerStream implements ConnectionHandler {
   sentClusterId: ClusterId | undefined;
   receivedClusterId: ClusterId | undefined;
   /** The highest format level that the peer supports. */
-  newest: Level = LEVEL_1;
+  peerLevel: Level = LEVEL_1;
   /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
   startedMs: number;
   /** True while the connection applies backpressure. Nothing may be written until it drains. */
@@ -94,7 +94,7 @@ export class PeerStream implements ConnectionHandler {
   closed = false;
   /** The version of the peer registry up to which changes were sent to the peer. */
   gossipedVersion = 0;
-  /** The number of consecutive busy frames in which the peer has said that it is blocked. */
+  /** The number of consecutive busy frames in which the peer has said that a long command blocks its event loop. */
   blockedNotices = 0;
 
   readonly #env: Env;
@@ -173,12 +173,12 @@ export class PeerStream implements ConnectionHandler {
     this.#wasActive = true;
   }
 
-  /** Returns true if at least one direction has carried no message since the last call. */
+  /** Returns true if a ping is needed, because at least one direction has carried no message since the last call. */
   takeNeedsPing(): boolean {
-    const quiet = !this.#receivedMessages || !this.#sentMessages;
+    const needsPing = !this.#receivedMessages || !this.#sentMessages;
     this.#receivedMessages = false;
     this.#sentMessages = false;
-    return quiet;
+    return needsPing;
   }
 
   // --- writing
@@ -191,9 +191,9 @@ export class PeerStream implements ConnectionHandler {
 
   #write(frame: Uint8Array): boolean {
     assert(!this.hasBackpressure && !this.closed, "a stream is written to only while it can take more");
-    const taken = (this.#connection as Connection).write(frame);
-    this.hasBackpressure = !taken;
-    return taken;
+    const isAccepted = (this.#connection as Connection).write(frame);
+    this.hasBackpressure = !isAccepted;
+    return isAccepted;
   }
 
   sendHello(hello: Hello): void {
@@ -332,7 +332,7 @@ export class PeerStream implements ConnectionHandler {
       this.#helloSeen = true;
       const hello = readHello(rest);
       this.receivedClusterId = hello.cluster;
-      if (hello.levels !== undefined) this.newest = hello.levels.newest;
+      if (hello.levels !== undefined) this.peerLevel = hello.levels.newest;
       this.#owner.onHello(this, hello);
     } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#isOutgoing()) {
       this.#helloSeen = true;

@@ -29,7 +29,7 @@ export type PeersMap = Pick<ClusterMap, "clusterId" | "nodes" | "membership">;
 
 export interface PeersOptions {
   readonly self: PeerIdentity;
-  /** The cluster map, or the bootstrap plan. */
+  /** The newest cluster map that the node knows. */
   readonly map: PeersMap;
   /** Addresses (`host:port`) of peers from which to discover the others. At most `SEEDS_MAX`. */
   readonly seeds: readonly string[];
@@ -44,10 +44,10 @@ export type NodeAddressBook = ReadonlyMap<NodeId, NodeInfo>;
 
 export interface Peers extends PeerLinks {
   /**
-   * Advances time by `passed` ticks. The caller excludes stalls, so that data sent during a stall is read before any
-   * timeout.
+   * Advances time by `elapsedTicks`. The caller does not count the time of a stall, so that data that was sent during
+   * the stall is read before any timeout expires.
    */
-  tick(passed: number): void;
+  tick(elapsedTicks: number): void;
   /** Installs a new cluster map. Its directory ids override those that the nodes presented. */
   update(map: PeersMap): void;
   /** A live view of all other nodes ever heard of, with their latest known addresses. */

@@ -9,7 +9,7 @@ export interface Liveness {
   readonly active: ReadonlySet<ReplicaId>;
   isUp(node: NodeId): boolean;
   /** How long the node is known to have been unreachable, or 0 if it is reachable. */
-  awayMs(node: NodeId): number;
+  unreachableMs(node: NodeId): number;
 }
 
 const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
@@ -20,9 +20,9 @@ const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
  * node. Returns true if there was such a node.
  */
 export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness): boolean {
-  const back = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
-  if (back !== undefined) draft.setLeaving(back.node, undefined);
-  return back !== undefined;
+  const returned = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
+  if (returned !== undefined) draft.setLeaving(returned.node, undefined);
+  return returned !== undefined;
 }
 
 /**
@@ -30,13 +30,13 @@ export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness
  * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when every group has all its
  * replicas, so that one node is replaced at a time.
  */
-export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }: Liveness): void {
+export function replaceDeadNode(draft: MembershipDraft, { active, isUp, unreachableMs }: Liveness): void {
   const { replaceAfterMs, leaving, copies } = draft.membership;
   if (replaceAfterMs === undefined) return;
   const reasons = new Map(leaving.map((one) => [one.node, one]));
   const nodes = [...draft.map.nodes.keys()];
   if (nodes.filter((node) => isUp(node) && !reasons.has(node)).length < copies) return;
-  const gone = nodes.find((node) => {
+  const dead = nodes.find((node) => {
     const reason = reasons.get(node);
     // A node that the operator declared lost is eligible too, as long as it has no successor.
     if (
@@ -44,10 +44,15 @@ export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }
       (reason.why !== "replaced" || reason.successor !== undefined || wasAutoReplaced(reason))
     )
       return false;
-    const here = replicasOn(draft.map, node);
-    return here.length > 0 && !isUp(node) && awayMs(node) >= replaceAfterMs && !here.some((one) => active.has(one));
+    const hosted = replicasOn(draft.map, node);
+    return (
+      hosted.length > 0 &&
+      !isUp(node) &&
+      unreachableMs(node) >= replaceAfterMs &&
+      !hosted.some((one) => active.has(one))
+    );
   });
-  if (gone !== undefined) draft.setLeaving(gone, { why: "replaced", elsewhere: true });
+  if (dead !== undefined) draft.setLeaving(dead, { why: "replaced", elsewhere: true });
 }
 
 function replicasOn(map: ClusterMap, node: NodeId): ReplicaId[] {

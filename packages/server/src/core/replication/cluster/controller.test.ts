@@ -100,9 +100,9 @@ class Model {
       if (!leads(state.leader)) state.leader = state.voters.find(leads) as ReplicaId;
       reports.set(group, { group, term: term(1), joint: false, active, caughtUp: active, ...state });
     }
-    const awayMs = (node: NodeId): number => (this.down.has(node) ? this.awayMs : 0);
+    const unreachableMs = (node: NodeId): number => (this.down.has(node) ? this.awayMs : 0);
     const isUp = (node: NodeId): boolean => !this.down.has(node);
-    const steps = nextSteps(this.map, { reports, damaged: this.damaged, isUp, awayMs });
+    const steps = nextSteps(this.map, { reports, corrupt: this.damaged, isUp, unreachableMs });
     if (steps.map !== undefined && taken()) this.#apply({ change: steps.map });
     for (const step of steps.groups) if (taken()) this.#step(step);
     return steps.map !== undefined || steps.groups.length > 0;

@@ -39,10 +39,10 @@ export interface GroupReport extends ConfigurationVersion {
 export interface Observations {
   readonly reports: ReadonlyMap<GroupId, GroupReport>;
   /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
-  readonly damaged: ReadonlySet<ReplicaId>;
+  readonly corrupt: ReadonlySet<ReplicaId>;
   isUp(node: NodeId): boolean;
   /** How long the node has been unreachable, or 0 if it is reachable. */
-  awayMs(node: NodeId): number;
+  unreachableMs(node: NodeId): number;
 }
 
 /** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
@@ -78,32 +78,32 @@ export interface Steps {
  * A corrupt replica keeps voting until a replica on another node has replaced it. If no other node is available, the
  * corrupt replica is removed first, because a node can host only one replica of each group.
  */
-export function nextSteps(map: ClusterMap, seen: Observations): Steps {
+export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   const draft = new MembershipDraft(map);
   if (map.membership === undefined) {
     // Leaders send reports only once the map has a membership, so create one.
-    if (seen.damaged.size > 0 || hasCrowdedZone(draft)) draft.set({});
+    if (observed.corrupt.size > 0 || hasCrowdedZone(draft)) draft.set({});
     return { map: draft.change, groups: [] };
   }
   const liveness = {
-    active: new Set([...seen.reports.values()].flatMap(({ active }) => active)),
-    isUp: (node: NodeId) => seen.isUp(node),
-    awayMs: (node: NodeId) => seen.awayMs(node),
+    active: new Set([...observed.reports.values()].flatMap(({ active }) => active)),
+    isUp: (node: NodeId) => observed.isUp(node),
+    unreachableMs: (node: NodeId) => observed.unreachableMs(node),
   };
   if (reinstateReturnedNode(draft, liveness)) return { map: draft.change, groups: [] };
-  const view = new ClusterView(draft, seen);
+  const view = new ClusterView(draft, observed);
   const groups: GroupStep[] = [];
   let isConverged = true;
   for (const { group } of draft.placements) {
-    const report = seen.reports.get(group);
+    const report = observed.reports.get(group);
     if (report === undefined || report.joint) {
       isConverged = false;
       continue;
     }
     const step = stepOf(view, group, report);
-    if (step === "settled") continue;
+    if (step === "converged") continue;
     isConverged = false;
-    if (step !== "waits") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
+    if (step !== "wait") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
   }
   if (draft.change === undefined) removeDepartedNodes(view);
   if (draft.change === undefined) replaceCorrupt(view);
@@ -112,6 +112,7 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
   return { map: draft.change, groups };
 }
 
+/** Returns true if moving a replica would spread its group over more zones. */
 function hasCrowdedZone({ map, placements }: MembershipDraft): boolean {
   const nodes = [...map.nodes.values()];
   if (nodes.every(({ zone }) => zone === undefined)) return false;
@@ -125,14 +126,14 @@ type Step =
 /** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
 class ClusterView {
   readonly draft: MembershipDraft;
-  readonly seen: Observations;
+  readonly observed: Observations;
   readonly staying: readonly NodeId[];
   /** Number of replaced nodes whose successors have not joined yet. Their replicas are not moved until then. */
   readonly vacancies: number;
 
-  constructor(draft: MembershipDraft, seen: Observations) {
+  constructor(draft: MembershipDraft, observed: Observations) {
     this.draft = draft;
-    this.seen = seen;
+    this.observed = observed;
     const { leaving } = membershipOf(draft.map);
     const gone = new Set(leaving.map(({ node }) => node));
     this.staying = [...draft.map.nodes.keys()].filter((node) => !gone.has(node));
@@ -145,7 +146,7 @@ class ClusterView {
     return leaves === undefined && this.staying.includes(node);
   }
 
-  wanted(group: GroupId): number {
+  wantedReplicaCount(group: GroupId): number {
     const nodes = Math.max(1, this.staying.length + this.vacancies);
     return group === META_GROUP ? metaReplicaCount(nodes) : Math.min(this.draft.membership.copies, nodes);
   }
@@ -161,22 +162,26 @@ class ClusterView {
   /** Returns the best reachable node for another replica of the group. */
   nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    return this.staying.filter((node) => !taken.has(node) && this.seen.isUp(node)).sort(this.byFitness(group))[0];
+    return this.staying.filter((node) => !taken.has(node) && this.observed.isUp(node)).sort(this.byFitness(group))[0];
   }
 
   /**
    * True if the corrupt replica may be removed without a replacement: no other node can host one, and a majority of the
    * remaining voters is active and caught up.
    */
-  mayRemoveWithoutReplacement({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
-    if (damaged === leader || this.nodeFor(group) !== undefined) return false;
-    const others = voters.filter((voter) => voter !== damaged);
+  mayRemoveWithoutReplacement({ group, leader, voters, active, caughtUp }: GroupReport, corrupt: ReplicaId): boolean {
+    if (corrupt === leader || this.nodeFor(group) !== undefined) return false;
+    const others = voters.filter((voter) => voter !== corrupt);
     const ready = others.filter((voter) => voter === leader || (active.includes(voter) && caughtUp.includes(voter)));
     return ready.length * 2 > others.length;
   }
 }
 
-function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | "settled" | "waits" {
+/**
+ * Plans the next step for one group. Returns an instruction for its leader, `converged` if the group has the replicas
+ * that it should have, or `wait`. Changes of the map go into the draft.
+ */
+function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | "converged" | "wait" {
   const { draft } = view;
   const members = draft.replicasOf(group);
   const configured = new Set([...report.voters, ...report.learners]);
@@ -186,36 +191,40 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   const stray = report.learners.find((learner) => !stays.has(learner));
   if (stray !== undefined) return { kind: "configure", change: { remove: stray } };
 
-  const waiting = members.filter(({ replica }) => !configured.has(replica));
-  for (const { replica, node } of waiting) {
+  // Add the replicas that the map lists but the Raft configuration lacks, one learner at a time.
+  const unconfigured = members.filter(({ replica }) => !configured.has(replica));
+  for (const { replica, node } of unconfigured) {
     // Also retire a replica whose node went down before it was added, so that another node can host the replica.
-    if (!stays.has(replica) || !view.seen.isUp(node)) draft.retire(group, replica);
+    if (!stays.has(replica) || !view.observed.isUp(node)) draft.retire(group, replica);
     else if (report.learners.length === 0) return { kind: "configure", change: { addLearner: replica } };
   }
 
   const staying = report.voters.filter((voter) => stays.has(voter));
-  const successors = staying.filter((voter) => !view.seen.damaged.has(voter));
+  const successors = staying.filter((voter) => !view.observed.corrupt.has(voter));
   const others = report.voters.filter((voter) => !stays.has(voter));
   // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
   const leaving = others.find((voter) => !report.active.includes(voter)) ?? others[0];
   const learner = report.learners[0];
-  if (learner !== undefined && !report.caughtUp.includes(learner)) return "waits";
-  const damaged = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
-  if (damaged !== undefined && learner === undefined && view.mayRemoveWithoutReplacement(report, damaged)) {
-    return remove(report, damaged, successors, undefined);
+  if (learner !== undefined && !report.caughtUp.includes(learner)) return "wait";
+  const corrupt = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
+  if (corrupt !== undefined && learner === undefined && view.mayRemoveWithoutReplacement(report, corrupt)) {
+    return remove(report, corrupt, successors, undefined);
   }
-  const wanted = view.wanted(group);
+  // If the group is about to have too many replicas, choose one that leaves.
+  const wanted = view.wantedReplicaCount(group);
   if (staying.length + report.learners.length > wanted) {
     const surplus = surplusOf(view, group, staying);
     if (surplus !== undefined) draft.markLeaving(group, surplus);
-    return "waits";
+    return "wait";
   }
+  // Remove a leaving voter once the group can do without it. A learner is promoted in the same change.
   if (leaving !== undefined && (learner !== undefined || staying.length >= wanted)) {
     return remove(report, leaving, successors, learner);
   }
   if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
-  if (staying.length >= wanted) return waiting.length === 0 ? "settled" : "waits";
-  if (waiting.length > 0) return "waits";
+  if (staying.length >= wanted) return unconfigured.length === 0 ? "converged" : "wait";
+  if (unconfigured.length > 0) return "wait";
+  // The group has too few replicas.
   const node = view.nodeFor(group);
   // If a replica was due to leave but its replacement is gone, keep the replica.
   const kept = members.find(
@@ -224,7 +233,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   );
   if (kept !== undefined) draft.cancelLeaving(group, kept.replica);
   else if (node !== undefined) draft.assignReplica(group, node);
-  return "waits";
+  return "wait";
 }
 
 /** Chooses the surplus replica to remove: the one on the worst host. */
@@ -242,15 +251,15 @@ function remove(
   removed: ReplicaId,
   successors: readonly ReplicaId[],
   promote: ReplicaId | undefined,
-): Step | "waits" {
+): Step | "wait" {
   const after = [...voters.filter((voter) => voter !== removed), ...(promote === undefined ? [] : [promote])];
-  if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "waits";
+  if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "wait";
   if (removed !== leader)
     return { kind: "configure", change: { remove: removed, ...(promote !== undefined && { promote }) } };
   const successor = successors.find((voter) => voter !== removed && active.includes(voter));
   if (successor !== undefined) return { kind: "transfer", to: successor };
   // Only the incoming learner could take over leadership, so promote it first.
-  return promote === undefined ? "waits" : { kind: "configure", change: { promote } };
+  return promote === undefined ? "wait" : { kind: "configure", change: { promote } };
 }
 
 /**
@@ -258,18 +267,20 @@ function remove(
  * until the replacement is ready.
  */
 function replaceCorrupt(view: ClusterView): void {
-  const { draft, seen } = view;
+  const { draft, observed } = view;
   let markFirstCandidate: (() => void) | undefined;
   for (const { group, replicas } of draft.placements) {
-    const report = seen.reports.get(group);
+    const report = observed.reports.get(group);
     if (report === undefined) continue;
-    const found = replicas.filter(({ replica, damaged }) => seen.damaged.has(replica) && damaged === undefined);
+    const newlyCorrupt = replicas.filter(
+      ({ replica, damaged }) => observed.corrupt.has(replica) && damaged === undefined,
+    );
     // A corrupt learner has no vote, so it can be dropped at once.
-    const learner = found.find(({ replica }) => report.learners.includes(replica));
+    const learner = newlyCorrupt.find(({ replica }) => report.learners.includes(replica));
     if (learner !== undefined) return draft.markCorrupt(group, learner.replica);
-    const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
-    if (moves || report.joint) return;
-    const next = found.find(
+    const isChanging = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
+    if (isChanging || report.joint) return;
+    const next = newlyCorrupt.find(
       ({ replica }) => view.nodeFor(group) !== undefined || view.mayRemoveWithoutReplacement(report, replica),
     );
     if (next !== undefined) markFirstCandidate ??= () => draft.markCorrupt(group, next.replica);
@@ -288,8 +299,8 @@ function removeDepartedNodes({ draft }: ClusterView): void {
 
 /** Rebalances by one step: moves a replica or, if the replicas are well placed, changes one preferred leader. */
 function balance(view: ClusterView): void {
-  const { draft, staying, seen } = view;
-  if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;
+  const { draft, staying, observed } = view;
+  if (staying.length < 2 || !staying.every((node) => observed.isUp(node))) return;
   const { placements } = draft;
   const move = bestMove(draft.map, placements, staying);
   // The group then has a replica too many, and `surplusOf` chooses the one that leaves.
@@ -299,13 +310,13 @@ function balance(view: ClusterView): void {
   const leads = (node: NodeId): number => preferred.get(node) ?? 0;
   const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));
   for (const fewest of byLeads) {
-    const given = placements.find(({ replicas }) => {
+    const placement = placements.find(({ replicas }) => {
       const first = replicas[0];
       return (
         first !== undefined && leads(first.node) - leads(fewest) > 1 && replicas.some(({ node }) => node === fewest)
       );
     });
-    const replica = given?.replicas.find(({ node }) => node === fewest)?.replica;
-    if (given !== undefined && replica !== undefined) return draft.preferAsLeader(given.group, replica);
+    const replica = placement?.replicas.find(({ node }) => node === fewest)?.replica;
+    if (placement !== undefined && replica !== undefined) return draft.preferAsLeader(placement.group, replica);
   }
 }

@@ -1,10 +1,10 @@
 import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../../base/index.ts";
 
-/** The format levels recorded in a data directory. */
+/** The format levels that are recorded in a data directory. Recording a level there is called marking the directory. */
 export interface LevelMarks {
-  /** Versions that do not support this level refuse to open the directory. */
+  /** The level of the directory itself. Versions that do not support this level refuse to open the directory. */
   readonly marked: Level;
-  /** Peers that do not support this level are refused. Never above `marked`. */
+  /** The lowest level that a peer must support in order to connect. It is never above `marked`. */
   readonly least: Level;
   /** Nodes that were declared dead when `least` was raised. The upgrade does not wait for them. */
   readonly without: readonly NodeId[];
@@ -53,14 +53,14 @@ export class DirectoryLevels {
    * below it.
    */
   raise(least: Level, without: readonly NodeId[]): void {
-    const now = this.#marks;
+    const current = this.#marks;
     // A peer that requires an unsupported level refuses this node itself. A peer that requires a lower level is out of
     // date.
-    if (least < now.least || least > this.newest) return;
-    const known = least === now.least ? now.without : [];
+    if (least < current.least || least > this.newest) return;
+    const known = least === current.least ? current.without : [];
     const dead = new Set([...known, ...without]);
-    if (least === now.least && dead.size === known.length) return;
-    const next = { ...now, marked: Math.max(now.marked, least), least, without: [...dead] };
+    if (least === current.least && dead.size === known.length) return;
+    const next = { ...current, marked: Math.max(current.marked, least), least, without: [...dead] };
     this.#save(next);
     this.#marks = next;
   }

@@ -1,16 +1,24 @@
 /**
- * cluster: the cluster map, the state machine of the meta group that stores it, the controller that plans membership
- * changes, the planner of slot moves, and the format levels of data directories.
+ * cluster: the cluster map, and the pure functions that plan its changes. The map lists the nodes, the shards with
+ * their slots and replicas, the users and the settings. It is the state of a Raft group of its own, the meta group.
+ *
+ * - `types.ts` defines the map, and `meta-state-machine.ts` applies the meta group's entries to it.
+ * - `operator-commands.ts` and `join.ts` decide which nodes are members. `controller.ts` then plans how replicas move.
+ * - `reshard.ts` plans how slots move.
+ * - `directory-levels.ts` has the format levels that are recorded in a node's data directory.
+ *
+ * The first version of the map is called the bootstrap plan. Every initial node computes it from the same cluster file.
  *
  * Invariants
  * - A map is immutable. Every change is an entry of the meta group and produces a map with a higher version.
- * - A change of users is a compare-and-set on the user list's version, so concurrent changes cannot lose an update.
- * - So is a membership change. A replica leaves the map only when no Raft configuration of its group includes it.
- * - A new shard or setting is a compare-and-set on the map's version. Group ids and replica ids are never reused.
- * - Of two address announcements by one node, the one with the higher boot counter wins, in either order.
+ * - Changes are compare-and-set operations, so concurrent changes cannot lose an update. A change of users compares the
+ *   version of the user list, a membership change that of the membership, and a new shard or setting that of the map.
+ * - A replica leaves the map only when no Raft configuration of its group includes it.
+ * - Group ids and replica ids are never reused.
+ * - If a node announces its addresses twice, the higher boot counter wins, in whichever order the entries are applied.
  *
- * It does not: place the initial replicas (the bootstrap plan does), execute the controller's steps (`node/` does), or
- * contact other nodes.
+ * This folder does not compute the bootstrap plan, execute the controller's steps (`node/` does), or contact other
+ * nodes.
  */
 export { decodeAnnouncement } from "./announcement.ts";
 export {

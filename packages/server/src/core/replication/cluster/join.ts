@@ -15,8 +15,8 @@ export interface JoinRequest {
 
 /**
  * The reply to a join request.
- * - `begin`: the replying node is new too, and knows no reason against the node id from the cluster file.
- * - `free`: the same, from a node whose cluster has bootstrapped.
+ * - `begin`: the requester may take the node id from its cluster file. The replying node has not bootstrapped either.
+ * - `free`: the same, but the replying node has already bootstrapped.
  * - `in`: the requester is now a member, with the identity in the request's `info`.
  * - `later`: the request cannot be decided now.
  * - `no`: the request is rejected, and `detail` gives the reason.
@@ -54,9 +54,9 @@ export function mayTakePlannedId({ nodes, membership }: ClusterMap, { info, plan
 }
 
 /**
- * Decides from the join replies whether a node may bootstrap as its cluster file says. `begun` means that the node
- * knows that the cluster already exists. Replies from other new nodes then do not count: otherwise the wiped hosts of a
- * cluster that lives on elsewhere would bootstrap it a second time.
+ * Decides from the join replies whether a node may bootstrap as its cluster file says. If the node knows that the
+ * cluster already exists (`clusterExists`), replies from other new nodes do not count. Otherwise the wiped hosts of a
+ * cluster that still runs on other hosts would bootstrap it a second time.
  */
 export const mayBootstrap = (replies: readonly JoinReply[], clusterExists: boolean): boolean =>
   replies.every(({ kind }) => kind === "free" || (kind === "begin" && !clusterExists)) &&

@@ -6,7 +6,10 @@ import type { ClusterMap, OwnedSlots, ShardInfo, SlotAssignment } from "./types.
 export const layoutOf = (map: Pick<ClusterMap, "layout" | "shards">): readonly OwnedSlots[] =>
   map.layout ?? firstLayoutOf(map).map((range) => ({ ...range, epoch: 1 }));
 
-/** The cluster's first assignment of slots. It decides how log entries are applied by a shard whose slots have never moved. */
+/**
+ * The owner of every slot when the cluster was created. A shard whose slots have never moved stores no list of them,
+ * and uses this one when it applies entries.
+ */
 export const firstLayoutOf = (map: Pick<ClusterMap, "firstLayout" | "shards">): readonly SlotAssignment[] =>
   map.firstLayout ??
   map.shards

@@ -1,4 +1,4 @@
-/** Checks the parts of a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
+/** Validates a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
 
 import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";

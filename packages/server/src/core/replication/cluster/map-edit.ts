@@ -23,11 +23,11 @@ export const EDIT_MAP: CommandSpec = defineInternalCommand({
 export interface MapEdit {
   /** The map version that the edit is based on. The edit is rejected if the current version differs. */
   readonly expected?: number;
-  /** Records handovers. An edit with nothing else needs no `expected`, because epochs order them. */
+  /** Records that slots have new owners. Such an edit needs no `expected`, because the higher epoch always wins. */
   readonly moved?: readonly OwnedSlots[];
   /** Records the progress of the running recovery with this number. An edit with this does nothing else. */
   readonly recovery?: RecoveryProgress;
-  /** Replaces the order to move slots, or removes it. */
+  /** Replaces the plan for moving slots. Null removes the plan. */
   readonly reshard?: ReshardPlan | null;
   /** Adds a shard without slots, which gets the next group id and new replica ids. */
   readonly newShard?: NewShard;

@@ -10,7 +10,9 @@ import {
 import { plannedNodesOf } from "./placement.ts";
 import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
 
-/** Builds a membership change from one version of the cluster map. */
+/**
+ * A mutable copy of the map's nodes, replicas and membership. The caller edits the draft, and then proposes `change`.
+ */
 export class MembershipDraft {
   readonly #map: ClusterMap;
   readonly #before: Membership;

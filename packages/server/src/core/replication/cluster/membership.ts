@@ -70,7 +70,7 @@ export function membershipOf(map: ClusterMap): Membership {
 export const originalIdOf = ({ clusterId, membership }: Pick<ClusterMap, "clusterId" | "membership">): ClusterId =>
   membership?.firstId ?? clusterId;
 
-/** True if `map` can be a successor of `known`. The cluster id changes only once. */
+/** True if `map` can be a later version of `known`: it has the same cluster id, or has replaced that original id. */
 export const isSuccessorOf = (map: ClusterMap, known: ClusterMap): boolean =>
   map.clusterId === known.clusterId || (known.membership === undefined && map.membership?.firstId === known.clusterId);
 
@@ -149,10 +149,10 @@ export function changeMembers(map: ClusterMap, change: MembersChange, version: n
  * first when another node is lost.
  */
 export function cancelReplacement(membership: Membership, node: NodeId, version: number): Membership {
-  const isFound = (one: LeavingNode): boolean =>
+  const isThisNode = (one: LeavingNode): boolean =>
     one.node === node && one.why === "replaced" && one.successor === undefined;
-  if (!membership.leaving.some(isFound)) return membership;
-  return { ...membership, version, leaving: membership.leaving.filter((one) => !isFound(one)) };
+  if (!membership.leaving.some(isThisNode)) return membership;
+  return { ...membership, version, leaving: membership.leaving.filter((one) => !isThisNode(one)) };
 }
 
 export const encodeMembersChange = (change: MembersChange): Uint8Array => utf8Bytes(JSON.stringify(change));

@@ -41,6 +41,10 @@ export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
   return joiningSystemRows().set(MAP_ROW, encodeMap(map));
 }
 
+/**
+ * The state machine of the meta group. Its state is the cluster map, which it stores in one row. `onMap` is called with
+ * the initial map and with every new one.
+ */
 export class MetaStateMachine extends KeylessStateMachine {
   readonly #level: LevelState;
   readonly #keyspace: Keyspace;

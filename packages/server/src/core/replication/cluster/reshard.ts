@@ -15,7 +15,10 @@ import type { ClusterMap, ShardInfo, SlotAssignment } from "./types.ts";
 /** The rate limit of a move, unless the operator sets one. */
 export const RESHARD_BYTES_PER_SECOND: number = 32 * 1024 * 1024;
 
-/** What an operator can ask for. `weights` has a positive number for each slot. */
+/**
+ * An operator's request: a number of shards, a range of slots for one shard, or shards of equal weight. `weights` has a
+ * positive number for each slot.
+ */
 export type ReshardOrder =
   | { readonly kind: "shards"; readonly count: number }
   | { readonly kind: "range"; readonly range: SlotRange; readonly to: GroupId }
@@ -77,6 +80,7 @@ export function movesTo(map: Pick<ClusterMap, "layout" | "shards">, target: read
   return joinRanges(moves, (one, other) => one.source === other.source && one.destination === other.destination);
 }
 
+/** Returns true if the moves to `target`, which are running, lead to what `order` asks for. */
 function fulfilsOrder(map: ClusterMap, target: readonly SlotAssignment[], order: ReshardOrder): boolean {
   const owners = ownersOf([...layoutOf(map), ...target]);
   if (order.kind === "shards") return new Set(owners).size === order.count;

@@ -26,7 +26,7 @@ export interface NodeInfo {
   readonly id: NodeId;
   readonly name: string;
   readonly addresses: NodeAddresses;
-  /** Identifies the start that announced these addresses. The highest counter wins. */
+  /** The boot counter of the process that announced these addresses. The highest counter wins. */
   readonly bootCounter: BootCounter;
   readonly directory: DirectoryId | undefined;
   /** Nodes of one zone may fail together. A node without a zone counts as a zone of its own. */
@@ -39,7 +39,7 @@ export interface ReplicaInfo {
   /** The replica is being replaced. It votes and receives entries for as long as a Raft configuration includes it. */
   readonly leaves?: true;
   /**
-   * The replica discarded its corrupt rows. It leaves even without a replacement, and never serves again under this id.
+   * The replica is corrupt and has discarded its rows. It leaves even without a replacement, and never serves again.
    */
   readonly damaged?: true;
 }
@@ -55,17 +55,20 @@ export interface OwnedSlots extends SlotAssignment {
   readonly epoch: number;
 }
 
-/** The operator's order to move slots. The coordinator removes it when it has been carried out. */
+/** The moves of slots that an operator has requested. The coordinator removes the plan when they are complete. */
 export interface ReshardPlan {
   /** Where the slots must go. Other slots stay where they are. */
   readonly target: readonly SlotAssignment[];
-  /** The limit for the rows that are copied. */
+  /** The rate limit for copying rows. */
   readonly bytesPerSecond: number;
-  /** The number of slots that had to move when the order was given. It serves only to show progress. */
+  /** The number of slots that had to move at the start. It serves only to show progress. */
   readonly slots?: number | undefined;
 }
 
-/** The counters at the removal of a shard, which would otherwise be derived from the shards that are left. */
+/**
+ * The highest ids and the membership version when a shard was last removed. These are otherwise derived from the
+ * existing shards, so a removal would make them go back, and ids would be reused.
+ */
 export interface ShardRemoval {
   /** Every group up to this id that the map does not list has been removed. */
   readonly lastGroup: number;
@@ -93,7 +96,7 @@ export interface ShardCreation {
   readonly level: Level;
 }
 
-/** An ACL user, as `access` reads it. Both strings hold raw bytes decoded as latin1. */
+/** An ACL user. Both strings hold raw bytes decoded as latin1. */
 export interface UserInfo {
   readonly name: string;
   /** The rules in the syntax of ACL SETUSER, with passwords as hashes. */
@@ -163,7 +166,7 @@ export interface Recovery {
   readonly forced: readonly ReplicaId[];
   /** The first replicas of the groups that are recreated. */
   readonly recreated: readonly ReplicaId[];
-  /** Nodes refuse clients until the coordinator has made the shards agree. */
+  /** True until the coordinator has made the shards agree on their slots. Nodes refuse clients meanwhile. */
   readonly isRunning: boolean;
   /** The slots of which no complete copy has survived. */
   readonly emptied: readonly SlotRange[];
@@ -184,7 +187,10 @@ export interface ClusterMap {
   readonly coordinator?: GroupId | undefined;
   /** The settings that differ from their defaults, or were set explicitly. Read them with `clusterSettingsOf`. */
   readonly settings?: Partial<ClusterSettings> | undefined;
-  /** These two are undefined until the first slot has moved. Read them with `layoutOf` and `firstLayoutOf`. */
+  /**
+   * The current owner of every slot, and its owner when the cluster was created. Both fields are undefined until the
+   * first slot has moved. Read them with `layoutOf` and `firstLayoutOf`.
+   */
   readonly layout?: readonly OwnedSlots[] | undefined;
   readonly firstLayout?: readonly SlotAssignment[] | undefined;
   readonly reshard?: ReshardPlan | undefined;

@@ -15,8 +15,9 @@ import {
 import { type NodeSurvey, type ReplicaSurvey, recoveriesOf } from "./survey.ts";
 
 /**
- * The lost nodes may have gone on after the survivors last heard of them, and shards that kept their quorum may remember
- * the terms, map versions and replica ids of that time. A recovery skips this many of each, so that none is used twice.
+ * The lost nodes may have kept running after the survivors last heard from them. They may have used terms, map versions
+ * and replica ids that no survivor's map shows, but that an intact shard remembers. A recovery skips this many of each,
+ * so that none is used twice.
  */
 const COUNTER_GAP: number = 2 ** 20;
 
@@ -59,7 +60,10 @@ function hasQuorum({ voters, votersOutgoing }: ConfState, replicas: readonly Sur
   return isMajority(voters) && (votersOutgoing.length === 0 || isMajority(votersOutgoing));
 }
 
-/** A pending change of the configuration could take the quorum away once it is applied. */
+/**
+ * Returns true if these replicas can elect a leader that has its rows. A pending configuration change counts against
+ * that, because it could take the quorum away once it is applied.
+ */
 function canElectLeader(replicas: readonly Survivor[]): boolean {
   const voting = replicas.filter(({ canVote }) => canVote);
   const newest = mostAdvanced(voting);
@@ -89,8 +93,9 @@ export const newestMapOf = (surveys: readonly NodeSurvey[]): ClusterMap =>
   surveys.map(({ map }) => map).reduce((newest, map) => (map.version > newest.version ? map : newest));
 
 /**
- * Includes the entries of the meta group that may have been acknowledged, although no survivor knows them to be committed.
- * Without a quorum they count only if they continue the newest map, because they may come from a deposed leader.
+ * Returns the map on which the plan is based. That is the newest map of any survivor, plus the meta group's entries
+ * that no survivor knows to be committed, because those may have been acknowledged. If the meta group has lost its
+ * quorum, such entries may come from a deposed leader, so they count only if they continue the newest map.
  */
 function baseMapOf(surveys: readonly NodeSurvey[]): ClusterMap {
   const newest = newestMapOf(surveys);

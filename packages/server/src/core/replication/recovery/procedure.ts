@@ -44,8 +44,11 @@ type Steps<Result> = Generator<RecoveryStep, Result, void>;
 class Failure extends Error {}
 
 /**
- * Recovers a cluster: it surveys the nodes, asks the operator, freezes the nodes, plans again from what can no longer
- * change, and hands that plan to one node. It keeps no state, so it may be abandoned at any step and run again.
+ * Recovers a cluster. The procedure surveys the nodes, shows the operator a plan, and freezes the nodes. It then plans
+ * again from their final state, and hands that plan to one node.
+ *
+ * It is a generator that yields each action to its caller, so the command line and the simulator share it. It stores
+ * nothing, so it may be abandoned at any step and run again.
  */
 export function* recoverCluster(request: RecoveryRequest): Steps<RecoveryOutcome> {
   const procedure = new Procedure(request);
@@ -140,7 +143,7 @@ class Procedure {
     return { kind: "recovered", map: newestMapOf(surveys) };
   }
 
-  /** The nodes are asked one by one, so that the node that could accept a plan is the first to go on. */
+  /** Cancels the freeze node by node, beginning with the only node that could still accept a plan. */
   *#cancel(surveys: readonly NodeSurvey[], kind: "declined" | "unneeded" | "cancelled"): Steps<RecoveryOutcome> {
     const frozen = surveys.filter(isFrozen);
     if (frozen.length === 0) return { kind };

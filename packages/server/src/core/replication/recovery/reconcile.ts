@@ -14,12 +14,12 @@ const isSame = (one: BatchId, other: BatchId): boolean => compareBatchIds(one, o
 const overlap = (one: SlotRange, other: SlotRange): boolean => one.from <= other.to && other.from <= one.to;
 
 /**
- * Returns the shards that must apply their prepared batch. All others discard theirs. `recorded` has the commit records that
- * have survived.
+ * Returns the shards that must apply the cross-shard batch that they have prepared. All others discard theirs.
+ * `recorded` has the coordinator's commit records that have survived.
  *
- * A transaction is committed if it has a record, or if a shard has applied it or was told of its commit. A handover changes
- * no data, so the only question is which copy is newer. The destination's is, unless the slots have gone on without it:
- * in the source, or in another destination.
+ * - A transaction is committed if it has a record, or if a shard has applied it or was told of its commit.
+ * - A handover of slots changes no data, so the only question is which shard has the newer copy. That is the
+ *   destination, unless the source has since kept the slots or handed them to another shard.
  */
 export function batchesToCommit(shards: Descriptions, recorded: readonly BatchId[]): GroupId[] {
   const all = [...shards.values()];
@@ -28,10 +28,10 @@ export function batchesToCommit(shards: Descriptions, recorded: readonly BatchId
     // After a commit of this handover, any other shard could have these slots only with a higher epoch.
     const refutes = (other: OwnedRange): boolean =>
       acquires.some((range) => overlap(other, range) && other.epoch <= range.epoch);
-    const hasGoneOn = ({ finished, slots, prepared }: ShardDescription): boolean =>
+    const hasLaterClaim = ({ finished, slots, prepared }: ShardDescription): boolean =>
       (compareBatchIds(finished, id) >= 0 && slots.owned.some(refutes)) ||
       (prepared !== undefined && compareBatchIds(prepared.id, id) > 0 && prepared.acquires.some(refutes));
-    return acquires.length > 0 && !all.some(hasGoneOn);
+    return acquires.length > 0 && !all.some(hasLaterClaim);
   };
   const mustCommit = (batch: PreparedBatch): boolean => {
     if (batch.acquires.length > 0) return isAcquired(batch);
@@ -68,15 +68,16 @@ export interface SlotRepair {
 }
 
 /**
- * Gives each slot to the shard with the newest complete copy: the owner with the highest epoch, or a source that still has
- * all rows. A slot without such a copy starts empty where `layout`, the map's, has it. No batch may be prepared.
+ * Gives each slot to the shard with the newest complete copy: the owner with the highest epoch, or a former owner that
+ * still has all rows. A slot without such a copy starts empty in the shard that the map's `layout` names. The caller
+ * must first resolve all prepared batches.
  */
 export function repairSlots(shards: Descriptions, layout: readonly OwnedSlots[]): SlotRepair {
   const copies = [...shards].flatMap(([group, { slots, released }]): Copy[] => [
     ...slots.owned.map((range) => ({ ...range, group, isOwned: true })),
     ...released.map((range) => ({ ...range, group, isOwned: false })),
   ]);
-  // Any seeds do for empty slots, but commands over several collections are faster if all have the same.
+  // Empty slots can use any hash seeds, but commands over several collections are faster if all seeds are equal.
   const seeds = copies[0]?.seeds ?? [0, 0];
   const bounds = new Set([...copies, ...layout].flatMap(({ from, to }) => [from, to + 1]));
   const starts = [...bounds].sort((one, other) => one - other).filter((from) => from < SLOT_COUNT);

@@ -32,7 +32,7 @@ export interface NodeSurvey {
   readonly replicas: readonly ReplicaSurvey[];
 }
 
-/** The order to stop all work until the recovery with this number is decided or cancelled. */
+/** The instruction to a node to stop all work until the recovery with this number is decided or cancelled. */
 export interface FreezeOrder {
   readonly number: number;
   readonly lost: readonly NodeId[];

@@ -59,9 +59,12 @@ export class Upgrade {
   }
 
   /**
-   * The seeds with which a shard hashes members if this node raises it from level 1 to level 3. Each node draws random
-   * seeds and keeps the lowest that it hears of. A level is raised after all nodes have reported, so the shards of a
-   * new cluster get the same seeds. Different seeds are only slower, for commands that combine or copy collections.
+   * The seeds of the hash function that orders the members of hashes and sets. A shard stores them when this node
+   * raises it from level 1 to level 3.
+   *
+   * Each node draws random seeds and keeps the lowest that it hears of. A level is raised only after all nodes have
+   * reported, so all shards of a new cluster get the same seeds. Different seeds would be correct too, but slower for
+   * commands that combine or copy collections.
    */
   get hashSeeds(): readonly [number, number] {
     return this.#hashSeeds;
@@ -116,8 +119,8 @@ export class Upgrade {
     const { self } = this.#deps;
     const { nodes, shards } = this.#deps.map.current;
     const dead = [...nodes.values()].filter(({ name }) => without.includes(name));
-    const stranger = without.find((name) => !dead.some((node) => node.name === name));
-    if (stranger !== undefined) return `no node of the cluster is called ${stranger}`;
+    const unknownName = without.find((name) => !dead.some((node) => node.name === name));
+    if (unknownName !== undefined) return `no node of the cluster is called ${unknownName}`;
     // Once the level is in effect in one group, the upgrade completes on its own, even if nodes are down.
     if (this.#inForce() >= this.#directory.newest) return undefined;
     const alive = dead.find(({ id }) => id === self || this.#deps.links.isUp(id));
@@ -180,8 +183,9 @@ export class Upgrade {
   }
 
   /**
-   * The highest level that does not wait for the nodes in `without`. `--without` holds for one upgrade only, because
-   * the node may have come back since. Before the first upgrade, they are the nodes that missed the bootstrap.
+   * Returns the highest level that may take effect without the nodes that were declared dead. The operator's
+   * `--without` holds for one upgrade only, because the node may have come back since. Before the first upgrade, the
+   * nodes that count as dead are those that missed the bootstrap.
    */
   #highestLevelIgnoringDead(): Level {
     const { least, marked } = this.#directory.marks;

@@ -74,7 +74,7 @@ export class TestNode {
   newest: Level = LEVEL_NEWEST;
   levels: DirectoryLevels | undefined;
   /** Whether the node has passed the bootstrap barrier with its current directory. */
-  begun = false;
+  isBootstrapped = false;
   /** The reason why the cluster refused the node, if it did. */
   refusal: string | undefined;
   /** The events reported to the handler, in order. */
@@ -154,7 +154,7 @@ export class TestNode {
     this.files = new Map();
     this.directory = directoryId(hex(`new ${this.name}`));
     this.boots = 0;
-    this.begun = false;
+    this.isBootstrapped = false;
   }
 
   send(to: TestNode, bytes: Uint8Array): void {
@@ -177,7 +177,7 @@ export class TestNode {
   #handler(): PeersHandler {
     const nameOf = (id: NodeId): string => this.#cluster.nodes.find((node) => node.id === id)?.name ?? id;
     return {
-      isBootstrapped: () => this.begun,
+      isBootstrapped: () => this.isBootstrapped,
       onMessage: (from, message) => {
         this.messages.push({ from: nameOf(from), bytes: message.slice() });
         this.onMessage?.(from, message);
