@@ -148,8 +148,8 @@ function open(file: Uint8Array): PeerRegistry {
 test("frames round-trip", () => {
   const body = (write: (out: ByteWriter) => void): Uint8Array => frame(write).subarray(9);
   expect(readHello(body((out) => writeHello(out, hello)))).toEqual(hello);
-  for (const begun of [false, true]) {
-    const told = { ...hello, levels: { ...levels, begun } };
+  for (const isBootstrapped of [false, true]) {
+    const told = { ...hello, levels: { ...levels, isBootstrapped } };
     expect(readHello(body((out) => writeHello(out, told)))).toEqual(told);
   }
   const probe = { ...hello, expected: undefined, gossip: [] };
