@@ -1,6 +1,5 @@
 /**
- * A command travels with one integer of type `Slot`, which says where its keys are. To save an argument on every call
- * and a field in every log entry, that integer has three parts:
+ * A command travels with one integer of type `Slot`, which says where its keys are. That integer has three parts:
  *
  * - Bits 0 to 13 are the hash slot of the command's first key.
  * - Bit 14 is MULTI_SLOT_FLAG.
@@ -11,9 +10,7 @@
 
 import { SLOT_COUNT, type Slot, slot as toSlot } from "./ids.ts";
 
-/**
- * Set if the command's keys may be in different hash slots. The slot of each key must then be computed from the key.
- */
+/** Set if the command's keys may be in different hash slots. Each key's slot must then be computed from the key. */
 const MULTI_SLOT_FLAG: number = SLOT_COUNT;
 /** The bit position of the database number. */
 const DATABASE_SHIFT = 15;

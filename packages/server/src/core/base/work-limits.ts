@@ -1,6 +1,6 @@
 /**
- * Limits on the CPU time of commands. That time would differ between replicas, so it is measured in bytes scanned or
- * copied instead. The comments call this measure work or cost.
+ * Limits on the CPU time of commands. Time would differ between replicas, so the work of a command (also called its
+ * cost) is measured in bytes scanned or copied.
  */
 
 const KIB = 1024;

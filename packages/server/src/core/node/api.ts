@@ -41,7 +41,9 @@ export interface NodeApi {
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
   isVoteOnly(node: NodeId, group: GroupId): boolean;
-  /** Registers a listener that is called after `map` has been replaced by a newer one, or `mapIsCurrent` has changed. */
+  /**
+   * Registers a listener that is called after `map` has been replaced by a newer one, or `mapIsCurrent` has changed.
+   */
   onMap(listener: () => void): void;
 
   // --- Requests

@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 
 /** A reply must fit into one frame. The status of a node with 16,384 replicas takes 3 MiB. */
 export const QUERY_REPLY_BYTES_MAX: number = 16 * MIB;
-/** Queries and replies are dropped while more than this is queued for the peer, so that they never delay Raft for long. */
+/** Queries and replies are dropped while more than this is queued for the peer, so that they do not delay Raft. */
 const QUERY_QUEUE_BYTES_MAX = 8 * MIB;
 
 /**
@@ -39,7 +39,9 @@ export class PeerQueries {
     this.#deps = deps;
   }
 
-  /** Sets the function that answers the queries of other nodes. It returns undefined for a query that it does not know. */
+  /**
+   * Sets the function that answers the queries of other nodes. It returns undefined for a query that it does not know.
+   */
   answerWith(answer: (query: unknown) => unknown): void {
     this.#answer = answer;
   }

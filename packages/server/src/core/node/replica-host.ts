@@ -36,7 +36,7 @@ import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
-import { PersistQueue } from "./persistQueue-queue.ts";
+import { PersistQueue } from "./persist-queue.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { TransferLocks } from "./transfer-locks.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";

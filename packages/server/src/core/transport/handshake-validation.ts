@@ -88,8 +88,8 @@ export class HandshakeValidator {
     if (!adoptRequiredLevel(this.#levels, hello) && stream.target === undefined) {
       return { kind: "reply only", why: TOO_NEW };
     }
-    const reasonToExclude = this.reasonToExclude(stream, sender);
-    return reasonToExclude === undefined ? { kind: "accept" } : { kind: "refuse", ...reasonToExclude };
+    const exclusion = this.reasonToExclude(stream, sender);
+    return exclusion === undefined ? { kind: "accept" } : { kind: "refuse", ...exclusion };
   }
 
   /**

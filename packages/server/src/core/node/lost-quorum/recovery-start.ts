@@ -87,8 +87,8 @@ function firstRows(map: ClusterMap, recovery: Recovery, group: GroupId, replica:
 }
 
 /**
- * Adjusts the start of a replica that a recovery has made the only voter. It continues in a term above those of the lost
- * nodes, and applies the configuration changes that were still in its log as empty entries.
+ * Adjusts the start of a replica that a recovery has made the only voter. It continues in a term above those of the
+ * lost nodes, and applies the configuration changes that were still in its log as empty entries.
  */
 export function withForcedTerm(keyspace: Keyspace, start: GroupStart): GroupStart {
   const forced = forcedTermOf(keyspace);

@@ -71,8 +71,8 @@ export function findProblems(node: NodeObservations): Problem[] {
 }
 
 /**
- * A shard without slots serves no client, unless it is the coordinator's. Resharding creates such shards on all nodes at
- * once, and a load balancer would drop every node if their first elections made the nodes unready.
+ * A shard without slots serves no client, unless it is the coordinator's. Resharding creates such shards on all nodes
+ * at once, and a load balancer would drop every node if their first elections made the nodes unready.
  */
 function affectsReadiness(map: ClusterMap, group: GroupId): boolean {
   return group === coordinatorOf(map) || map.slotlessShards?.some((shard) => shard.group === group) !== true;

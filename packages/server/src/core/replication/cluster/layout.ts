@@ -31,8 +31,8 @@ export function joinRanges<Range extends SlotRange>(
 }
 
 /**
- * Records handovers. Each slot keeps the owner with the highest epoch, so reports may be repeated or arrive in any order.
- * Returns the same map if nothing is new.
+ * Records handovers. Each slot keeps the owner with the highest epoch, so reports may be repeated or arrive in any
+ * order. Returns the same map if nothing is new.
  */
 export function withMovedSlots(map: ClusterMap, moved: readonly OwnedSlots[]): ClusterMap {
   const owners = new Array<OwnedSlots>(SLOT_COUNT);

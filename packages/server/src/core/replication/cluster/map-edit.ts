@@ -33,7 +33,10 @@ export interface MapEdit {
   readonly newShard?: NewShard;
   /** The same for several shards, none of which is the coordinator. `reshard` may already name them. */
   readonly newShards?: readonly NewShard["nodes"][];
-  /** Removes a shard without slots, which must have been sealed at the expected version. An edit with this does nothing else. */
+  /**
+   * Removes a shard without slots, which must have been sealed at the expected version. An edit with this does nothing
+   * else.
+   */
   readonly removeShard?: GroupId;
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
@@ -136,7 +139,8 @@ function withShards(map: ClusterMap, added: readonly NewShard[], version: number
     ...map,
     slotlessShards: [...(map.slotlessShards ?? []), ...shards],
     coordinator: shards.find((_shard, at) => added[at]?.isCoordinator)?.group ?? map.coordinator,
-    // The new version rejects membership changes that were planned without these shards and would reuse their replica ids.
+    // The new version rejects membership changes that were planned without these shards and would reuse their replica
+    // ids.
     membership: map.membership && { ...map.membership, version, nextReplica },
   };
 }

@@ -191,7 +191,7 @@ const isNamed = (one: object): boolean => "id" in one && "name" in one && "addre
 const isPlacement = (one: object): boolean =>
   "group" in one && "replicas" in one && isListOf(one.replicas, (replica) => "replica" in replica && "node" in replica);
 
-/** True if the map lists the replica or its shard as removed, or assigns a newer replica of the same group to the node. */
+/** True if the map lists the replica or its shard as removed, or assigns the node a newer replica of the same group. */
 export function isRemoved(map: ClusterMap, node: NodeId, group: GroupId, replica: ReplicaId): boolean {
   if (isShardRemoved(map, group)) return true;
   if (map.membership === undefined) return false;

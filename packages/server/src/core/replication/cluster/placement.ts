@@ -2,7 +2,9 @@ import type { GroupId, NodeId } from "../../base/index.ts";
 import type { Placement } from "./membership.ts";
 import type { ClusterMap } from "./types.ts";
 
-/** Counts the other nodes among `nodes` that are in the zone of `node`. Placement keeps this number as low as it can. */
+/**
+ * Counts the other nodes among `nodes` that are in the zone of `node`. Placement keeps this number as low as it can.
+ */
 export function zonePeersOf(map: ClusterMap, node: NodeId, nodes: readonly NodeId[]): number {
   const zone = map.nodes.get(node)?.zone;
   if (zone === undefined) return 0;
@@ -30,9 +32,9 @@ export interface ReplicaMove {
 }
 
 /**
- * Finds the most useful move of one replica to one of `nodes`: a move that spreads its group over more zones, or else one
- * that evens out the nodes without crowding a zone. Each move lowers the number of pairs in one zone, or keeps it and
- * lowers the variance of the nodes' counts, so repeated moves come to an end.
+ * Finds the most useful move of one replica to one of `nodes`: a move that spreads its group over more zones, or else
+ * one that evens out the nodes without crowding a zone. Each move lowers the number of pairs in one zone, or keeps it
+ * and lowers the variance of the nodes' counts, so repeated moves come to an end.
  */
 export function bestMove(
   map: ClusterMap,

@@ -122,7 +122,10 @@ function toShardCount(map: ClusterMap, count: number, isUp: (node: NodeId) => bo
   return { target: rangesOf(owners), newShards };
 }
 
-/** Among shards of one size, `count` evenly spaced ones come first, so that those that remain can take over their neighbours. */
+/**
+ * Sorts the shards by their number of slots. Among shards of one size, `count` evenly spaced ones come first. If only
+ * those remain, each can take over the slots of its neighbours.
+ */
 function largestFirst(shards: readonly ShardInfo[], count: number): ShardInfo[] {
   const bySlot = [...shards].sort((a, b) => (a.slots[0]?.from ?? 0) - (b.slots[0]?.from ?? 0));
   const spaced = new Set(

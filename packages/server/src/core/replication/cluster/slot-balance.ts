@@ -29,11 +29,11 @@ function weightsByShard(owners: Owners, weights: ArrayLike<number>): Map<GroupId
 
 /**
  * Reassigns slots in `owners` from shards that weigh more than their quota to shards that weigh less, until they are
- * within `tolerance` of it. No shard both gives and takes, so nothing moves needlessly. A shard without a quota gives up
- * all its slots.
+ * within `tolerance` of it. No shard both gives and takes, so nothing moves needlessly. A shard without a quota gives
+ * up all its slots.
  *
- * Ranges stay few: first the borders between neighbours are shifted, which adds none, and then each shard gives away its
- * shortest ranges.
+ * Ranges stay few: first the borders between neighbours are shifted, which adds none, and then each shard gives away
+ * its shortest ranges.
  */
 export function shiftSlots(
   owners: Owners,

@@ -80,7 +80,10 @@ const survivorsOf = (surveys: readonly NodeSurvey[], group: GroupId): Survivor[]
     replicas.filter((one) => one.group === group).map((one) => ({ ...one, node: self.id })),
   );
 
-/** A replica that the map has removed is about to be deleted, so it cannot vote. Its rows are still better than none. */
+/**
+ * A replica that the map has removed is about to be deleted, so it does not count as a voter. It may still be chosen to
+ * continue, because its rows are better than none.
+ */
 function fateOf(surveys: readonly NodeSurvey[], map: ClusterMap, group: GroupId): GroupFate {
   const replicas = survivorsOf(surveys, group);
   const survivor = mostAdvanced(replicas.filter(({ hasRows }) => hasRows));
@@ -129,8 +132,8 @@ function findLost(map: ClusterMap, surveys: readonly NodeSurvey[], names: readon
 }
 
 /**
- * Plans the recovery from the surveys of all survivors, or returns the reason why there can be none. `newId` becomes the
- * cluster's id if its membership has never changed.
+ * Plans the recovery from the surveys of all survivors, or returns the reason why there can be none. `newId` becomes
+ * the cluster's id if its membership has never changed.
  */
 export function planRecovery(
   surveys: readonly NodeSurvey[],

@@ -8,7 +8,9 @@ type Answer = { readonly text: string } | { readonly refusal: string };
 
 /** Something that the caller of `recoverCluster` must do. It sets `result` and then resumes the procedure. */
 export type RecoveryStep =
-  /** Send `CLUSTER RECOVER` with these arguments to all these nodes. A node that cannot be reached counts as refusing. */
+  /**
+   * Send `CLUSTER RECOVER` with these arguments to all these nodes. A node that cannot be reached counts as refusing.
+   */
   | {
       readonly kind: "send";
       readonly to: readonly Peer[];
@@ -22,7 +24,9 @@ export type RecoveryStep =
 
 export type RecoveryOutcome =
   | { readonly kind: "recovered"; readonly map: ClusterMap }
-  /** `declined` is the operator's answer, and `unneeded` means that every group has a quorum. No node is left frozen. */
+  /**
+   * `declined` is the operator's answer, and `unneeded` means that every group has a quorum. No node is left frozen.
+   */
   | { readonly kind: "declined" | "unneeded" | "cancelled" }
   /** This call has changed nothing. */
   | { readonly kind: "refused"; readonly reason: string }

@@ -109,7 +109,7 @@ export function repairSlots(shards: Descriptions, layout: readonly OwnedSlots[])
   return { claims, changed: [...changed], emptied };
 }
 
-/** `candidates` are sorted, the best first. The epoch rises whenever the map or another shard could contest the claim. */
+/** `candidates` are sorted, the best first. The epoch rises if the map or another shard could contest the claim. */
 function claimOf(range: SlotRange, candidates: readonly Copy[], listed: OwnedSlots, seeds: OwnedRange["seeds"]): Claim {
   const [best, second] = candidates;
   if (best === undefined) return { ...range, group: listed.group, epoch: listed.epoch + 1, seeds, isEmptied: true };
