@@ -6,7 +6,7 @@ import {
   LockingBatch,
   NO_PIPELINE,
   ParticipantFeature,
-  RowContext,
+  RowLookups,
   ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
 import { ClusterSnapshotPins } from "sherd/core/replication/replica";
@@ -134,7 +134,7 @@ export const crossShardBugs: readonly Bug[] = [
     name: "speculative-run-escalates",
     what: "a run that has missed rows refers its script to the coordinator, so the replicas' caches decide",
     make: () =>
-      patched(RowContext, ({ escalate }) => ({
+      patched(RowLookups, ({ escalate }) => ({
         escalate() {
           this.missingRows.length = 0;
           return escalate.call(this);

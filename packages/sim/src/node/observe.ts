@@ -10,7 +10,7 @@ import {
   slotFor,
   type TransactionSlices,
 } from "sherd/core/execution/commands";
-import type { ShardPages } from "sherd/core/execution/state-machine";
+import type { RowContext, ShardPages } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { Row } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
@@ -55,22 +55,14 @@ function asText(name: string, value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
 }
 
-interface Wanting {
-  readonly missing?: readonly unknown[];
-  readonly keysNeeded?: number | undefined;
-  readonly isWithinLimits?: boolean;
-  outcomeOfAbort?(): unknown;
-}
+/** What a shard's context tells about an abort. The contexts within transactions and scripts lack these members. */
+type AbortCause = Partial<Pick<RowContext, "hasCacheMiss" | "isWithinLimits" | "abortError">>;
 
-/**
- * Whether a ABORTED result means that the command exceeded its limits, since no rows or keys are missing. The
- * state machine then replies with an error.
- */
-const isRefused = ({ missing, keysNeeded }: CommandContext & Wanting): boolean =>
-  missing?.length === 0 && keysNeeded === undefined;
+/** Whether a command that has returned ABORTED gets an error reply, as opposed to running again after a cache miss. */
+const isRefused = ({ hasCacheMiss }: CommandContext & AbortCause): boolean => hasCacheMiss === false;
 
-const isReferredBy = (context: CommandContext & Wanting): boolean =>
-  context.isWithinLimits === false && context.outcomeOfAbort?.() === NEEDS_COORDINATOR;
+const isReferredBy = (context: CommandContext & AbortCause): boolean =>
+  context.isWithinLimits === false && context.abortError?.() === NEEDS_COORDINATOR;
 
 /** The recorded effects of a command on its rows. */
 interface Watched {

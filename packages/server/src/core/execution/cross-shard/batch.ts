@@ -257,9 +257,8 @@ export class CrossShardBatch {
 
   /** The error of a request that has stopped although it had all its rows. */
   #abortError(): Reply {
-    const reply = this.context.outcomeOfAbort();
-    assert(reply !== ABORTED, "the batch knows of every row that a command has missed");
-    return reply;
+    assert(!this.context.hasCacheMiss, "the batch knows of every row that a command has missed");
+    return this.context.abortError();
   }
 
   #diskFullError({ spec }: BatchRequest): ErrorReply | undefined {

@@ -1,4 +1,6 @@
 import {
+  assert,
+  coverageProbe,
   LEVEL_1,
   LEVEL_3,
   type Level,
@@ -12,32 +14,43 @@ import type { Reply } from "../commands/index.ts";
 import { type CommandLimits, limitError, NO_LIMITS } from "./command-limits.ts";
 
 /**
- * From level 3 on, a command that has used this share of `valuesBytesMax` remembers its small rows and pages too, so
- * that each counts only once. Short commands do not pay for that.
+ * A value that a command reads twice takes memory only once, so it should be charged only once. But remembering every
+ * value would slow short commands down, so at first only large values are remembered. From level 3 on, small values and
+ * pages are remembered too, once the command has used this share of `valuesBytesMax`.
  */
-const UNREMEMBERED_SHARE = 1 / 64;
+const REMEMBER_ALL_AFTER_SHARE = 1 / 64;
 /** The memory that it takes to remember a row, in addition to its name. */
 const REMEMBERED_ROW_BYTES = 64;
-/** The work of returning to a remembered page. A command does that to search the page, not to scan it. */
+/** The work of reading a page again. It is small, because the command then searches the page and does not scan it. */
 const PAGE_REVISIT_WORK_BYTES = 512;
 
-/** What the running command has left of its limits. The charges must not depend on what is cached. */
+/**
+ * Counts what the running command uses against its `CommandLimits`. To count something in this way is to charge it.
+ *
+ * A charge must not depend on what is cached, so that a command exceeds its limits on all replicas or on none. The
+ * methods that return a boolean return false once a limit is exceeded. The command must then abort.
+ */
 export class CommandBudget {
   limits: CommandLimits = NO_LIMITS;
+  /** The remaining look-ups. */
   rowsLeft = 0;
+  /** The remaining bytes of values that the command may hold in memory. */
   valuesLeft = 0;
+  /** The remaining bytes that the command may scan or write. */
   workLeft = 0;
   replyBytesMax = 0;
-  /** The values that have been charged and are not charged again, by database and key. */
+  /** The values that have been charged and are not charged again, each named by its database and key. */
   chargedValues: Set<string> = new Set();
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
-  /** The format level of the shard, which the limits belong to. */
+  /** The shard's format level, which selects the limits and the texts of their errors. */
   protected shardLevel: Level = LEVEL_1;
-  /** Once `valuesLeft` is below this, small rows and pages are added to `large` too. */
-  #rememberBelow = 0;
+  /** Once `valuesLeft` is below this, small values and pages are added to `chargedValues` too. */
+  #rememberAllBelow = 0;
   #rowsGranted = 0;
   #workGranted = 0;
+  /** The argument of the first `abortWith`. */
+  #error: Reply | undefined;
 
   constructor(latin1: (bytes: Uint8Array) => string, meter: WorkMeter) {
     this.latin1 = latin1;
@@ -54,11 +67,12 @@ export class CommandBudget {
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
+    this.#error = undefined;
     this.shardLevel = level;
-    this.#rememberBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - UNREMEMBERED_SHARE);
+    this.#rememberAllBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE);
   }
 
-  /** Lowers the limits of a read that has not passed admission control (see admission/limits.ts). */
+  /** Lowers the limits of a read that has not passed admission control (see `AdmissionLimits.freeReadBytes`). */
   limitWork(workMax: number): void {
     this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;
@@ -76,8 +90,17 @@ export class CommandBudget {
     return this.workLeft >= 0 && this.valuesLeft >= 0 && this.rowsLeft >= 0;
   }
 
-  /** The reply to a command that is not within its limits. */
-  protected get limitError(): Reply {
+  /** Makes the command abort with this error. It exhausts the budget, so that the command stops as at a limit. */
+  protected abortWith(error: Reply): void {
+    this.#error ??= error;
+    this.valuesLeft = -1;
+  }
+
+  /** Returns the reply of a command that has returned ABORTED without a cache miss. */
+  abortError(): Reply {
+    if (this.#error !== undefined) return this.#error;
+    coverageProbe("state machine: command exceeds its limits");
+    assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
     return limitError(this.shardLevel, this.valuesLeft < 0 ? "values" : "work");
   }
 
@@ -98,9 +121,9 @@ export class CommandBudget {
     return this.rowsLeft >= 0;
   }
 
-  /** `key` may also be the name of a page. */
+  /** Charges for holding a value in memory. `key` may also be the name of a page. */
   protected chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
-    const remembersAll = this.valuesLeft < this.#rememberBelow;
+    const remembersAll = this.valuesLeft < this.#rememberAllBelow;
     if (bytes > SMALL_VALUE_BYTES_MAX || remembersAll) {
       const name = `${database} ${mapKeyOf(this.latin1(key))}`;
       if (this.chargedValues.has(name)) return this.valuesLeft >= 0;
@@ -113,12 +136,13 @@ export class CommandBudget {
 
   chargePage(name: Uint8Array, bytes: number): boolean {
     this.chargeRow();
-    // A long page is an overflow page, which counts only as a value.
+    // Only an overflow page, which holds one long element, is this large. It counts as a value, but not as work.
     if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
     if (this.shardLevel >= LEVEL_3) {
-      const before = this.valuesLeft;
+      const valuesLeftBefore = this.valuesLeft;
       this.chargeValue(name, bytes);
-      return this.charge(this.valuesLeft < before ? bytes : PAGE_REVISIT_WORK_BYTES);
+      const isFirstVisit = this.valuesLeft < valuesLeftBefore;
+      return this.charge(isFirstVisit ? bytes : PAGE_REVISIT_WORK_BYTES);
     }
     this.workLeft -= bytes;
     return this.rowsLeft >= 0 && this.workLeft >= 0;

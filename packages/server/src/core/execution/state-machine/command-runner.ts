@@ -60,7 +60,7 @@ export class CommandRunner {
         : this.transactions.run(spec, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
-    if (reply === ABORTED) return context.outcomeOfAbort();
+    if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : context.abortError();
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;

@@ -163,6 +163,7 @@ export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { RestartTracker } from "./restart-tracker.ts";
 export { RowContext } from "./row-context.ts";
+export { RowLookups } from "./row-lookups.ts";
 export {
   type CommandKeyspace,
   PAGE_NAME_BYTES,

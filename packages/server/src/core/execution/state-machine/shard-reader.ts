@@ -102,7 +102,7 @@ export class ShardReader implements StateReader {
     if (reply !== ABORTED) return reply;
     if (slices?.isSuspended === true) slices.suspend(scripts);
     this.wasPreempted = slices?.isSuspended ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
-    return this.wasPreempted ? reply : context.outcomeOfAbort();
+    return this.wasPreempted || context.hasCacheMiss ? ABORTED : context.abortError();
   }
 
   #fetch(bytes: Uint8Array): Reply | typeof ABORTED {

@@ -1,6 +1,14 @@
+/**
+ * Decides whether the pages of a replaced value can be freed. They cannot if another row has taken over the value,
+ * which is recognized by its value id.
+ *
+ * Format level 2 could give the same id to several values. From level 3 on, an id from that time is a legacy id, and is
+ * not trusted to identify a value (see `btree/value-id.ts`).
+ */
+
 import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
 import { hasLegacyId, idOf, unsharedIdOf } from "../../storage/btree/index.ts";
-import { RowKind } from "../../storage/store/index.ts";
+import { type Row, RowKind } from "../../storage/store/index.ts";
 import { type RowChange, slotFor } from "../commands/index.ts";
 import type { ShardPages } from "./shard-pages.ts";
 
@@ -11,7 +19,7 @@ const trustedIdOf = (level: Level, payload: Uint8Array): number =>
 /** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
 const nameOf = (level: Level, slot: Slot, id: number): string => `${level < LEVEL_3 ? 0 : slot} ${id}`;
 
-/** Returns the names of the values with pages that the new rows hold. */
+/** Returns the names of the values in the new rows that have a value id. */
 export function valuesIn(level: Level, changes: readonly RowChange[]): Set<string> {
   const names = new Set<string>();
   for (const { slot, key, row } of changes) {
@@ -22,19 +30,20 @@ export function valuesIn(level: Level, changes: readonly RowChange[]): Set<strin
 }
 
 /**
- * Whether the pages of the head row `payload` are still in use, by the key's next head row or by one of the `retained`
- * values. Format level 2 could give the same id to several values. Level 3 calls an id from that time a legacy id, and
- * does not trust it to identify a value (see `btree/value-id.ts`).
+ * Whether the pages of the replaced head row `payload` are still in use: by the key's new row, or by one of the
+ * `retained` values, which come from `valuesIn`.
  */
 export function isStillReferenced(
   { level, pages }: { readonly level: Level; readonly pages: ShardPages },
   slot: Slot,
   key: Uint8Array,
   payload: Uint8Array,
-  next: Uint8Array | undefined,
+  nextRow: Row | undefined,
   retained: ReadonlySet<string> | undefined,
 ): boolean {
   const id = idOf(payload);
+  const nextHasId = nextRow !== undefined && nextRow.kind !== RowKind.string && idOf(nextRow.payload) !== 0;
+  const next = nextHasId ? nextRow.payload : undefined;
   if (level >= LEVEL_3 && hasLegacyId(payload)) {
     // Keys may share a legacy id, but it never moves between keys. If this key keeps the id, it keeps the value.
     if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;

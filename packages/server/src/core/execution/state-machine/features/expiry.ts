@@ -58,7 +58,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         context.locks = state.participant.lockingBatch;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         const reply = context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
-        return reply === ABORTED ? context.outcomeOfAbort() : reply;
+        return reply === ABORTED && !context.hasCacheMiss ? context.abortError() : reply;
       },
     },
     leaderJobs: (node, replica) => [

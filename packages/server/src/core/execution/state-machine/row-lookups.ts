@@ -1,0 +1,311 @@
+import {
+  COMMAND_VALUES_BYTES_MAX,
+  databaseOf,
+  LEVEL_1,
+  LEVEL_3,
+  type Level,
+  type Slot,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import {
+  NO_ROW,
+  type Row,
+  RowKind,
+  type RowMetadata,
+  type RowToFetch,
+  type ScannedKey,
+} from "../../storage/store/index.ts";
+import type { WorkMeter } from "../admission/index.ts";
+import { err, NEEDS_COORDINATOR, type Presence, slotFor } from "../commands/index.ts";
+import { CommandBudget } from "./command-budget.ts";
+import type { KeyCounts } from "./key-counts.ts";
+import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
+import { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
+import type { CommandKeyspace, PageBudget, ShardPages } from "./shard-pages.ts";
+import type { LockCheck } from "./two-phase/locking-batch.ts";
+
+/**
+ * A command fetches at most this many rows of unknown size in full, because more could exceed its memory limit. For
+ * further rows it first fetches only the metadata, which includes the length of the value.
+ */
+const FULL_ROW_FETCHES_MAX: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
+
+const LOST_PAGE = err(
+  "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
+);
+
+export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
+
+/**
+ * The reading half of `RowContext`. It looks keys up in memory, hides expired keys, and charges each look-up to the
+ * command's limits. `CommandContext` documents the methods that command handlers call.
+ *
+ * A look-up returns null for a key that does not exist, and undefined if the command cannot continue. The handler then
+ * returns ABORTED without having written anything. An abort has one of these causes:
+ * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
+ * - An error (`abortError`), which becomes the command's reply. For example, the command has exceeded a limit, or it
+ *   needs the cross-shard coordinator.
+ *
+ * A `Slot` holds a database number as well as a hash slot. `commandSlot` is the slot with which the command was
+ * dispatched. If the command has keys in several hash slots, `slotFor` computes the slot of each key.
+ */
+export class RowLookups extends CommandBudget implements PageBudget {
+  /** The format level whose rules the command follows. */
+  level: Level = LEVEL_1;
+  /** The seed of the command's random numbers. A write uses its position in the log, and a read brings its own seed. */
+  seed = 0;
+  readonly pages: ShardPages;
+  /** The locks that a cross-shard batch holds on this shard. The caller sets this field after `RowContext.begin`. */
+  locks: LockCheck | undefined;
+
+  /** Keys expire by this time. It is the log time, or in a read the leader's clock if that is later. */
+  nowMs = 0;
+  /** The log time, which is the highest leader timestamp in any applied entry. */
+  protected logTimeMs = 0;
+  /** The command has seen an expired key or hash field. */
+  hasSeenExpiry = false;
+  /** The read has seen a key that has expired by `nowMs` but not by log time (see `StateReader.awaitsLogTime`). */
+  awaitsLogTime = false;
+
+  /** The rows that the command needs and that are not in memory. */
+  missingRows: RowToFetch[] = [];
+  /** The complete key lists that were fetched for the command (KEYS, for example), by physical database. */
+  readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
+  /** The physical database whose key list the command needs and `keyLists` lacks. */
+  missingKeyList: number | undefined;
+
+  /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
+  keyHits = 0;
+  keyMisses = 0;
+
+  protected readonly keyspace: CommandKeyspace;
+  protected readonly counts: Counts;
+
+  // A command that writes a row has nearly always just read it. The last `get` is remembered to save a second look-up.
+  #lastKey: Uint8Array | undefined = undefined;
+  #lastSlot: Slot = 0 as Slot;
+  #lastRow: Row | null | undefined = undefined;
+  /** The address of that row in the store's memory. */
+  protected lastRowAddress = 0;
+
+  constructor(
+    env: Env,
+    keyspace: CommandKeyspace,
+    counts: Counts,
+    meter: WorkMeter,
+    createPages: (budget: PageBudget) => ShardPages,
+  ) {
+    super((bytes) => env.latin1(bytes), meter);
+    this.keyspace = keyspace;
+    this.counts = counts;
+    this.pages = createPages(this);
+  }
+
+  protected resetLookups(): void {
+    this.locks = undefined;
+    this.hasSeenExpiry = false;
+    this.awaitsLogTime = false;
+    if (this.missingRows.length > 0) this.missingRows = [];
+    this.missingKeyList = undefined;
+    this.keyHits = 0;
+    this.keyMisses = 0;
+    this.#lastKey = undefined;
+  }
+
+  // --- Look-ups of one key
+
+  get(commandSlot: Slot, key: Uint8Array): Row | null | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
+    // If the reply may refer to the row's bytes, the store must never edit those bytes in place.
+    const isShared = !this.pages.isReplySelfContained;
+    const row = this.keyspace.get(slot, key, isShared);
+    this.#lastKey = key;
+    this.#lastSlot = slot;
+    this.#lastRow = row;
+    this.lastRowAddress = this.keyspace.lastAddress;
+    if (row === undefined) return this.#getUncached(slot, key);
+    if (row === null || !this.isUnexpired(row.expiresAtMs)) {
+      this.keyMisses += 1;
+      return null;
+    }
+    this.keyHits += 1;
+    if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
+    return withoutPlaceholderExpiry(row);
+  }
+
+  /** Continues `get` when the value is not in memory. The metadata may be, and may show that no value is needed. */
+  #getUncached(slot: Slot, key: Uint8Array): null | undefined {
+    const metadata = this.keyspace.metadata(slot, key);
+    if (metadata === undefined) {
+      const row = { slot, key: this.latin1(key) };
+      this.missingRows.push(this.missingRows.length < FULL_ROW_FETCHES_MAX ? row : { ...row, metadataOnly: true });
+      return undefined;
+    }
+    if (metadata === null || !this.isUnexpired(metadata.expiresAtMs)) {
+      this.keyMisses += 1;
+      return metadata === null || this.isReadyToReplace(slot, key) ? null : undefined;
+    }
+    // A value that would exceed the command's limit is not fetched.
+    if (this.chargeValue(key, metadata.payload.length, databaseOf(slot)))
+      this.missingRows.push({ slot, key: this.latin1(key) });
+    return undefined;
+  }
+
+  metadata(commandSlot: Slot, key: Uint8Array): RowMetadata | null | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
+    const row = this.keyspace.metadata(slot, key);
+    if (row === undefined) {
+      this.recordMissingMetadata(slot, key);
+      return undefined;
+    }
+    if (row !== null && row.expiresAtMs > 0 && !this.isReadyToReplace(slot, key)) return undefined;
+    if (row !== null && this.isUnexpired(row.expiresAtMs)) {
+      this.keyHits += 1;
+      return withoutPlaceholderExpiry(row);
+    }
+    this.keyMisses += 1;
+    return null;
+  }
+
+  exists(commandSlot: Slot, key: Uint8Array): boolean | undefined {
+    const slot = slotFor(commandSlot, key);
+    if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
+    const expiresAtMs = this.keyspace.expiryOf(slot, key);
+    if (expiresAtMs === undefined) {
+      this.recordMissingMetadata(slot, key);
+      return undefined;
+    }
+    if (expiresAtMs > 0 && !this.isReadyToReplace(slot, key)) return undefined;
+    const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
+    if (exists) this.keyHits += 1;
+    else this.keyMisses += 1;
+    return exists;
+  }
+
+  lengthOf(commandSlot: Slot, key: Uint8Array): number | undefined {
+    const row = this.keyspace.metadata(slotFor(commandSlot, key), key);
+    if (row === undefined) return undefined;
+    return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
+  }
+
+  presenceOf(commandSlot: Slot, key: Uint8Array): Presence | undefined {
+    const expiresAtMs = this.keyspace.expiryOf(slotFor(commandSlot, key), key);
+    if (expiresAtMs === undefined) return undefined;
+    if (expiresAtMs === NO_ROW) return "absent";
+    return this.hasExpired(expiresAtMs) ? "expired" : "present";
+  }
+
+  accessCountOf(key: Uint8Array): number {
+    return this.keyspace.accessCountOf(key);
+  }
+
+  // --- Look-ups of a whole database
+
+  keysOf(slot: Slot): readonly ScannedKey[] | undefined {
+    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
+    const database = databaseOf(slot);
+    const keys = this.counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
+    if (keys === undefined) this.missingKeyList = database;
+    else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
+    return keys?.filter(
+      (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
+    );
+  }
+
+  keyCount(slot: Slot): number | undefined {
+    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
+    return this.counts.keysIn(databaseOf(slot));
+  }
+
+  // --- Expiry
+
+  /** Checks an expiry time on which the command's reply depends, and records it if the time has passed. */
+  isUnexpired(expiresAtMs: number): boolean {
+    if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
+    this.hasSeenExpiry = true;
+    if (expiresAtMs > this.logTimeMs) this.awaitsLogTime = true;
+    return false;
+  }
+
+  /** Checks an expiry time for bookkeeping. Unlike `isUnexpired`, it records nothing. */
+  protected hasExpired(expiresAtMs: number): boolean {
+    return expiresAtMs > 0 && expiresAtMs <= this.nowMs;
+  }
+
+  // --- What a later write of the key needs
+
+  /**
+   * A write cannot abort, so the look-up before it must make sure that the write has all that it needs. To replace or
+   * delete a value other than a plain string, the write needs the old row. If that row is not in memory, this method
+   * records a cache miss and returns false.
+   *
+   * Only a key with an expiry time needs this check, because every value that needs cleaning up has one (see
+   * `placeholder-expiry.ts`).
+   */
+  protected isReadyToReplace(slot: Slot, key: Uint8Array): boolean {
+    const kind = this.keyspace.kindOf(slot, key);
+    if (kind === undefined || kind === RowKind.string || this.keyspace.get(slot, key, false) !== undefined) return true;
+    this.missingRows.push({ slot, key: this.latin1(key) });
+    return false;
+  }
+
+  /**
+   * Returns the stored row that the last `get` found for this key, or null if it found none. Returns undefined if that
+   * `get` was for another key. It also forgets the look-up.
+   */
+  protected takeLastLookup(slot: Slot, key: Uint8Array): Row | null | undefined {
+    const isSameKey = key === this.#lastKey && slot === this.#lastSlot;
+    this.#lastKey = undefined;
+    return isSameKey ? this.#lastRow : undefined;
+  }
+
+  /** Every write must call this or `takeLastLookup`, because it may make the remembered row outdated. */
+  protected forgetLastLookup(): void {
+    this.#lastKey = undefined;
+  }
+
+  // --- The causes of an abort
+
+  /**
+   * The command needs something that is not in memory. A cache miss takes precedence over an error, because the run
+   * has continued without its rows, and only a run with all rows gives the same result on every replica.
+   */
+  get hasCacheMiss(): boolean {
+    return this.missingRows.length > 0 || this.missingKeyList !== undefined;
+  }
+
+  protected recordMissingMetadata(slot: Slot, key: Uint8Array): void {
+    this.missingRows.push({ slot, key: this.latin1(key), metadataOnly: true });
+  }
+
+  recordMissingPage(page: RowToFetch): void {
+    this.missingRows.push(page);
+  }
+
+  failOnLostPage(): void {
+    this.abortWith(LOST_PAGE);
+  }
+
+  protected failOnLongKeys(): undefined {
+    this.abortWith(TOO_MANY_LONG_KEYS);
+    return undefined;
+  }
+
+  /**
+   * Aborts the command with NEEDS_COORDINATOR, which makes the client's node send it to the cross-shard coordinator.
+   * Below level 3 there is no coordinator, so this method does nothing and returns false.
+   */
+  escalate(): boolean {
+    if (this.shardLevel >= LEVEL_3) this.abortWith(NEEDS_COORDINATOR);
+    return this.shardLevel >= LEVEL_3;
+  }
+
+  /** Escalates the command, and returns true, if the key is locked or its slot has moved to another shard. */
+  #escalateIfUnavailable(slot: Slot, key: Uint8Array): boolean {
+    const isElsewhere = this.pages.ownership?.excludes(slot) === true;
+    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.escalate();
+  }
+}
