@@ -1,5 +1,5 @@
 import { concatBytes } from "sherd/core/base";
-import { RowContext, ShardPages, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
+import { RowContext, PageGarbage, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
 import { SlotExport } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -53,7 +53,7 @@ export const moveBugs: readonly Bug[] = [
   {
     name: "move-leaves-garbage",
     what: "the source keeps the garbage collection items of slots that it has given away, although a cleanup deletes their pages",
-    make: () => patched(ShardPages, () => ({ emptyGcItem() {} })),
+    make: () => patched(PageGarbage, () => ({ emptyItem() {} })),
     ...MOVES,
     foundBySeed: 3n,
   },

@@ -1,58 +1,44 @@
-/** The items of the queue of unlinked pages, and the limits of one garbage collection step. */
+/** The format of the items in the garbage collection queues (`page-garbage.ts`). Each item is stored like a page. */
 
-import { ByteReader, ByteWriter, putU32BigEndian, type Slot } from "../../base/index.ts";
+import { ByteReader, ByteWriter, putU32BigEndian, type Slot, slot as toSlot, withDatabaseNumber } from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 
-/** An item of a garbage collection queue is named by its number. */
+/** An item is named by its number in the queue. The name is shorter than that of a page, so the two cannot collide. */
 const ITEM_NAME_BYTES = 8;
-/** One garbage collection step reads at most this many pages. */
-const GC_STEP_READS_MAX = 512;
-/** A step reads no further page once it has found this many to delete. One page has up to 454 children. */
-const GC_STEP_PAGES_MAX = 4_096;
 
-export function itemName(number: number): Uint8Array {
+/** The items of a database's queue are stored in its hash slot 0, whichever slots their pages are in. */
+export const gcItemSlot = (database: number): Slot => withDatabaseNumber(database, toSlot(0));
+
+export function gcItemName(number: number): Uint8Array {
   const name = new Uint8Array(ITEM_NAME_BYTES);
   putU32BigEndian(name, 0, Math.floor(number / 2 ** 32));
   putU32BigEndian(name, 4, number % 2 ** 32);
   return name;
 }
 
-export interface Cut {
+/** Subtrees of one value that are no longer in use, given by their root pages. */
+export interface GcItem {
   readonly slot: Slot;
   readonly valueId: number;
   readonly pages: readonly UnlinkedPage[];
 }
 
-/** What remains of a queue item after a step, and the pages that the step deletes. */
-export interface Cleared {
-  readonly cut: Cut;
-  readonly gone: readonly number[];
-}
-
-export interface GcWork {
-  reads: number;
-  pages: number;
-  isMissing: boolean;
-}
-
-export const isEnough = ({ reads, pages }: GcWork): boolean => reads >= GC_STEP_READS_MAX || pages >= GC_STEP_PAGES_MAX;
-
-const HAS_MORE = 1;
+const MAY_HAVE_LINKS = 1;
 const HAS_OVERFLOW_PAGES = 2;
 
 /** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
-export function encodeCut({ slot, valueId, pages }: Cut): Uint8Array {
+export function encodeGcItem({ slot, valueId, pages }: GcItem): Uint8Array {
   const out = new ByteWriter(12 + pages.length * 5);
   out.u32(slot);
   out.u64(valueId);
   for (const { page, mayHaveLinks, hasOverflowPages } of pages) {
     out.u32(page);
-    out.u8((mayHaveLinks ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
+    out.u8((mayHaveLinks ? MAY_HAVE_LINKS : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
   }
   return out.copy();
 }
 
-export function decodeCut(bytes: Uint8Array): Cut {
+export function decodeGcItem(bytes: Uint8Array): GcItem {
   const input = new ByteReader(bytes);
   const slot = input.u32() as Slot;
   const valueId = input.u64();
@@ -60,7 +46,7 @@ export function decodeCut(bytes: Uint8Array): Cut {
   while (input.remaining > 0) {
     const page = input.u32();
     const flags = input.u8();
-    pages.push({ page, mayHaveLinks: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+    pages.push({ page, mayHaveLinks: (flags & MAY_HAVE_LINKS) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
   }
   return { slot, valueId, pages };
 }

@@ -159,19 +159,14 @@ export {
 } from "./node-sessions.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export type { ReadyKeyTracker } from "./ready-keys.ts";
+export { PageGarbage } from "./page-garbage.ts";
+export { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { RestartTracker } from "./restart-tracker.ts";
 export { RowContext } from "./row-context.ts";
 export { RowLookups } from "./row-lookups.ts";
-export {
-  type CommandKeyspace,
-  PAGE_NAME_BYTES,
-  type PageBudget,
-  pageNumberOf,
-  ShardPages,
-  valueIdOfPage,
-} from "./shard-pages.ts";
+export { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
 export {

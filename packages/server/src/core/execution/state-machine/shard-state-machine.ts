@@ -234,7 +234,7 @@ export class ShardStateMachine implements StateMachine {
 
   /** The pages of deleted or replaced large values are waiting for garbage collection. */
   get hasUnlinkedPages(): boolean {
-    return this.#state.context.pages.hasUnlinkedPages;
+    return !this.#state.context.pages.garbage.isEmpty;
   }
 
   get hasRows(): boolean {

@@ -14,7 +14,7 @@ export function clearDatabase(
   ownership.cancelImport();
   keyspace.clear(database);
   counts.clear(database);
-  context.pages.clear(database);
+  context.pages.garbage.clear(database);
   context.history?.recordUnknownDeletions();
   context.readyKeys?.allWritten();
 }

@@ -10,7 +10,7 @@ import {
   type ShardState,
 } from "../feature.ts";
 import { COLLECT_PAGES } from "../internal-commands.ts";
-import type { ShardPages } from "../shard-pages.ts";
+import type { PageGarbage } from "../page-garbage.ts";
 
 /**
  * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their
@@ -23,19 +23,19 @@ export const pageGcFeature = ({ context, participant }: ShardState): ShardFeatur
       // A handover has read the queue, and relies on it and on the pages staying as they are.
       if (participant.lockingBatch?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
-      return context.pages.collectSome() ? OK : ABORTED;
+      return context.pages.garbage.runStep() ? OK : ABORTED;
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),
-  leaderJobs: (node, replica) => [pageCollector(context.pages, node, replica)],
+  leaderJobs: (node, replica) => [pageCollector(context.pages.garbage, node, replica)],
 });
 
 /** Proposes one step at a time and at most one per tick. A step deletes up to a few thousand pages. */
-function pageCollector(pages: ShardPages, { store }: JobServices, replica: JobReplica): LeaderJob {
+function pageCollector(garbage: PageGarbage, { store }: JobServices, replica: JobReplica): LeaderJob {
   let inFlight: InternalRequest | undefined;
   return {
     tick() {
-      if (inFlight !== undefined || !replica.accepts || !pages.hasUnlinkedPages || store.full) return;
+      if (inFlight !== undefined || !replica.accepts || garbage.isEmpty || store.full) return;
       coverageProbe("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {

@@ -72,9 +72,9 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
    */
   emptyGcItemsOutside(owned: Reassignment["owned"]): boolean {
     const { context } = this.#state;
-    const items = context.pages.gcItems().filter(({ slot }) => !owned.some((range) => isInRange(range, slot)));
+    const items = context.pages.garbage.items().filter(({ slot }) => !owned.some((range) => isInRange(range, slot)));
     if (context.missingRows.length > 0) return false;
-    for (const { slot, number } of items) context.pages.emptyGcItem(databaseOf(slot), number);
+    for (const { slot, number } of items) context.pages.garbage.emptyItem(databaseOf(slot), number);
     return true;
   }
 }

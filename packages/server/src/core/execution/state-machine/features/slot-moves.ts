@@ -132,7 +132,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     const { context, counts } = this.#state;
     if (release !== undefined) {
       this.ownership.release(release.range);
-      for (const [database, number] of release.gcItems) context.pages.emptyGcItem(database, number);
+      for (const [database, number] of release.gcItems) context.pages.garbage.emptyItem(database, number);
     } else if (acquisition !== undefined) {
       // The shard has voted for the handover, and has refused all imports since.
       const { range } = this.ownership.import as Import;
@@ -155,13 +155,13 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   get gcItemCount(): number {
-    return this.#state.context.pages.gcItemCount;
+    return this.#state.context.pages.garbage.itemCount;
   }
 
   handoverOf({ transfer, range, chunk }: TransferStep): Handover | RowToFetch[] {
     const { context, limits, texts } = this.#state;
     context.begin(limits);
-    const items = context.pages.gcItems().filter(({ slot }) => isInRange(range, slot));
+    const items = context.pages.garbage.items().filter(({ slot }) => isInRange(range, slot));
     if (context.missingRows.length > 0) return context.missingRows;
     const numbers = this.databaseNumbers;
     const values = items.map(({ slot, valueId, pages }) => ({
