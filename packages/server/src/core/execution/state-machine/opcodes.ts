@@ -5,7 +5,7 @@
 
 export const FIRST_INTERNAL_OPCODE = 0xff00;
 
-/** Log operations of a shard. The compiler checks that a feature handles each of them (`shard-state-machine.ts`). */
+/** Log operations of a shard. The compiler checks that a feature handles each of them (`features/all.ts`). */
 export const ShardOpcode = {
   /**
    * Opens a session and replies with its id. With a base sequence number as its argument, it opens a client's session.

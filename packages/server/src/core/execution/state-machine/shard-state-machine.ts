@@ -1,114 +1,34 @@
-import {
-  type Index,
-  LEVEL_1,
-  type Level,
-  META_GROUP,
-  SherdError,
-  type Slot,
-  slot as toSlot,
-} from "../../base/index.ts";
+import { type Index, LEVEL_1, type Level, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Keyspace, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
-import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
-import { AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
+import type { ScriptDependencies } from "../scripting/index.ts";
+import { type AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
-import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
-import { Databases } from "./databases.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
-import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
-import { ClusterSnapshotFeature } from "./features/cluster-snapshots.ts";
-import { databaseFeature } from "./features/databases.ts";
-import { DecisionFeature, type Decisions } from "./features/decisions.ts";
-import { expiryFeature } from "./features/expiry.ts";
-import { formatLevelFeature } from "./features/format-level.ts";
-import { pageGcFeature } from "./features/page-gc.ts";
-import { ParticipantFeature } from "./features/participant.ts";
-import { PipelineOrderFeature } from "./features/pipelines.ts";
-import { ReadLeaseFeature } from "./features/read-leases.ts";
-import { RecoveryFeature } from "./features/recovery.ts";
-import { SessionFeature } from "./features/sessions.ts";
-import { SlotMoveFeature } from "./features/slot-moves.ts";
-import { StagingFeature } from "./features/staging.ts";
-import { byOpcode } from "./internal-commands.ts";
-import { KeyCounts } from "./key-counts.ts";
-import { KeyNotifier } from "./key-notifier.ts";
+import type { CommandGuard, JobReplica, JobServices, LeaderJob } from "./feature.ts";
+import { type Features, featuresOf } from "./features/all.ts";
+import type { Decisions } from "./features/decisions.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { ShardKeyspaceView } from "./keyspace-view.ts";
-import { LevelState } from "./level-state.ts";
-import { APPLY_CLOCK_CHECK_BYTES, COMMAND_BASE_WORK_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
-import { SlotOwnership } from "./moves/ownership.ts";
-import { type SlotSource } from "./moves/source.ts";
+import { APPLY_CLOCK_CHECK_BYTES, COMMAND_BASE_WORK_BYTES } from "./limits.ts";
+import { loadState } from "./load-state.ts";
+import type { SlotSource } from "./moves/source.ts";
 import { Opcode } from "./opcodes.ts";
-import { Prefetcher } from "./prefetcher.ts";
 import type { ReadyKeyTracker } from "./ready-keys.ts";
-import { RestartTracker } from "./restart-tracker.ts";
-import { RowContext } from "./row-context.ts";
-import { ShardLibraries } from "./shard-libraries.ts";
+import type { RestartTracker } from "./restart-tracker.ts";
 import { ShardReader } from "./shard-reader.ts";
-import { LockingBatch } from "./two-phase/locking-batch.ts";
-import { ParticipantState } from "./two-phase/participant-state.ts";
+import type { LockingBatch } from "./two-phase/locking-batch.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
 
 const NO_ROWS: readonly RowToFetch[] = [];
 const NO_ENTRY = 0 as Index;
 
 type CommandOf = (opcode: number) => CommandSpec | undefined;
-
-interface Features {
-  readonly all: readonly ShardFeature[];
-  readonly sessions: SessionFeature;
-  readonly decisions: DecisionFeature;
-  readonly moves: SlotMoveFeature;
-  readonly staging: StagingFeature;
-  readonly leases: ReadLeaseFeature;
-  readonly snapshots: ClusterSnapshotFeature;
-  readonly operationOf: (opcode: number) => OperationHandler | undefined;
-}
-
-type OperationsOf<Feature> = Feature extends ShardFeature ? keyof Feature["operations"] : never;
-
-/** Merges the features' handlers. The result's type has exactly the operations that these features handle. */
-const mergedOperations = <Feature extends ShardFeature>(
-  features: readonly Feature[],
-): Record<OperationsOf<Feature>, OperationHandler> =>
-  Object.assign({}, ...features.map(({ operations }) => operations));
-
-/** Creates a shard's features. This function does not compile unless every operation in `ShardOpcode` has a handler. */
-function featuresOf(state: CommandState, limits: ShardLimits): Features {
-  const { texts, libraries } = state;
-  const sessions = new SessionFeature(state, state.level, limits);
-  const staging = new StagingFeature(state);
-  const leases = new ReadLeaseFeature(state);
-  const moves = new SlotMoveFeature(state, sessions);
-  const participant = new ParticipantFeature(state, sessions, moves);
-  const snapshots = new ClusterSnapshotFeature(state, participant);
-  const decisions = new DecisionFeature(state, sessions);
-  const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
-  const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
-  const all = [
-    sessions,
-    new PipelineOrderFeature(state, limits.escalatedPipelinesMax),
-    formatLevelFeature(state, state.level),
-    databaseFeature(state),
-    expiryFeature(state),
-    pageGcFeature(state),
-    staging,
-    leases,
-    moves,
-    participant,
-    snapshots,
-    decisions,
-    new RecoveryFeature(state, moves.seal),
-    scripts,
-    functions,
-  ] as const;
-  return { all, sessions, moves, decisions, staging, leases, snapshots, operationOf: byOpcode(mergedOperations(all)) };
-}
 
 /**
  * The state machine of a shard. This class is the apply loop, which runs the commands of a Raft entry one by one. A
@@ -150,60 +70,14 @@ export class ShardStateMachine implements StateMachine {
     limits: ShardLimits = {},
     dependencies?: ScriptDependencies,
   ) {
-    const row = (name: string): Uint8Array | undefined => keyspace.system(name);
-    const firstOwnerOf = dependencies?.shardOf ?? (() => keyspace.group);
-    const ownership = new SlotOwnership(
-      row,
-      (slot) => firstOwnerOf(slot) === keyspace.group,
-      () => this.#state.context.pages.seedsOf(toSlot(0)),
-    );
-    const counts = new KeyCounts((slot) => ownership.excludes(slot));
-    const [databases, texts] = [new Databases(), new ScriptTexts()];
-    counts.load(keyspace.systemNames(""), row);
-    databases.load(row(Databases.row));
-    texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
-    // Once slots have moved between shards, this shard knows only whether it owns a slot, and not which other shard
-    // does. META_GROUP, which owns no slots, then serves as a placeholder for "another shard".
-    const shardOf = (slot: Slot) =>
-      ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
-    const scripts = new ShardScripts(
-      dependencies && { ...dependencies, shardOf },
-      texts,
-      new ShardLibraries(() => this.#state),
-    );
-    const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
-    this.applied = AppliedState.read(row);
-    this.#state = {
-      keyspace,
-      applied: this.applied,
-      level: LevelState.read(row, `shard ${keyspace.group}`),
-      counts,
-      databases,
-      context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
-      limits: limits.command ?? COMMAND_LIMITS,
-      ownership,
-      participant: new ParticipantState(
-        keyspace,
-        (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes)),
-      ),
-      readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
-      scripts,
-      texts,
-      libraries: new StoredLibraries(keyspace),
-      onScriptEffect: dependencies?.onEffect,
-      statistics,
-      newRestartTracker: () => new RestartTracker(env, limits.waitFromWorkBytes),
-      prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
-    };
-    if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
-    this.#state.context.pages.ownership = ownership;
-    this.#state.context.notifier = new KeyNotifier(dependencies?.events);
+    this.#state = loadState(env, keyspace, commands, statistics, limits, dependencies);
+    this.applied = this.#state.applied;
     this.#commandOf = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
-    this.keyspace = new ShardKeyspaceView(keyspace, counts, databases);
+    this.keyspace = new ShardKeyspaceView(keyspace, this.#state.counts, this.#state.databases);
     this.reads = new ShardReader(this.#state);
   }
 

@@ -1,0 +1,73 @@
+/** The list of a shard's features (see `ShardFeature`). */
+
+import type { CommandState } from "../command-state.ts";
+import type { OperationHandler, ShardFeature } from "../feature.ts";
+import { byOpcode } from "../internal-commands.ts";
+import type { ShardLimits } from "../types.ts";
+import { ClusterSnapshotFeature } from "./cluster-snapshots.ts";
+import { databaseFeature } from "./databases.ts";
+import { DecisionFeature } from "./decisions.ts";
+import { expiryFeature } from "./expiry.ts";
+import { formatLevelFeature } from "./format-level.ts";
+import { pageGcFeature } from "./page-gc.ts";
+import { ParticipantFeature } from "./participant.ts";
+import { PipelineOrderFeature } from "./pipelines.ts";
+import { ReadLeaseFeature } from "./read-leases.ts";
+import { RecoveryFeature } from "./recovery.ts";
+import { SessionFeature } from "./sessions.ts";
+import { SlotMoveFeature } from "./slot-moves.ts";
+import { StagingFeature } from "./staging.ts";
+
+/** All features, and by name those that `ShardStateMachine` uses directly. */
+export interface Features {
+  readonly all: readonly ShardFeature[];
+  readonly sessions: SessionFeature;
+  readonly decisions: DecisionFeature;
+  readonly moves: SlotMoveFeature;
+  readonly staging: StagingFeature;
+  readonly leases: ReadLeaseFeature;
+  readonly snapshots: ClusterSnapshotFeature;
+  readonly operationOf: (opcode: number) => OperationHandler | undefined;
+}
+
+type OperationsOf<Feature> = Feature extends ShardFeature ? keyof Feature["operations"] : never;
+
+/** Merges the features' handlers. The result's type has exactly the operations that these features handle. */
+const mergedOperations = <Feature extends ShardFeature>(
+  features: readonly Feature[],
+): Record<OperationsOf<Feature>, OperationHandler> =>
+  Object.assign({}, ...features.map(({ operations }) => operations));
+
+/** Creates a shard's features. This function does not compile unless every operation in `ShardOpcode` has a handler. */
+export function featuresOf(state: CommandState, limits: ShardLimits): Features {
+  const { texts, libraries } = state;
+  const sessions = new SessionFeature(state, state.level, limits);
+  const staging = new StagingFeature(state);
+  const leases = new ReadLeaseFeature(state);
+  const moves = new SlotMoveFeature(state, sessions);
+  const participant = new ParticipantFeature(state, sessions, moves);
+  const snapshots = new ClusterSnapshotFeature(state, participant);
+  const decisions = new DecisionFeature(state, sessions);
+  const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
+  const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
+  // The guards run in this order. Sessions come first, so that a retry gets its stored reply whatever else has
+  // happened.
+  const all = [
+    sessions,
+    new PipelineOrderFeature(state, limits.escalatedPipelinesMax),
+    formatLevelFeature(state, state.level),
+    databaseFeature(state),
+    expiryFeature(state),
+    pageGcFeature(state),
+    staging,
+    leases,
+    moves,
+    participant,
+    snapshots,
+    decisions,
+    new RecoveryFeature(state, moves.seal),
+    scripts,
+    functions,
+  ] as const;
+  return { all, sessions, moves, decisions, staging, leases, snapshots, operationOf: byOpcode(mergedOperations(all)) };
+}

@@ -1,0 +1,81 @@
+import { META_GROUP, type Slot, slot as toSlot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import type { CommandSpec } from "../commands/index.ts";
+import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
+import { AppliedState } from "./applied.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
+import type { CommandState } from "./command-state.ts";
+import { Databases } from "./databases.ts";
+import { KeyCounts } from "./key-counts.ts";
+import { KeyNotifier } from "./key-notifier.ts";
+import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
+import { LevelState } from "./level-state.ts";
+import { WARMED_FROM_KEYS } from "./limits.ts";
+import { SlotOwnership } from "./moves/ownership.ts";
+import { Prefetcher } from "./prefetcher.ts";
+import { RestartTracker } from "./restart-tracker.ts";
+import { RowContext } from "./row-context.ts";
+import { ShardLibraries } from "./shard-libraries.ts";
+import { LockingBatch } from "./two-phase/locking-batch.ts";
+import { ParticipantState } from "./two-phase/participant-state.ts";
+import type { ShardLimits } from "./types.ts";
+
+/** Loads a shard's in-memory state from its system rows, and connects the parts. Features load their own rows. */
+export function loadState(
+  env: Env,
+  keyspace: Keyspace,
+  commands: (opcode: number) => CommandSpec | undefined,
+  statistics: KeyspaceStatistics,
+  limits: ShardLimits,
+  dependencies: ScriptDependencies | undefined,
+): CommandState {
+  const row = (name: string): Uint8Array | undefined => keyspace.system(name);
+  const firstOwnerOf = dependencies?.shardOf ?? (() => keyspace.group);
+  const ownership: SlotOwnership = new SlotOwnership(
+    row,
+    (slot) => firstOwnerOf(slot) === keyspace.group,
+    () => state.context.pages.seedsOf(toSlot(0)),
+  );
+  const counts = new KeyCounts((slot) => ownership.excludes(slot));
+  const [databases, texts] = [new Databases(), new ScriptTexts()];
+  counts.load(keyspace.systemNames(""), row);
+  databases.load(row(Databases.row));
+  texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
+  // Once slots have moved between shards, this shard knows only whether it owns a slot, and not which other shard
+  // does. META_GROUP, which owns no slots, then serves as a placeholder for "another shard".
+  const shardOf = (slot: Slot) =>
+    ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
+  const scripts = new ShardScripts(
+    dependencies && { ...dependencies, shardOf },
+    texts,
+    new ShardLibraries(() => state),
+  );
+  const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
+  const state: CommandState = {
+    keyspace,
+    applied: AppliedState.read(row),
+    level: LevelState.read(row, `shard ${keyspace.group}`),
+    counts,
+    databases,
+    context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
+    limits: limits.command ?? COMMAND_LIMITS,
+    ownership,
+    participant: new ParticipantState(
+      keyspace,
+      (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes)),
+    ),
+    readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
+    scripts,
+    texts,
+    libraries: new StoredLibraries(keyspace),
+    onScriptEffect: dependencies?.onEffect,
+    statistics,
+    newRestartTracker: () => new RestartTracker(env, limits.waitFromWorkBytes),
+    prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
+  };
+  if (limits.paging !== undefined) state.context.pages.level3Paging = limits.paging;
+  state.context.pages.ownership = ownership;
+  state.context.notifier = new KeyNotifier(dependencies?.events);
+  return state;
+}
