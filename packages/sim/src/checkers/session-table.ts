@@ -336,7 +336,7 @@ function runOperation(
   else if (opcode === Opcode.sessionClose) {
     const [id, base] = args.map(decodeSessionNumber);
     group.clients.close(id as number, base as number);
-  } else if (opcode === Opcode.flush) {
+  } else if (opcode === Opcode.clearKeys) {
     const database = hasMultiSlotFlag(slot) ? group.databases[databaseOf(slot)] : undefined;
     changes.flushes.push({ lsn, database, mayBeRefused });
   } else if (opcode === Opcode.swap) {

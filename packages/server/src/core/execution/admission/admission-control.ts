@@ -61,9 +61,9 @@ export class AdmissionControl {
   }
 
   /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
-  enqueue(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
+  enqueue(work: ScheduledWork, isExpensive: boolean, bytes = 0): void {
     coverageProbe("admission: work waits for a time slice");
-    this.#queue.add({ turn, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
+    this.#queue.add({ work, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
     // Needed even during an iteration, whose time slices may already be over.
     this.#deps.env.requestIteration();
   }
@@ -72,15 +72,15 @@ export class AdmissionControl {
    * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller
    * should retry.
    */
-  runIfAdmitted<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
-    if (this.#takeAdmission(turn)) return work();
+  runIfAdmitted<Result>(work: ScheduledWork, run: () => Result): Result | undefined {
+    if (this.#takeAdmission(work)) return run();
     if (this.#queue.current !== undefined || this.#deferred.size > 0 || this.#usedMs >= this.limits.iterationMs) {
-      this.#defer(turn, 0);
+      this.#defer(work, 0);
       return undefined;
     }
-    const beganMs = this.#deps.env.monotonicMs();
-    const result = work();
-    this.#recordElapsed(beganMs);
+    const startMs = this.#deps.env.monotonicMs();
+    const result = run();
+    this.#recordElapsed(startMs);
     return result;
   }
 
@@ -88,14 +88,14 @@ export class AdmissionControl {
    * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
    * `runTimeSlice` is called when the caller should retry.
    */
-  beginWrite(turn: ScheduledWork, bytes: number): boolean {
-    if (this.#takeAdmission(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
+  beginWrite(work: ScheduledWork, bytes: number): boolean {
+    if (this.#takeAdmission(work)) this.#queue.charge(bytes * MS_PER_BYTE);
     else if (
       this.#deferred.size > 0 ||
       (bytes >= this.limits.longBytes && this.#isCoolingDown()) ||
       !this.#hasCapacityFor(bytes)
     ) {
-      this.#defer(turn, bytes);
+      this.#defer(work, bytes);
       return false;
     }
     this.#inFlightBytes += bytes;
@@ -112,8 +112,8 @@ export class AdmissionControl {
   }
 
   /** Removes matching work from the queue. */
-  remove(which: (turn: ScheduledWork) => boolean): void {
-    this.#queue.remove(which);
+  remove(matches: (work: ScheduledWork) => boolean): void {
+    this.#queue.remove(matches);
   }
 
   /**
@@ -132,16 +132,16 @@ export class AdmissionControl {
     if (this.#nextPosition() >= 0) this.#deps.env.requestIteration();
   }
 
-  #takeAdmission(turn: ScheduledWork): boolean {
-    const admitted = this.#admitted === turn;
+  #takeAdmission(work: ScheduledWork): boolean {
+    const admitted = this.#admitted === work;
     if (admitted) this.#admitted = undefined;
     return admitted;
   }
 
-  #defer(turn: ScheduledWork, bytes: number): void {
-    if (this.#deferred.has(turn)) return;
-    this.#deferred.add(turn);
-    this.enqueue(turn, bytes > 0, bytes);
+  #defer(work: ScheduledWork, bytes: number): void {
+    if (this.#deferred.has(work)) return;
+    this.#deferred.add(work);
+    this.enqueue(work, bytes > 0, bytes);
   }
 
   /** Returns the queue position of the next client to run, or -1 if none may start now. */
@@ -159,31 +159,31 @@ export class AdmissionControl {
 
   #runTimeSlice(position: number): void {
     const client = this.#queue.beginSlice(position);
-    const beganMs = this.#deps.env.monotonicMs();
+    const startMs = this.#deps.env.monotonicMs();
     let tookMs = 0;
     let continues = false;
     do {
-      const waiting = client.waiting.shift();
-      if (waiting === undefined) break;
-      this.#deferred.delete(waiting.turn);
-      this.#admitted = waiting.turn;
-      const isOver = waiting.turn.runTimeSlice(
+      const queued = client.waiting.shift();
+      if (queued === undefined) break;
+      this.#deferred.delete(queued.work);
+      this.#admitted = queued.work;
+      const isDone = queued.work.runTimeSlice(
         this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY,
       );
       this.#admitted = undefined;
-      tookMs = this.#deps.env.monotonicMs() - beganMs;
-      if (isOver) continue;
-      waiting.isLong = true;
-      client.waiting.unshift(waiting);
+      tookMs = this.#deps.env.monotonicMs() - startMs;
+      if (isDone) continue;
+      queued.isLong = true;
+      client.waiting.unshift(queued);
       continues = true;
       break;
     } while (tookMs < TIME_SLICE_MS && client.waiting[0]?.isExpensive === false);
-    this.#recordElapsed(beganMs);
+    this.#recordElapsed(startMs);
     this.#queue.endSlice(tookMs, continues);
   }
 
-  #recordElapsed(beganMs: number): void {
-    const tookMs = this.#deps.env.monotonicMs() - beganMs;
+  #recordElapsed(startMs: number): void {
+    const tookMs = this.#deps.env.monotonicMs() - startMs;
     this.#usedMs += tookMs;
     this.#startCooldown(tookMs);
   }
@@ -205,15 +205,15 @@ export class AdmissionControl {
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > this.limits.writesBytesMax) return false;
     if (this.#flushing) return false;
     if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
-    const beganMs = env.monotonicMs();
-    if (!this.foregroundLoad.isActive(beganMs)) return true;
+    const startMs = env.monotonicMs();
+    if (!this.foregroundLoad.isActive(startMs)) return true;
     coverageProbe("admission: writes wait for a flush");
     this.#flushing = true;
     store.flush(() => {
       this.#flushing = false;
       this.#flushed = true;
       // The flush also delayed the shared write-ahead log, so it counts as long work.
-      this.#startCooldown(env.monotonicMs() - beganMs);
+      this.#startCooldown(env.monotonicMs() - startMs);
       env.requestIteration();
     });
     return this.#flushed;

@@ -12,7 +12,7 @@ export interface ScheduledWork {
 }
 
 export interface QueuedWork {
-  readonly turn: ScheduledWork;
+  readonly work: ScheduledWork;
   /** False for cheap work that waits only because it follows expensive work of the same client. */
   readonly isExpensive: boolean;
   /** The estimated cost of a write, or 0 for other work. */
@@ -57,26 +57,26 @@ export class FairQueue {
     return this.#queue.length > 0 && (this.#clients.get(client)?.waiting.length ?? 0) > 0;
   }
 
-  add(waiting: QueuedWork): void {
-    const key = waiting.turn.client;
+  add(queued: QueuedWork): void {
+    const key = queued.work.client;
     let client = this.#clients.get(key);
     if (client === undefined) {
       client = { waiting: [], virtualMs: 0, unchargedMs: 0 };
       this.#clients.set(key, client);
     }
-    client.waiting.push(waiting);
+    client.waiting.push(queued);
     if (client === this.#current || client.waiting.length > 1) return;
     client.virtualMs = Math.max(client.virtualMs, this.#virtualNowMs);
     this.#enqueue(client);
   }
 
-  remove(which: (turn: ScheduledWork) => boolean): void {
-    for (const client of this.#clients.values()) client.waiting = client.waiting.filter(({ turn }) => !which(turn));
+  remove(matches: (work: ScheduledWork) => boolean): void {
+    for (const client of this.#clients.values()) client.waiting = client.waiting.filter(({ work }) => !matches(work));
     this.#queue = this.#queue.filter(({ waiting }) => waiting.length > 0);
   }
 
   /** Returns the position of the first client whose oldest work may start, or -1. */
-  find(mayBegin: (waiting: QueuedWork) => boolean): number {
+  find(mayBegin: (queued: QueuedWork) => boolean): number {
     return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as QueuedWork));
   }
 

@@ -7,12 +7,12 @@ const STEP_BYTES: number = 1024 * 1024;
  * row.
  */
 export class WorkMeter {
-  readonly #onStep: ((comingBytes: number) => void) | undefined;
+  readonly #onStep: ((upcomingBytes: number) => void) | undefined;
   readonly #stepBytes: number;
   #leftBytes: number;
 
   /** `onStep` gets the last amount that was added. It must not touch rows, because a command is running. */
-  constructor(onStep?: (comingBytes: number) => void, stepBytes: number = STEP_BYTES) {
+  constructor(onStep?: (upcomingBytes: number) => void, stepBytes: number = STEP_BYTES) {
     this.#onStep = onStep;
     this.#stepBytes = stepBytes;
     this.#leftBytes = stepBytes;
@@ -25,8 +25,8 @@ export class WorkMeter {
   }
 
   /** Reports now. This is for callers that know that about a millisecond has passed. */
-  step(comingBytes = 0): void {
+  step(upcomingBytes = 0): void {
     this.#leftBytes = this.#stepBytes;
-    this.#onStep?.(comingBytes);
+    this.#onStep?.(upcomingBytes);
   }
 }

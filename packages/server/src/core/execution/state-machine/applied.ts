@@ -87,7 +87,7 @@ export class AppliedState {
 
   static read(system: (name: string) => Uint8Array | undefined): AppliedState {
     const row = system(ROW);
-    if (row === undefined) throw new RangeError("the space has no applied row");
+    if (row === undefined) throw new RangeError("the keyspace has no applied row");
     return new AppliedState(row);
   }
 
@@ -116,14 +116,14 @@ export class AppliedState {
   }
 }
 
-export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confState: ConfState, done = 0): Uint8Array {
+export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confState: ConfState, commandsApplied = 0): Uint8Array {
   const out = new ByteWriter(64);
-  out.u8(done === 0 ? FORMAT : FORMAT_PARTLY_APPLIED);
+  out.u8(commandsApplied === 0 ? FORMAT : FORMAT_PARTLY_APPLIED);
   out.u64(at);
   out.u64(inTerm);
   out.u64(logTimeMs);
   encodeConfState(out, confState);
-  if (done > 0) out.u16(done);
+  if (commandsApplied > 0) out.u16(commandsApplied);
   return out.copy();
 }
 

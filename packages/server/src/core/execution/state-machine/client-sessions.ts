@@ -23,7 +23,7 @@ const CLIENT_SESSIONS_PER_GROUP_MAX = 50_000;
 /** The bytes of replies that all sessions together may keep. */
 const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
 /** A session that keeps less than this may store another reply even when the total is reached. */
-const CLIENT_SESSION_REPLY_BYTES_FREE: number = 1 * KIB;
+const CLIENT_SESSION_REPLY_BYTES_EXEMPT: number = 1 * KIB;
 
 const NONE: readonly never[] = [];
 
@@ -31,7 +31,7 @@ const PREFIX = "client-session:";
 /** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
 export const SEQUENCE_AHEAD_MAX: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
-const CLOCK = "client-sessions";
+const CLOCK_ROW = "client-sessions";
 
 /** These limits decide how entries are applied, so they must be the same on all replicas for ever. */
 export interface ClientSessionLimits {
@@ -160,11 +160,11 @@ export class ClientSessions {
     const named = this.#sessions.get(id);
     if (named !== undefined && isSequenceOf(named, sequence)) return id;
     // The lowest id wins, because the order of a set differs between replicas.
-    let found: number | undefined;
+    let lowestId: number | undefined;
     for (const session of this.#byAlias.get(id) ?? NONE) {
-      if (isSequenceOf(session, sequence)) found = Math.min(session.id, found ?? session.id);
+      if (isSequenceOf(session, sequence)) lowestId = Math.min(session.id, lowestId ?? session.id);
     }
-    return found ?? id;
+    return lowestId ?? id;
   }
 
   /** The sessions that another shard can adopt, as their rows. */
@@ -181,17 +181,17 @@ export class ClientSessions {
     for (const arriving of rows.map(decodeSession)) {
       arrived.add(arriving.base);
       const known = [...(this.#byAlias.get(sessionIdOfBase(arriving.base)) ?? [undefined])];
-      for (const here of known) {
-        if (here !== undefined) this.#drop(here.id);
-        const merged = { ...mergeSessions(here, arriving, adoption), usedMs: this.#clock.nowMs };
+      for (const local of known) {
+        if (local !== undefined) this.#drop(local.id);
+        const merged = { ...mergeSessions(local, arriving, adoption), usedMs: this.#clock.nowMs };
         this.#add(merged);
         this.#changed.add(merged.id);
       }
     }
-    for (const here of this.#sessions.values()) {
-      if (arrived.has(here.base)) continue;
-      here.unknownSlots = mergeSessions(here, undefined, adoption).unknownSlots;
-      this.#changed.add(here.id);
+    for (const local of this.#sessions.values()) {
+      if (arrived.has(local.base)) continue;
+      local.unknownSlots = mergeSessions(local, undefined, adoption).unknownSlots;
+      this.#changed.add(local.id);
     }
   }
 
@@ -240,7 +240,7 @@ export class ClientSessions {
     this.#scratch.reset();
     encodeReply(this.#scratch, reply);
     const { length } = this.#scratch;
-    if (length > CLIENT_SESSION_REPLY_BYTES_FREE && this.#replyBytes + length > this.#limits.replyBytesMax) {
+    if (length > CLIENT_SESSION_REPLY_BYTES_EXEMPT && this.#replyBytes + length > this.#limits.replyBytesMax) {
       coverageProbe("client session: reply not kept");
       this.#scratch.reset();
       encodeReply(this.#scratch, REPLY_NOT_KEPT);
@@ -254,17 +254,17 @@ export class ClientSessions {
   }
 
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
-    const found: ClientSession[] = [];
+    const loaded: ClientSession[] = [];
     for (const name of names) {
       const bytes = row(name);
-      if (bytes !== undefined) found.push(decodeSession(bytes));
+      if (bytes !== undefined) loaded.push(decodeSession(bytes));
     }
-    found.sort((left, right) => left.usedMs - right.usedMs || left.id - right.id);
-    for (const session of found) {
+    loaded.sort((left, right) => left.usedMs - right.usedMs || left.id - right.id);
+    for (const session of loaded) {
       this.#add(session);
     }
-    const clock = row(CLOCK);
-    if (found.length > 0 && clock !== undefined) this.#clock = SessionClock.decode(clock);
+    const clock = row(CLOCK_ROW);
+    if (loaded.length > 0 && clock !== undefined) this.#clock = SessionClock.decode(clock);
   }
 
   /** Writes the rows of the sessions that have changed since the last call. */
@@ -275,7 +275,7 @@ export class ClientSessions {
       else put(PREFIX + id, encodeSession(session));
     }
     this.#changed.clear();
-    if (this.#sessions.size > 0) put(CLOCK, this.#clock.encode());
+    if (this.#sessions.size > 0) put(CLOCK_ROW, this.#clock.encode());
   }
 
   /**
@@ -283,7 +283,7 @@ export class ClientSessions {
    * between replicas.
    */
   removeUnusedClock(remove: (name: string) => void): void {
-    if (this.#sessions.size === 0) remove(CLOCK);
+    if (this.#sessions.size === 0) remove(CLOCK_ROW);
   }
 
   /**
@@ -292,7 +292,7 @@ export class ClientSessions {
    */
   #isFull({ replyBytes }: ClientSession): boolean {
     if (replyBytes >= SESSION_REPLY_BYTES_MAX) return true;
-    return this.#replyBytes >= this.#limits.replyBytesMax && replyBytes >= CLIENT_SESSION_REPLY_BYTES_FREE;
+    return this.#replyBytes >= this.#limits.replyBytesMax && replyBytes >= CLIENT_SESSION_REPLY_BYTES_EXEMPT;
   }
 
   #acknowledge(session: ClientSession, below: number): void {

@@ -26,8 +26,8 @@ import {
  */
 const VERSION = 1;
 const HEADER_BYTES = 11;
-const TIME_AT = 1;
-const COUNT_AT = 9;
+const TIME_OFFSET = 1;
+const COUNT_OFFSET = 9;
 /** The size of a command without a session and without arguments. */
 const COMMAND_BYTES_MIN = 14;
 
@@ -125,12 +125,12 @@ export function decodeCommandArgs(input: ByteReader): Uint8Array[] {
   return args;
 }
 
-const ENCODER_BYTES_FIRST = 4 * 1024;
-const ENCODER_BYTES_KEPT = 512 * 1024;
+const INITIAL_BUFFER_BYTES = 4 * 1024;
+const REUSED_BUFFER_BYTES_MAX = 512 * 1024;
 
 /** Encodes commands as they arrive, until `finish` returns the entry. One encoder is reused for all entries. */
 export class EntryEncoder {
-  #out: ByteWriter = new ByteWriter(ENCODER_BYTES_FIRST);
+  #out: ByteWriter = new ByteWriter(INITIAL_BUFFER_BYTES);
   #count = 0;
 
   constructor() {
@@ -172,12 +172,12 @@ export class EntryEncoder {
   finish(logTimeMs: number): Uint8Array {
     const out = this.#out;
     // A large entry takes the grown buffer with it, which saves a copy and keeps the encoder small.
-    const isLarge = out.length > ENCODER_BYTES_KEPT;
-    out.patchU32(TIME_AT, logTimeMs % 2 ** 32);
-    out.patchU32(TIME_AT + 4, Math.floor(logTimeMs / 2 ** 32));
-    out.patchU16(COUNT_AT, this.#count);
+    const isLarge = out.length > REUSED_BUFFER_BYTES_MAX;
+    out.patchU32(TIME_OFFSET, logTimeMs % 2 ** 32);
+    out.patchU32(TIME_OFFSET + 4, Math.floor(logTimeMs / 2 ** 32));
+    out.patchU16(COUNT_OFFSET, this.#count);
     const entry = isLarge ? out.view() : smallCopy(out.view());
-    if (isLarge) this.#out = new ByteWriter(ENCODER_BYTES_FIRST);
+    if (isLarge) this.#out = new ByteWriter(INITIAL_BUFFER_BYTES);
     this.#startEntry();
     return entry;
   }
@@ -214,7 +214,7 @@ export interface FirstArgumentVisitor {
 export class EntryDecoder {
   #input: ByteReader = new ByteReader(new Uint8Array(0));
   #commandsLeft = 0;
-  #where = "";
+  #location = "";
   logTimeMs = 0;
   readonly command: DecodedCommand = {
     opcode: 0,
@@ -228,8 +228,8 @@ export class EntryDecoder {
   };
 
   /** `where` names the group and the index in the error for an entry that cannot be decoded. */
-  open(data: Uint8Array, where: string): void {
-    this.#where = where;
+  open(data: Uint8Array, location: string): void {
+    this.#location = location;
     this.#input = new ByteReader(data);
     if (data.length < HEADER_BYTES) throw this.#unreadable("shorter than its header");
     const version = this.#input.u8();
@@ -240,7 +240,7 @@ export class EntryDecoder {
 
   /** Continues from the position of another decoder, which is not moved. */
   copyPositionFrom(other: EntryDecoder): void {
-    this.#where = other.#where;
+    this.#location = other.#location;
     this.#input = new ByteReader(other.#input.bytes, other.#input.at);
     this.#commandsLeft = other.#commandsLeft;
     this.logTimeMs = other.logTimeMs;
@@ -265,7 +265,7 @@ export class EntryDecoder {
    * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder.
    * Returns how many commands it has seen. It stops silently at malformed bytes, because `next` reports them.
    */
-  peekFirstArguments(commandsMax: number, to: FirstArgumentVisitor): number {
+  peekFirstArguments(commandsMax: number, visitor: FirstArgumentVisitor): number {
     const { bytes } = this.#input;
     const count = Math.min(commandsMax, this.#commandsLeft);
     let { at } = this.#input;
@@ -284,7 +284,7 @@ export class EntryDecoder {
       if (field > SLOT_BITS) at += 1;
       if (at > bytes.length || database >= DATABASES) return done;
       const slot = withDatabaseNumber(database, toSlot(field & SLOT_BITS));
-      if (args > 0) to.onFirstArgument(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
+      if (args > 0) visitor.onFirstArgument(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
     }
     return count;
   }
@@ -316,6 +316,6 @@ export class EntryDecoder {
   }
 
   #unreadable(why: string): SherdError {
-    return new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#where}: ${why}.`);
+    return new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#location}: ${why}.`);
   }
 }

@@ -39,7 +39,7 @@ export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expir
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
 export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
-export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.flush);
+export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.clearKeys);
 export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 0, 3);
 export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 0, 3);
 export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 0, 3);
@@ -100,7 +100,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   sessionClose: forwardable((args) => (isSessionNumbers(args, 2) ? CLIENT_SESSION_CLOSE : undefined)),
   takeReply: forwardable((args) => (isSessionNumbers(args, 2) ? TAKE_REPLY : undefined)),
   releaseReply: forwardable((args) => (isSessionNumbers(args, 2) ? RELEASE_REPLY : undefined)),
-  flush: forwardable((args) => (args.length === 0 ? CLEAR_KEYS : undefined)),
+  clearKeys: forwardable((args) => (args.length === 0 ? CLEAR_KEYS : undefined)),
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },
   expireFields: { ...LEADER_ONLY, hasKey: true },

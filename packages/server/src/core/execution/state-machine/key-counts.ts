@@ -107,11 +107,11 @@ export class KeyCounts {
   }
 
   /** The slot of the key with this rank in slot order. The rank must be below `keysIn`. */
-  slotOfRank(database: number, number: number): Slot {
+  slotOfRank(database: number, rank: number): Slot {
     const { slots } = this.#countersOf(database);
-    let left = number;
+    let left = rank;
     for (let at = 0; ; at += 1) {
-      assert(at < SLOT_COUNT, "a key's number is below the number of keys");
+      assert(at < SLOT_COUNT, "a key's rank is below the number of keys");
       if (!this.#excludes(toSlot(at))) left -= slots[at] as number;
       if (left < 0) return withDatabaseNumber(database, toSlot(at));
     }

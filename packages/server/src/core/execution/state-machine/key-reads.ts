@@ -230,12 +230,12 @@ export function decodeKeyWait(commandSlot: Slot, [fields, ...keys]: readonly Uin
   // Only the low 48 bits count, so that any eight bytes are a valid id.
   const pollId = input.remaining === 0 ? NO_POLL_ID : input.u32() + input.u16() * TWO_32;
   const hasConditions = kind === RowKind.stream;
-  const wanted: BlockingKey[] = [];
+  const blockingKeys: BlockingKey[] = [];
   for (let at = 0; at < keys.length; at += hasConditions ? 2 : 1) {
     const key = keys[at] as Uint8Array;
-    wanted.push({ slot: slotFor(commandSlot, key), key, condition: hasConditions ? keys[at + 1] : undefined });
+    blockingKeys.push({ slot: slotFor(commandSlot, key), key, condition: hasConditions ? keys[at + 1] : undefined });
   }
-  return { kind, waitedMs, leftMs, pollId, countMax, keys: wanted };
+  return { kind, waitedMs, leftMs, pollId, countMax, keys: blockingKeys };
 }
 
 export const encodeKeyScanReply = ({ keys, examined, next }: KeyScanReply): Reply =>
@@ -244,11 +244,11 @@ export const encodeKeyScanReply = ({ keys, examined, next }: KeyScanReply): Repl
 /** Returns undefined for a malformed reply. */
 export function decodeKeyScanReply(reply: Reply): KeyScanReply | undefined {
   if (reply.type !== "array") return undefined;
-  const [slot, cursorId, examined, found] = reply.items;
+  const [slot, cursorId, examined, keyList] = reply.items;
   if (slot?.type !== "integer" || cursorId?.type !== "integer" || examined?.type !== "integer") return undefined;
-  if (found?.type !== "array") return undefined;
+  if (keyList?.type !== "array") return undefined;
   const keys: Uint8Array[] = [];
-  for (const item of found.items) {
+  for (const item of keyList.items) {
     if (item.type !== "bulk") return undefined;
     keys.push(item.bytes);
   }

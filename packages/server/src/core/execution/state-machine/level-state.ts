@@ -10,11 +10,11 @@ export function encodeLevel(level: Level): Uint8Array {
 }
 
 /** `where` names the entry in the error for a level that this version does not know. */
-export function decodeLevel(argument: Uint8Array | undefined, where: string): Level {
+export function decodeLevel(argument: Uint8Array | undefined, location: string): Level {
   const level = argument?.length === 2 ? new ByteReader(argument).u16() : undefined;
   if (level !== undefined && level <= LEVEL_NEWEST) return level;
   const what = level === undefined ? "a raise names no level" : `level ${level}, which this version does not know`;
-  throw new SherdError("SHERD_ENTRY_UNREADABLE", `${where}: ${what}.`);
+  throw new SherdError("SHERD_ENTRY_UNREADABLE", `${location}: ${what}.`);
 }
 
 /**

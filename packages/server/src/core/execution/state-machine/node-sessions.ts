@@ -182,13 +182,13 @@ export class NodeSessions {
   }
 
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
-    const found: Session[] = [];
+    const loaded: Session[] = [];
     for (const name of names) {
       const bytes = row(name);
-      if (bytes !== undefined) found.push(decodeSession(bytes));
+      if (bytes !== undefined) loaded.push(decodeSession(bytes));
     }
-    found.sort((a, b) => a.usedMs - b.usedMs || a.id - b.id);
-    for (const session of found) this.#sessions.set(session.id, session);
+    loaded.sort((a, b) => a.usedMs - b.usedMs || a.id - b.id);
+    for (const session of loaded) this.#sessions.set(session.id, session);
   }
 
   static readonly rowPrefix: string = PREFIX;

@@ -34,7 +34,7 @@ export const ShardOpcode = {
    * Deletes all keys of the shard. If the slot has the flag `hasMultiSlotFlag`, it deletes only the keys of that slot's
    * database.
    */
-  flush: 0xff10,
+  clearKeys: 0xff10,
   /** Stores one part of a command that is too large for an entry. */
   stagePart: 0xff20,
   /** Runs the command whose parts have been stored, with this operation's slot and session. */

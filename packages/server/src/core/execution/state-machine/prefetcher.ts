@@ -43,9 +43,9 @@ export class Prefetcher implements FirstArgumentVisitor {
   }
 
   /** The missing rows of an entry's commands. `where` names the entry in the error if it cannot be decoded. */
-  rowsOf(data: Uint8Array, where: string): RowToFetch[] {
+  rowsOf(data: Uint8Array, location: string): RowToFetch[] {
     const rows: RowToFetch[] = [];
-    this.#lookahead.open(data, where);
+    this.#lookahead.open(data, location);
     while (this.#lookahead.next()) this.#addMissingRows(this.#lookahead.command, rows);
     return rows;
   }
@@ -89,17 +89,17 @@ export class Prefetcher implements FirstArgumentVisitor {
   }
 
   /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
-  #addMissingRows({ opcode, slot: given, args }: DecodedCommand, rows: RowToFetch[]): void {
+  #addMissingRows({ opcode, slot: commandSlot, args }: DecodedCommand, rows: RowToFetch[]): void {
     const spec = this.#commandOf(opcode);
-    const isOperation = operationTraits(opcode)?.hasKey === true;
-    const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
+    const isExpiryOperation = operationTraits(opcode)?.hasKey === true;
+    const keys = isExpiryOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
     // A command that reads no value only overwrites or deletes, and for that the key index is enough.
-    const blind = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
+    const isBlindWrite = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
-      const slot = isOperation ? given : slotFor(this.#databases.physicalSlotOf(given), key);
-      const known = blind ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.metadata(slot, key);
-      if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), metadataOnly: true });
+      const slot = isExpiryOperation ? commandSlot : slotFor(this.#databases.physicalSlotOf(commandSlot), key);
+      const cached = isBlindWrite ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.metadata(slot, key);
+      if (cached === undefined) rows.push({ slot, key: this.#env.latin1(key), metadataOnly: true });
     }
   }
 }

@@ -133,12 +133,12 @@ export class ReplyAssembler {
     const input = new ByteReader(piece);
     while (input.remaining > 0) {
       if (this.reply !== undefined) throw new RangeError("bytes after the end of a reply");
-      if (this.#block === undefined) this.#begin(input);
+      if (this.#block === undefined) this.#readItemHeader(input);
       if (this.#block !== undefined) this.#fill(this.#block, input);
     }
   }
 
-  #begin(input: ByteReader): void {
+  #readItemHeader(input: ByteReader): void {
     const tag = input.u8();
     if (tag === ReplyTag.bulk) return this.#beginBlock(input, toBulk);
     if (tag === ReplyTag.wrapped) return this.#beginBlock(input, unwrap);

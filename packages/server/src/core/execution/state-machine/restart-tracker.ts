@@ -53,7 +53,7 @@ export class RestartTracker implements BlockingReadPolicy {
   }
 
   /** Returns the wait for a run in this context, or undefined if the run must not wait. */
-  rowWaitFor(context: RowContext): BlockingReadPolicy | undefined {
+  policyFor(context: RowContext): BlockingReadPolicy | undefined {
     this.#context = context;
     return this.#sliceMs === 0 ? undefined : this;
   }

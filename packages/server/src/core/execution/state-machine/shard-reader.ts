@@ -52,7 +52,7 @@ export class ShardReader implements StateReader {
     if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     const { keyspace, context } = this.#state;
     if (slices?.progress === undefined) restarts.beginRun();
-    keyspace.allowBlockingReads?.(restarts.rowWaitFor(context));
+    keyspace.allowBlockingReads?.(restarts.policyFor(context));
     try {
       return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     } finally {
@@ -85,8 +85,8 @@ export class ShardReader implements StateReader {
     context.begin(limits, level.current);
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
-    const isShort = workMax < context.limits.workBytesMax;
-    if (isShort) context.limitWork(workMax);
+    const hasWorkLimit = workMax < context.limits.workBytesMax;
+    if (hasWorkLimit) context.limitWork(workMax);
     const locks = isLinearizable ? this.#state.participant.lockingBatch?.reads.begin() : undefined;
     context.locks = locks;
     context.slices = slices;
@@ -101,7 +101,7 @@ export class ShardReader implements StateReader {
     }
     if (reply !== ABORTED) return reply;
     if (slices?.isSuspended === true) slices.suspend(scripts);
-    this.wasPreempted = slices?.isSuspended ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
+    this.wasPreempted = slices?.isSuspended ?? (hasWorkLimit && context.valuesLeft >= 0 && !context.charge(0));
     return this.wasPreempted || context.hasCacheMiss ? ABORTED : context.abortError();
   }
 
@@ -121,18 +121,18 @@ export class ShardReader implements StateReader {
     if (scripts.ran) for (const effect of scripts.effects) onScriptEffect?.(effect);
   }
 
-  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean {
+  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], sinceLsn: number): boolean {
     const { keyspace, databases, applied } = this.#state;
-    if (readsUnknownKeys(spec) || databases.swappedAt >= since) return true;
+    if (readsUnknownKeys(spec) || databases.swappedAt >= sinceLsn) return true;
     // The check below looks for all keys in one database.
-    for (const one of spec.commandsIn?.(args) ?? []) {
-      if (readsUnknownKeys(one.spec) || one.database !== undefined) return true;
+    for (const queued of spec.commandsIn?.(args) ?? []) {
+      if (readsUnknownKeys(queued.spec) || queued.database !== undefined) return true;
     }
-    const stored = databases.physicalSlotOf(slot);
+    const physicalSlot = databases.physicalSlotOf(slot);
     return keysOf(spec, args).some((key) => {
-      const row = keyspace.metadata(slotFor(stored, key), key);
+      const row = keyspace.metadata(slotFor(physicalSlot, key), key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.
-      return !row || row.expiresAtMs !== 0 || isLater(row.version, since, applied.index);
+      return !row || row.expiresAtMs !== 0 || isAtOrAfter(row.version, sinceLsn, applied.index);
     });
   }
 }
@@ -144,5 +144,5 @@ const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec): bo
  * At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which
  * is cheap.
  */
-const isLater = (version: number, since: number, applied: Index): boolean =>
-  version >= since || (version * LSNS_PER_ENTRY >= since - (since % LSNS_PER_ENTRY) && version <= applied);
+const isAtOrAfter = (version: number, sinceLsn: number, applied: Index): boolean =>
+  version >= sinceLsn || (version * LSNS_PER_ENTRY >= sinceLsn - (sinceLsn % LSNS_PER_ENTRY) && version <= applied);

@@ -215,12 +215,12 @@ test("FLUSHALL deletes all keys and their counts but keeps the sessions, so its 
   const world = new World();
   const session = world.openSession();
   world.apply(SET.opcode, 1, session, "k", "v");
-  expect(world.apply(Opcode.flush, 2, session)).toEqual({ type: "simple", text: "OK" });
+  expect(world.apply(Opcode.clearKeys, 2, session)).toEqual({ type: "simple", text: "OK" });
   expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.keysInSlot(SLOT)]).toEqual([0, 0, 0]);
   world.apply(SET.opcode, 3, session, "k", "later", "px", "100");
-  expect(world.apply(Opcode.flush, 2, session)).toEqual({ type: "simple", text: "OK" });
+  expect(world.apply(Opcode.clearKeys, 2, session)).toEqual({ type: "simple", text: "OK" });
   expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.expiringKeys]).toEqual([1, 1, 1]);
-  world.apply(Opcode.flush, undefined, 0);
+  world.apply(Opcode.clearKeys, undefined, 0);
   expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.expiringKeys]).toEqual([0, 0, 0]);
 });
 
@@ -228,7 +228,7 @@ test("EXEC aborts if FLUSHALL has deleted a watched key", () => {
   const world = new World();
   world.apply(SET.opcode, undefined, 0, "k", "v");
   const version = world.machine.applied.index;
-  world.apply(Opcode.flush, undefined, 0);
+  world.apply(Opcode.clearKeys, undefined, 0);
   const encoder = new TransactionEncoder();
   encoder.add(SET.opcode, [utf8Bytes("k"), utf8Bytes("mine")]);
   const watched = encoder.finish([{ key: utf8Bytes("k"), version }]);

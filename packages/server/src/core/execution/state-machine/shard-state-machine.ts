@@ -115,8 +115,8 @@ export class ShardStateMachine implements StateMachine {
     return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasMoved;
   }
 
-  trackReadyKeys(watch: ReadyKeyTracker | undefined): void {
-    this.#state.context.readyKeys = watch;
+  trackReadyKeys(tracker: ReadyKeyTracker | undefined): void {
+    this.#state.context.readyKeys = tracker;
   }
 
   takeClusterSnapshotSteps(): readonly ClusterSnapshotStep[] {
@@ -239,7 +239,7 @@ export class ShardStateMachine implements StateMachine {
   #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) restarts.beginRun();
-    keyspace.allowBlockingReads?.(restarts.rowWaitFor(context));
+    keyspace.allowBlockingReads?.(restarts.policyFor(context));
     try {
       return this.#runWithGuards(command, entry);
     } finally {
@@ -270,11 +270,11 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /** Serving blocked clients may run reads, which change the shared context, so the context is restored afterwards. */
-  #wakeBlockedClients(watch: ReadyKeyTracker, { opcode }: DecodedCommand, replies: ReplySink | undefined): void {
+  #wakeBlockedClients(tracker: ReadyKeyTracker, { opcode }: DecodedCommand, replies: ReplySink | undefined): void {
     const { context } = this.#state;
     const { nowMs, level } = context;
     this.#countExpired(replies);
-    watch.serveBlocked(this.#commandOf(opcode)?.blocks !== undefined);
+    tracker.serveBlocked(this.#commandOf(opcode)?.blocks !== undefined);
     context.setClock(nowMs, nowMs);
     context.level = level;
   }

@@ -118,7 +118,7 @@ export interface StateReader {
    */
   completeRead(): void;
   /** Whether the read's reply may have changed since `applied.lsn` had the value `since`. */
-  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
+  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], sinceLsn: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
   warmCpuCache?(reads: readonly Read[], from: number): void;
 }
@@ -166,7 +166,7 @@ export interface StateMachine {
   /** Call this after each entry. It returns what the entry asks of the replica's pins for cluster snapshots. */
   takeClusterSnapshotSteps?(): readonly ClusterSnapshotStep[];
   /** Reports written keys to `watch` from now on, instead of to the previous one. */
-  trackReadyKeys(watch: ReadyKeyTracker | undefined): void;
+  trackReadyKeys(tracker: ReadyKeyTracker | undefined): void;
   /** Reports changed keys to `observer` from now on, instead of to the previous one. */
   observeChanges?(observer: ChangeObserver | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */

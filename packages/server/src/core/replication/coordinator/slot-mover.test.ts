@@ -123,7 +123,7 @@ test.each([
 test("a flush of the destination alone makes the move start again", () => {
   const cluster = movingA((filled) => filled.direct("set a 1"));
   cluster.runUntilIdle(LOCK);
-  cluster.shards[0]!.apply(Opcode.flush, slot(0), []);
+  cluster.shards[0]!.apply(Opcode.clearKeys, slot(0), []);
   cluster.finishMoves();
   expect(cluster.direct("get a")).toBe('"1"');
   expect(cluster.coordinator.counts.failedTransfers).toBe(1);

@@ -53,7 +53,7 @@ test("what any replica can apply is admitted", () => {
   expect(admitted({ slot: withMultiSlotFlag(slot(1)) })).toBe(SET);
   expect(admitted({ opcode: Opcode.sessionOpen, args: [] })).toBe(SESSION_OPEN);
   expect(admitted({ group: META_GROUP, opcode: Opcode.announce, args: [announcement({})] })).toBe(ANNOUNCE);
-  expect(admitted({ opcode: Opcode.flush, args: [] })).toBe(CLEAR_KEYS);
+  expect(admitted({ opcode: Opcode.clearKeys, args: [] })).toBe(CLEAR_KEYS);
   expect(admitted({ opcode: Opcode.shardKeys, args: [] })).toBe(SHARD_KEYS);
   expect(admitted({ opcode: Opcode.keyScan, args: PAGE })).toBe(KEY_SCAN);
 });
@@ -63,7 +63,7 @@ test.each<[string, Partial<Forward>, RegExp]>([
   ["an internal command of a replica", { opcode: Opcode.refuse }, /does not know command/],
   ["a shard's command for the meta group", { group: META_GROUP }, /does not know command/],
   ["a session opened with arguments", { opcode: Opcode.sessionOpen }, /does not know command/],
-  ["a flush with arguments", { opcode: Opcode.flush }, /does not know command/],
+  ["a flush with arguments", { opcode: Opcode.clearKeys }, /does not know command/],
   ["a count of keys with arguments", { opcode: Opcode.slotKeys }, /does not know command/],
   ["a page of keys that is not asked for in its form", { opcode: Opcode.keyScan }, /does not know command/],
   ["a page of no keys", { opcode: Opcode.keyScan, args: [new Uint8Array(12)] }, /does not know command/],

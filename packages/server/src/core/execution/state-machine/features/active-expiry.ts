@@ -38,7 +38,7 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 export interface ExpiryState {
   readonly keyspace: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
-  readonly reports: Pick<KeyNotifier, "reportsExpiry" | "observer">;
+  readonly notifier: Pick<KeyNotifier, "reportsExpiry" | "observer">;
   /**
    * The time at which the key, or its first field, expires now. It is 0 or negative if there is nothing to delete, and
    * undefined if the row is not in memory.
@@ -126,7 +126,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   tick(nowMs: number): void {
     this.#invalidateCachesIfLate(nowMs);
     if (!this.#mayDelete) return;
-    const hasListeners = this.#kind === "keys" && this.#state.reports.reportsExpiry;
+    const hasListeners = this.#kind === "keys" && this.#state.notifier.reportsExpiry;
     if (hasListeners) this.#node.store.flushExpiredSoon();
     if (this.#busy) return;
     if (this.#unfinished.length > 0) {
@@ -144,7 +144,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   }
 
   #invalidateCachesIfLate(nowMs: number): void {
-    const { observer } = this.#state.reports;
+    const { observer } = this.#state.notifier;
     if (observer === undefined || nowMs - this.#cachesInvalidatedMs < EXPIRY_UNREPORTED_MS_MAX) return;
     if (this.#node.env.wallMs() - this.#oldestMs <= EXPIRY_UNREPORTED_MS_MAX) return;
     coverageProbe("tracking: expiry is late");
@@ -183,8 +183,8 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       this.#sweptMs = this.#node.env.monotonicMs();
     }
     if (expiries.length === 0) return this.#endBatch();
-    const needs = expiries.map(({ slot, key }) => ({ slot, key, metadataOnly: this.#kind === "keys" }));
-    this.#fetch({ expiries, pins: [] }, needs);
+    const rows = expiries.map(({ slot, key }) => ({ slot, key, metadataOnly: this.#kind === "keys" }));
+    this.#fetch({ expiries, pins: [] }, rows);
   }
 
   #endBatch(): void {
@@ -200,10 +200,10 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     });
   }
 
-  #fetch(batch: ExpiryBatch, needs: readonly RowToFetch[]): void {
+  #fetch(batch: ExpiryBatch, rows: readonly RowToFetch[]): void {
     const leadership = this.#leadership;
     this.#state.keyspace.fetch(
-      needs,
+      rows,
       (pins) => {
         batch.pins.push(pins);
         if (this.#leadership === leadership) this.#filterAndPrefetch(batch);
@@ -258,9 +258,9 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     const leadership = this.#leadership;
     let pending = expiries.length;
     let allSucceeded = true;
-    const answered = (done: boolean): void => {
+    const onReply = (succeeded: boolean): void => {
       pending -= 1;
-      allSucceeded &&= done;
+      allSucceeded &&= succeeded;
       if (pending > 0) return;
       release(batch);
       if (workBytes > 0) this.#node.admission.endWrite(workBytes);
@@ -269,13 +269,13 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       if (!allSucceeded) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
       this.#endBatch();
     };
-    const more = isAboutKeys ? [] : [encodeFieldsMax(fieldsPerHash(expiries))];
+    const moreArgs = isAboutKeys ? [] : [encodeFieldsMax(fieldsPerHash(expiries))];
     for (const expiry of expiries) {
-      const args = [latin1Bytes(expiry.key), ...more];
+      const args = [latin1Bytes(expiry.key), ...moreArgs];
       const complete = (reply?: Reply): void => {
         if (this.#leadership === leadership && reply?.type === "integer" && reply.value !== 0)
           this.#unfinished.push(expiry);
-        answered(reply !== undefined && reply.type !== "error");
+        onReply(reply !== undefined && reply.type !== "error");
       };
       this.#replica.submitWrite(
         new InternalRequest(isAboutKeys ? EXPIRE_KEY : EXPIRE_FIELDS, args, complete, expiry.slot),

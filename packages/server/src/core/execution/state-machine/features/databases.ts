@@ -34,7 +34,7 @@ export function swapDatabases(
  * SWAPDB, FLUSHDB and FLUSHALL of one shard. They take constant time, because they change or drop whole keyspaces and
  * never visit a key. They are refused while a batch of the coordinator holds locks.
  */
-export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flush"> => ({
+export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "clearKeys"> => ({
   operations: {
     swap({ args }, lsn) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
@@ -43,7 +43,7 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flu
       swapDatabases(state, one as number, other as number, lsn);
       return OK;
     },
-    flush({ slot }) {
+    clearKeys({ slot }) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
       const isAll = !hasMultiSlotFlag(slot) || state.context.level === LEVEL_1;
       state.context.notifier.observer?.allChanged();

@@ -23,12 +23,12 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
   const expiryState: ExpiryState = {
     keyspace,
     counts,
-    get reports() {
+    get notifier() {
       return context.notifier;
     },
-    expiryOf(what, slot, key) {
+    expiryOf(kind, slot, key) {
       if (state.ownership.excludes(slot)) return 0;
-      if (what === "keys") return keyspace.expiryOf(slot, key);
+      if (kind === "keys") return keyspace.expiryOf(slot, key);
       const row = keyspace.get(slot, key, false);
       return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;
     },

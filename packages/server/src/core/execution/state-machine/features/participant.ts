@@ -95,16 +95,16 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       if (context.missingKeyList !== undefined) return ABORTED;
       lists.push(keys ?? null);
     }
-    const held = this.#join(lock.batch);
-    if (held.prepared === undefined) held.lock(lock, bytes);
+    const lockingBatch = this.#join(lock.batch);
+    if (lockingBatch.prepared === undefined) lockingBatch.lock(lock, bytes);
     const keyCounts = Array.from({ length: DATABASES }, (_, database) =>
       counts.keysIn(databases.physicalNumberOf(database)),
     );
     const scriptBytesLeft = this.#state.texts.pinnableBytes;
     const { current } = this.#state.libraries;
-    const ofLibraries = { libraryVersion: current.version, libraries: lock.wantsLibraries && libraryUpdateTo(current) };
+    const libraryFields = { libraryVersion: current.version, libraries: lock.wantsLibraries && libraryUpdateTo(current) };
     return bulk(
-      LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...ofLibraries }),
+      LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...libraryFields }),
     );
   }
 
@@ -163,8 +163,8 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const { context, databases, keyspace, limits } = this.#state;
     context.begin(limits);
     let isUnchanged = true;
-    for (const { slot: given, key, version } of reads) {
-      const slot = databases.physicalSlotOf(given);
+    for (const { slot: logicalSlot, key, version } of reads) {
+      const slot = databases.physicalSlotOf(logicalSlot);
       const metadata = keyspace.metadata(slot, key);
       if (metadata === undefined) context.missingRows.push({ slot, key: context.latin1(key), metadataOnly: true });
       else isUnchanged &&= versionOf(context, slot, metadata) === version && !this.#state.ownership.excludes(slot);

@@ -41,18 +41,18 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
         releases: changes.release !== undefined,
         acquires: changes.acquisition?.slots ?? [],
       };
-    const ofLibraries = {
+    const libraryFields = {
       libraryVersion: current.version,
       libraries: withLibraries ? libraryUpdateTo(current) : undefined,
     };
-    const ofSlots = { slots: ownership.report, released: ownership.released };
-    return { finished, applied, otherCommits, prepared, ...ofSlots, ...ofLibraries };
+    const slotFields = { slots: ownership.report, released: ownership.released };
+    return { finished, applied, otherCommits, prepared, ...slotFields, ...libraryFields };
   }
 
   reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof ABORTED {
     const { context, counts, limits, ownership, participant } = this.#state;
-    const isSame = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
-    if (!isSame || participant.lockingBatch !== undefined) return CHANGED;
+    const isUnchanged = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
+    if (!isUnchanged || participant.lockingBatch !== undefined) return CHANGED;
     context.begin(limits);
     if (!this.emptyGcItemsOutside(owned)) return ABORTED;
     coverageProbe("recovery: slots reassigned");

@@ -23,18 +23,18 @@ export class Level1Check {
    * entry that cannot be decoded: level 1 stores no position within an entry, so an entry must not begin unless it can
    * be completed. `where` names the entry in that error.
    */
-  scanEntry(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
+  scanEntry(data: Uint8Array, location: string, specOf: (opcode: number) => CommandSpec): void {
     const lookahead = this.#lookahead;
     const context = this.#context;
     this.#refused.length = 0;
     context.begin(NO_LIMITS);
-    lookahead.open(data, where);
+    lookahead.open(data, location);
     for (let position = 0; lookahead.next(); position += 1) {
       const { opcode, slot, args } = lookahead.command;
       if (opcode === Opcode.expireKey) context.metadata(slot, args[0] as Uint8Array);
-      else if (opcode === Opcode.level) decodeLevel(args[0], where);
+      else if (opcode === Opcode.level) decodeLevel(args[0], location);
       if (operationTraits(opcode) !== undefined) continue;
-      if (!lookForRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
+      if (!lookUpRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
     }
   }
 
@@ -49,8 +49,8 @@ export class Level1Check {
  * level 1 all rows of an entry are in memory before its first command runs, and that state decides which commands need
  * too many values. Returns false if this command does.
  */
-function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
-  if (level1.needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
+function lookUpRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
+  if (level1.needsSeveralValues(spec)) return lookUpSeveralValues(context, spec, slot, args);
   const { keys } = spec;
   if (keys.first === 0) return true;
   const values = level1.valuePositions(spec, args);
@@ -63,10 +63,10 @@ function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: r
   return true;
 }
 
-function lookForSeveral(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
-  let known = true;
-  for (const key of keysOf(spec, args)) if (context.metadata(slot, key) === undefined) known = false;
-  if (!known) return true;
+function lookUpSeveralValues(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
+  let hasAllMetadata = true;
+  for (const key of keysOf(spec, args)) if (context.metadata(slot, key) === undefined) hasAllMetadata = false;
+  if (!hasAllMetadata) return true;
   const values = level1.valuesOf(spec, args);
   if (level1.exceedsValues(context, slot, values) === true) return false;
   for (const key of values) context.get(slot, key);

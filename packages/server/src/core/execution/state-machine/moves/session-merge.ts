@@ -25,17 +25,17 @@ export interface Adoption {
 
 /** Returns the destination's session after the handover. At least one of the two shards must have the session. */
 export function mergeSessions(
-  here: ClientSession | undefined,
+  local: ClientSession | undefined,
   arriving: ClientSession | undefined,
   { range, recentAfterMs }: Adoption,
 ): ClientSession {
-  const both = [arriving ?? [], here ?? []].flat();
+  const both = [arriving ?? [], local ?? []].flat();
   const { base, usedMs, openedMs } = both.at(-1) as ClientSession;
-  const id = here?.id ?? sessionIdOfBase(base);
+  const id = local?.id ?? sessionIdOfBase(base);
   const ackedBelow = Math.max(...both.map((session) => session.ackedBelow));
   const replies = both.flatMap((session) => [...(session.replies ?? [])]).filter(([number]) => number >= ackedBelow);
   const ids = [...both.flatMap(({ formerIds }) => formerIds), ...(arriving === undefined ? [] : [arriving.id])];
-  const ifMissing = openedMs > 0 && openedMs > recentAfterMs ? [] : ALL_SLOTS;
+  const unknownIfAbsent = openedMs > 0 && openedMs > recentAfterMs ? [] : ALL_SLOTS;
   return {
     id,
     base,
@@ -44,7 +44,7 @@ export function mergeSessions(
     ...keptReplies(replies),
     openedMs,
     formerIds: [...new Set(ids)].filter((formerId) => formerId < FIRST_BASE_ID),
-    unknownSlots: spliced(here?.unknownSlots ?? ifMissing, range, arriving?.unknownSlots ?? ifMissing),
+    unknownSlots: spliced(local?.unknownSlots ?? unknownIfAbsent, range, arriving?.unknownSlots ?? unknownIfAbsent),
   };
 }
 

@@ -76,7 +76,7 @@ export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
 
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
   const [name = "", ...args] = line.split(" ");
-  if (name === "flushall") return [Opcode.flush, []];
+  if (name === "flushall") return [Opcode.clearKeys, []];
   if (name === "clear") return [Opcode.collectPages, []];
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];
   if (name === "end-members")

@@ -20,8 +20,8 @@ export function applyChanges(state: CommandState, changes: ShardChanges, lsn: nu
   );
   if (!context.areCached(rows)) return false;
   for (const database of changes.clearedDatabases) clearDatabase(state, databases.physicalNumberOf(database));
-  for (const { slot: given, valueId, pages, unlinked } of changes.values) {
-    const slot = databases.physicalSlotOf(given);
+  for (const { slot: logicalSlot, valueId, pages, unlinked } of changes.values) {
+    const slot = databases.physicalSlotOf(logicalSlot);
     for (const [number, bytes] of pages) context.pages.putPage(slot, valueId, number, bytes);
     context.pages.unlink(slot, valueId, unlinked);
   }

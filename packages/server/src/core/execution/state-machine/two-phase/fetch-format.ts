@@ -89,11 +89,11 @@ export const FETCH_CODEC: Codec<Fetch> = codec<Fetch>(
   }),
 );
 
-const RowTag = { unchanged: 0, absent: 1, whole: 2, head: 3 } as const;
+const RowTag = { unchanged: 0, absent: 1, whole: 2, metadata: 3 } as const;
 
 function writeFetchedRow(out: ByteWriter, row: FetchedKey["row"]): void {
   if (!row) return out.u8(row === null ? RowTag.absent : RowTag.unchanged);
-  out.u8(hasPayload(row) ? RowTag.whole : RowTag.head);
+  out.u8(hasPayload(row) ? RowTag.whole : RowTag.metadata);
   out.u8(row.kind);
   out.u64(row.expiresAtMs);
   out.u64(row.version);

@@ -154,8 +154,8 @@ export class LockingBatch implements LockCheck {
     this.#records.push([RecordKind.prepare, bytes]);
   }
 
-  #add({ slot: given, key }: SlotKey, lock: KeyLock): void {
-    const slot = this.#databases.physicalSlotOf(given);
+  #add({ slot: logicalSlot, key }: SlotKey, lock: KeyLock): void {
+    const slot = this.#databases.physicalSlotOf(logicalSlot);
     this.#slots.add(slot);
     this.#keys.set(this.#nameOf(slot, key), lock);
   }

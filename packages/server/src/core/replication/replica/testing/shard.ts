@@ -34,7 +34,7 @@ export class ShardLog {
     for (const line of lines) {
       const [name = "", ...texts] = line.split(" ");
       const args = texts.map((word) => utf8Bytes(word));
-      if (name === "flush") encoder.add(Opcode.flush, slot(0), undefined, []);
+      if (name === "flush") encoder.add(Opcode.clearKeys, slot(0), undefined, []);
       else {
         const spec = commandByName(latin1Bytes(name)) as CommandSpec;
         encoder.add(spec.opcode, slot(keySlot(args[0] as Uint8Array)), undefined, args);
