@@ -13,15 +13,15 @@ export interface AdmissionDependencies {
 }
 
 /**
- * Admission control for a node's expensive work: reads, writes, commands that the node handles itself, and key removal.
- * A request of a few bytes can cause such work, which blocks this node's event loop and, for a write, those of all
+ * Decides when a node's expensive work may run: reads, writes, commands that the node handles itself, and active
+ * expiry. A request of a few bytes can cause such work. It blocks this node's event loop and, for a write, those of all
  * replicas.
  *
  * - Synchronous work runs in time slices at the end of an event-loop iteration, fairly among clients and in order for
  *   each client.
  * - The total cost of writes in flight is limited, and writes that would fill the memtable wait for a flush.
- * - Long work cannot be preempted, so it is throttled: while there is foreground load, long work is followed by a
- *   cooldown several times as long, in which no other long work starts.
+ * - Long work cannot be preempted, so it is throttled while cheap requests are arriving (`ForegroundLoad`). It is then
+ *   followed by a cooldown several times as long, in which no other long work starts.
  */
 export class AdmissionControl {
   readonly limits: AdmissionLimits;
@@ -29,9 +29,9 @@ export class AdmissionControl {
   readonly replies: ReplyMemory;
   readonly #deps: AdmissionDependencies;
   readonly #queue: FairQueue = new FairQueue();
-  /** The work that holds the current time slice, until it calls `run` or `begin`. */
+  /** The work whose time slice is running. Its next call of `runIfAdmitted` or `beginWrite` succeeds. */
   #admitted: ScheduledWork | undefined;
-  /** Work that `run` or `begin` has deferred and that is still waiting. */
+  /** The work that `runIfAdmitted` or `beginWrite` has queued and that is still waiting. */
   readonly #deferred: Set<ScheduledWork> = new Set();
   /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
@@ -64,13 +64,13 @@ export class AdmissionControl {
   enqueue(work: ScheduledWork, isExpensive: boolean, bytes = 0): void {
     coverageProbe("admission: work waits for a time slice");
     this.#queue.add({ work, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
-    // Needed even during an iteration, whose time slices may already be over.
+    // This is needed even during an iteration, whose time slices may already be over.
     this.#deps.env.requestIteration();
   }
 
   /**
-   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller
-   * should retry.
+   * Calls `run` now if the work is admitted. Otherwise it returns undefined, and calls `work.runTimeSlice` when the
+   * caller should retry.
    */
   runIfAdmitted<Result>(work: ScheduledWork, run: () => Result): Result | undefined {
     if (this.#takeAdmission(work)) return run();
@@ -85,8 +85,8 @@ export class AdmissionControl {
   }
 
   /**
-   * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
-   * `runTimeSlice` is called when the caller should retry.
+   * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `endWrite` later.
+   * Otherwise `work.runTimeSlice` is called when the caller should retry.
    */
   beginWrite(work: ScheduledWork, bytes: number): boolean {
     if (this.#takeAdmission(work)) this.#queue.charge(bytes * MS_PER_BYTE);

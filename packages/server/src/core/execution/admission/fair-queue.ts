@@ -17,16 +17,16 @@ export interface QueuedWork {
   readonly isExpensive: boolean;
   /** The estimated cost of a write, or 0 for other work. */
   readonly bytes: number;
+  /** Long work does not start during a cooldown. */
   isLong: boolean;
 }
 
 export interface Client {
   /** Queued work, oldest first. Empty if the client is kept only to remember its virtual time. */
   waiting: QueuedWork[];
-  /**
-   * The client's virtual time: the service that it has received, excluding unfinished work, which `unchargedMs` counts.
-   */
+  /** The client's virtual time, which advances by the time that its work has taken. */
   virtualMs: number;
+  /** The time spent on work that is not finished yet. It is added to `virtualMs` when the work finishes. */
   unchargedMs: number;
 }
 
@@ -36,7 +36,7 @@ export interface Client {
  * requests gets the same share of time as the others, in fewer time slices.
  */
 export class FairQueue {
-  /** All known clients. An idle client is remembered for as long as its virtual time is ahead of `#beginMs`. */
+  /** All known clients. An idle client is remembered for as long as its virtual time is ahead of `#virtualNowMs`. */
   readonly #clients: Map<unknown, Client> = new Map();
   /** The clients with waiting work, in the order in which they will run. */
   #queue: Client[] = [];
@@ -83,8 +83,8 @@ export class FairQueue {
   /** Starts the time slice of the client at this position. */
   beginSlice(position: number): Client {
     const [client] = this.#queue.splice(position, 1) as [Client];
-    // A client that overtakes others must not advance the virtual time, or new clients would wait for their entire
-    // backlog.
+    // Only the first client in the queue advances the virtual time. If one that overtakes others did, new clients would
+    // start behind the whole backlog of those others.
     if (position === 0) this.#virtualNowMs = Math.max(this.#virtualNowMs, client.virtualMs);
     this.#current = client;
     return client;
@@ -98,9 +98,9 @@ export class FairQueue {
   }
 
   /**
-   * Ends the time slice. Work that continues (`continues`) is charged only when it finishes, and runs before other work
-   * that is equally due. Otherwise many multi-slice jobs would interleave, and each would take as long as all of them
-   * together.
+   * Ends the time slice. If the work `continues` in another slice, it is charged only when it finishes, and it runs
+   * before other work with the same virtual time. Otherwise many long jobs would interleave, and each would take as
+   * long as all of them together.
    */
   endSlice(tookMs: number, continues: boolean): void {
     const client = this.#current as Client;

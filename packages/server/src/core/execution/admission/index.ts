@@ -1,5 +1,5 @@
 /**
- * Admission control for a node's expensive work, whatever its source.
+ * Admission control for a node's expensive work, whatever its source (docs/inside/admission-control.md).
  *
  * Invariants
  * - Cost is either charged where rows are accessed (`CommandContext`) or measured as elapsed time. A command need not
@@ -7,7 +7,7 @@
  * - The work of one client runs in order. Among clients, the one that has received the least service runs next.
  * - No queued work starves.
  *
- * It does not: know about commands, rows or connections.
+ * This folder knows nothing of commands, rows or connections.
  */
 
 export { AdmissionControl, type AdmissionDependencies } from "./admission-control.ts";

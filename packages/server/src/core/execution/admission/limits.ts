@@ -1,4 +1,5 @@
 /** The limits of admission control. Cost is measured in bytes examined or copied, which take 0.3 to 1.4 ns each. */
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -74,9 +75,8 @@ export const FOREGROUND_LOAD_MS = 500;
 /** Cheap requests queued after a client's expensive work share its time slice for up to this long. */
 export const TIME_SLICE_MS = 1;
 /**
- * New clients run before clients that have already had a time slice, but cannot starve them: after each slice, the
- * virtual time at which new clients start advances by the slice's duration, divided by this factor times the number of
- * waiting clients.
+ * New clients run before clients that have already had a time slice, but cannot starve them. For that, the virtual time
+ * at which new clients start advances after each slice, by: duration / (this factor × number of waiting clients).
  */
 export const NEW_CLIENT_PRIORITY = 16;
 /** Below this number of remembered clients, a search for clients to forget is not worth its cost. */

@@ -7,7 +7,7 @@ const MIB = 1024 * KIB;
 export interface LargeReplyLimits {
   /**
    * A reply above this size, as measured by `replyBytes`, is large. It is sent and stored in pieces. This limit and the
-   * next three decide how entries are applied, so they must be the same on all replicas for ever.
+   * next three decide how entries are applied, so they must be the same on all replicas and can never change.
    */
   readonly largeBytes: number;
   readonly pieceBytes: number;
@@ -45,20 +45,20 @@ export const REPLY_STALL_MS_MAX = 60_000;
  * Reads stop waiting when the memory has been full for this long, which is longer than a stalled client can hold it.
  */
 export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
-/** The interval at which waiting reads are woken although the memory is still full, so that they can give up. */
+/** Waiting reads are woken at this interval even if the memory is still full, so that they can give up. */
 const WAKE_MS = 500;
 /** A client whose read has been postponed keeps its place in the queue for this long. */
 const QUEUE_POSITION_KEPT_MS = 5_000;
 
 /**
- * Accounts for the large replies that a node holds. A reply is built whole, so that it shows one log position, and its
- * size is not known in advance. The limit is therefore soft: another reply may be built as long as the total is below
- * it. There are three kinds of holders:
+ * Limits the memory of the large replies that a node holds. A reply is built in one step, so that it shows the state at
+ * one log position, and its size is not known in advance. The limit is therefore soft: another reply may be built as
+ * long as the total is below it. Three kinds of memory are counted:
  * - `client`: a reply that is being received from another node or sent to a client.
- * - `peer`: a reply that another node has yet to fetch. These never keep the node from receiving, because two nodes
+ * - `peer`: a reply that another node has yet to fetch. These never keep this node from receiving, because two nodes
  *   would otherwise wait for each other.
- * - Collectors, which combine the replies of several shards (`collect`). They never make a read wait, because they are
- *   waiting for reads themselves.
+ * - The memory of collectors, which are commands that combine the replies of several shards (`collect`). It never makes
+ *   a read wait, because the collectors are waiting for reads themselves.
  */
 export class ReplyMemory {
   readonly limits: LargeReplyLimits;

@@ -2,9 +2,9 @@
 const STEP_BYTES: number = 1024 * 1024;
 
 /**
- * Lets a node notice that a command is long while the command is still running. Code that runs for long without
- * returning to the event loop adds its work here. Reading the clock for every row would cost as much as finding the
- * row.
+ * Calls back at intervals while a long command blocks the event loop, so that the node can tell its peers that it is
+ * still alive. Code that runs for long without returning to the event loop must add its work here. The meter counts
+ * bytes instead of time, because reading the clock for every row would cost as much as finding the row.
  */
 export class WorkMeter {
   readonly #onStep: ((upcomingBytes: number) => void) | undefined;

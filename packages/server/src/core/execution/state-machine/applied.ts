@@ -11,12 +11,10 @@ import {
 } from "../../base/index.ts";
 import { BOOTSTRAP, type ConfState } from "../../raft/index.ts";
 
-/** The system row with the applied position. It is written in the same atomic batch as the data that it describes. */
+/** The system row with the applied position. It is in the same write batch as the data that it describes. */
 const ROW = "applied";
 const FORMAT = 1;
-/**
- * Like format 1, followed by the number of commands of the next entry that have been applied. That number is not zero.
- */
+/** Like format 1, followed by the number of commands that have been applied from the next entry, which is not 0. */
 const FORMAT_PARTLY_APPLIED = 2;
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Identifies the connection that has sent a write, so that NOLOOP can leave out its invalidations. It is unique in the
- * cluster. It travels with the request and is not in the write's entry, so only the proposer knows it.
+ * Identifies the connection that has sent a write, and is unique in the cluster. A connection with CLIENT TRACKING
+ * NOLOOP gets no invalidations for its own writes. The id travels with the request but is not logged, so only the
+ * replica that proposes the write knows it.
  */
 export type WriterId = string;
 /** The writer is not known or has not asked for NOLOOP, or there are several. Every client is told of such a change. */
@@ -13,6 +14,6 @@ export const NO_WRITER: WriterId = "";
 export interface ChangeObserver {
   /** The key is valid only during the call. */
   changed(key: Uint8Array, writer: WriterId): void;
-  /** Whole databases have been flushed or swapped. */
+  /** Any key may have changed, for example because a database was cleared or swapped. */
   allChanged(): void;
 }

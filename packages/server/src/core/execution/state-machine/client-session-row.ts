@@ -1,3 +1,5 @@
+/** A client's session (see `ClientSessions`), and the format of its system row. */
+
 import { ByteReader, ByteWriter, type SlotRange } from "../../base/index.ts";
 import { readRange, writeRange } from "./moves/format.ts";
 import { readList, writeList } from "./two-phase/wire.ts";
@@ -7,8 +9,8 @@ const FORMAT = 1;
 export interface ClientSession {
   readonly id: number;
   /**
-   * Sequence numbers start after this one. The client draws it at random, so a session of another cluster with the same
-   * id has other numbers.
+   * Sequence numbers start after this number. The client chooses it at random, so another session with the same id, for
+   * example in another cluster, has other sequence numbers.
    */
   readonly base: number;
   ackedBelow: number;
@@ -21,7 +23,7 @@ export interface ClientSession {
   replies: Map<number, Uint8Array> | undefined;
   /** The log time at which the client opened the session. It is 0 if that was below format level 3. */
   readonly openedMs: number;
-  /** The ids under which the shards that it has come from opened the session. The client may still use them. */
+  /** The session's ids in the shards that it was adopted from. The client may still use them. */
   readonly formerIds: readonly number[];
   /** The session cannot tell which of its writes to these slots have run, because their replies may have expired. */
   unknownSlots: readonly SlotRange[];

@@ -22,18 +22,21 @@ const MIB = 1024 * 1024;
 const CLIENT_SESSIONS_PER_GROUP_MAX = 50_000;
 /** The bytes of replies that all sessions together may keep. */
 const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
-/** A session that keeps less than this may store another reply even when the total is reached. */
+/** A session that stores less than this may store another reply, even when all sessions together are at their limit. */
 const CLIENT_SESSION_REPLY_BYTES_EXEMPT: number = 1 * KIB;
 
 const NONE: readonly never[] = [];
 
 const PREFIX = "client-session:";
-/** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
+/**
+ * A sequence number that is further ahead than this belongs to another session with the same id, for example in another
+ * cluster.
+ */
 export const SEQUENCE_AHEAD_MAX: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
 const CLOCK_ROW = "client-sessions";
 
-/** These limits decide how entries are applied, so they must be the same on all replicas for ever. */
+/** These limits decide how entries are applied, so they must be the same on all replicas and can never change. */
 export interface ClientSessionLimits {
   readonly sessionsMax: number;
   readonly idleMs: number;
@@ -52,7 +55,7 @@ export function encodeSessionNumber(value: number): Uint8Array {
 
 export const decodeSessionNumber = (bytes: Uint8Array): number => new ByteReader(bytes).u64();
 
-/** Whether the arguments are `count` session numbers that a node may put into an entry. */
+/** Whether the arguments are `count` u64 numbers below 2^53, which a node may put into an entry. */
 export function isSessionNumbers(args: readonly Uint8Array[], count: number): boolean {
   return (
     args.length === count &&
@@ -74,11 +77,13 @@ export const REPLY_NOT_KEPT: Reply = errorReply(
 );
 
 /**
- * The sessions of client libraries that retry writes themselves (docs/formats/entry.md). A node's session keeps the
- * order of many clients' commands. The commands of a client's session run in any order, because each is retried on its
- * own.
+ * The sessions of client libraries that retry writes themselves (docs/formats/entry.md). They differ from
+ * `NodeSessions` in three ways:
+ * - The commands of a session run in any order, because the client retries each on its own.
+ * - Sequence numbers start after a random number that the client chooses, the session's base.
+ * - A session that is in use is never evicted. When the table is full, the new session is refused.
  *
- * A session that is in use is never evicted. When the table is full, the new session is refused.
+ * When slots move, their new shard adopts copies of the old shard's sessions (see `moves/session-merge.ts`).
  */
 export class ClientSessions {
   /** The sessions in order of last use, oldest first. */
@@ -88,7 +93,7 @@ export class ClientSessions {
   readonly #limits: ClientSessionLimits;
   #clock: SessionClock;
   #replyBytes = 0;
-  /** The sessions by the other ids that clients may use for them. */
+  /** A session may have aliases: the id that is derived from its base, and its ids in earlier shards. */
   readonly #byAlias: Map<number, Set<ClientSession>> = new Map();
   /** Adopted sessions do not count against the limit, so that merging shards leaves room for the clients' new ones. */
   #adoptedCount = 0;
@@ -153,13 +158,13 @@ export class ClientSessions {
   }
 
   /**
-   * Returns the id under which this shard keeps a session. A client goes on using the id that another shard has given it
-   * when its slots move. Ids repeat between shards, so the sequence number must fit as well.
+   * Returns the id under which this shard stores a session. After a move of slots, a client still uses the id that the
+   * old shard gave it. Different shards give out the same ids, so the sequence number must fit the session as well.
    */
   localIdOf(id: number, sequence: number): number {
     const named = this.#sessions.get(id);
     if (named !== undefined && isSequenceOf(named, sequence)) return id;
-    // The lowest id wins, because the order of a set differs between replicas.
+    // The lowest id is chosen, because the order of the set differs between replicas.
     let lowestId: number | undefined;
     for (const session of this.#byAlias.get(id) ?? NONE) {
       if (isSequenceOf(session, sequence)) lowestId = Math.min(session.id, lowestId ?? session.id);
@@ -172,10 +177,14 @@ export class ClientSessions {
     return [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
   }
 
-  /** Takes over the sessions of the shard from which the range has come. Sessions with the same base are one client's. */
+  /**
+   * Takes over the sessions of the shard from which the slots in `range` have come. Two sessions with the same base
+   * belong to one client, and are merged.
+   */
   adopt(rows: readonly Uint8Array[], range: SlotRange, logTimeMs: number): void {
     if (this.#sessions.size === 0) this.#clock.reset();
-    // The other half of the time allows for the difference between the shards' clocks.
+    // A session counts as recent for only half of its idle time, which allows for a difference between the shards'
+    // clocks.
     const adoption = { range, recentAfterMs: logTimeMs - this.#limits.idleMs / 2 };
     const arrived = new Set<number>();
     for (const arriving of rows.map(decodeSession)) {
@@ -202,7 +211,7 @@ export class ClientSessions {
 
   /**
    * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
-   * `store` its reply.
+   * pass its reply to `storeReply`.
    */
   check(id: number, sequence: number, ackedBelow: number, slot: Slot): Reply | undefined {
     const session = this.#sessions.get(id);
@@ -279,8 +288,8 @@ export class ClientSessions {
   }
 
   /**
-   * Without sessions the clock's row is never read. It would keep the time of this replica's last flush, which differs
-   * between replicas.
+   * Deletes the clock's row once there are no sessions. It would never be read, and it would hold the time of this
+   * replica's last flush, which differs between replicas.
    */
   removeUnusedClock(remove: (name: string) => void): void {
     if (this.#sessions.size === 0) remove(CLOCK_ROW);

@@ -32,7 +32,7 @@ import {
 /** `take` locks the shard and pins its rows. `renew` extends the lease of the pins, and `close` ends it. */
 export const SnapshotAction = { take: 1, renew: 2, close: 3 } as const;
 
-/** The argument of the log operation. A cluster snapshot has the id of the batch that has taken it. */
+/** The argument of the log operation. A cluster snapshot has the id of the cross-shard batch that has taken it. */
 export interface ClusterSnapshotStep {
   readonly action: number;
   readonly id: BatchId;
@@ -71,10 +71,10 @@ const readShard = (input: ByteReader): ShardSnapshot => ({
 
 export const SHARD_SNAPSHOT_CODEC: Codec<ShardSnapshot> = codec(writeShard, readShard);
 
-/** The state of all shards at one moment. Together they own each slot exactly once. */
+/** The state of all shards at one moment. Each slot belongs to exactly one of the shards. */
 export interface ClusterSnapshot {
   readonly id: BatchId;
-  /** The Unix time of that moment. Keys and fields that expire up to it are not part of the snapshot. */
+  /** The Unix time of that moment. Keys and fields that have expired by then are not part of the cluster snapshot. */
   readonly timeMs: number;
   readonly shards: readonly ShardSnapshot[];
 }
@@ -88,12 +88,12 @@ export const CLUSTER_SNAPSHOT_CODEC: Codec<ClusterSnapshot> = codec(
   (input) => ({ id: readBatchId(input), timeMs: input.u64(), shards: readList(input, readShard) }),
 );
 
-/** The keys of a range of slots that follow a key of its first slot, or some pages. */
+/** Selects either the keys in a range of slots, starting after a given key of the first slot, or a list of pages. */
 export type RowSelection =
   | { readonly slots: SlotRange; readonly after: Uint8Array | undefined }
   | { readonly pages: readonly PageName[] };
 
-/** A read of pinned rows. The database has the clients' number. */
+/** A read of pinned rows. `database` is a logical database, as clients number it. */
 export type SnapshotRead = { readonly id: BatchId; readonly database: number } & RowSelection;
 
 export const SNAPSHOT_READ_CODEC: Codec<SnapshotRead> = codec(

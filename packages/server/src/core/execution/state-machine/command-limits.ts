@@ -1,7 +1,8 @@
 /**
- * The limits of one command or EXEC. Every replica checks them when it applies a write, so they belong to the format
- * level. A read has the limits of its shard's level.
+ * The limits of one command or EXEC. They decide whether a logged write fails, so all replicas must agree on them, and
+ * only a new format level can change them. A read has the limits of its shard's level.
  */
+
 import {
   COMMAND_ROWS_MAX,
   COMMAND_VALUES_BYTES_MAX,
@@ -14,9 +15,9 @@ import { err, type Reply, TOO_MUCH_WORK, VALUES_TOO_LARGE } from "../commands/in
 
 const GIB = 1024 ** 3;
 
-/** The limits are charged where the command touches rows, whether those were in memory or not. */
+/** `CommandBudget` counts a command's use of these limits. */
 export interface CommandLimits {
-  /** Row look-ups, including repeated ones. */
+  /** The number of row look-ups, including repeated ones. */
   readonly rowsMax: number;
   /**
    * The bytes that the command needs in memory at once: the values that it reads and, from level 3 on, also the B+tree
@@ -42,7 +43,10 @@ export const COMMAND_LIMITS: CommandLimits = {
   },
 };
 
-/** For commands whose cost has been checked in advance. */
+/**
+ * For work that is bounded in another way: the commands of level 1, which are checked in advance, and some log
+ * operations.
+ */
 export const NO_LIMITS: CommandLimits = {
   rowsMax: Number.POSITIVE_INFINITY,
   valuesBytesMax: Number.POSITIVE_INFINITY,

@@ -1,5 +1,3 @@
-import { ByteReader, ByteWriter, encodedBytesOf, u32At } from "../../base/index.ts";
-
 /**
  * The format of a command that is logged in parts (docs/formats/entry.md). The parts are consecutive ranges of:
  *
@@ -7,6 +5,9 @@ import { ByteReader, ByteWriter, encodedBytesOf, u32At } from "../../base/index.
  *
  * A part has two arguments: a header with the command's id, u32 total size and u32 offset, and then its bytes.
  */
+
+import { ByteReader, ByteWriter, encodedBytesOf, u32At } from "../../base/index.ts";
+
 const COMMAND_HEADER_BYTES = 6;
 const LENGTH_BYTES = 4;
 const ID_BYTES = 16;
@@ -44,7 +45,7 @@ export class CommandSplitter {
   readonly #totalBytes: number;
   #offset = 0;
   #nextArg = 0;
-  /** What the last part had no room for of its last argument. */
+  /** The end of an argument that did not fit into the previous part. */
   #rest: Uint8Array | undefined;
 
   /** `term` is the leader's term, and `number` must be unique in that term. */

@@ -9,14 +9,14 @@ import { TransactionSlicer } from "./sliced-transaction.ts";
 
 const MANY_ARGUMENTS = 1_024;
 /**
- * The work, measured in bytes, that each argument of a very long command is expected to cause. This work does not count
- * against the command's limits.
+ * The work, measured in bytes, that each argument of a very long command is expected to cause. It is reported to the
+ * `WorkMeter`, but does not count against the command's limits.
  */
 const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
-/** Runs the client commands in a Raft entry, one at a time, on the shard's rows (the storage engine's records). */
+/** Runs the clients' commands of a Raft entry. It prepares the `RowContext` for each, and calls its handler. */
 export class CommandRunner {
   readonly level1: Level1Check;
   readonly transactions: TransactionSlicer;
@@ -35,29 +35,29 @@ export class CommandRunner {
   }
 
   /**
-   * Runs one command. Returns ABORTED, without any effect, if the command needs a row that is not in the cache. The
-   * caller then fetches the row and runs the command again.
+   * Runs the command at `position` in the entry `index`. Returns ABORTED, without any effect, if the caller must run it
+   * again later: after a cache miss, or because a long transaction has been suspended (`transactions.isSuspended`). A
+   * command that has failed, for example at a limit, gets an error reply instead.
    */
   run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
     const slot = databases.physicalSlotOf(command.slot);
-    // The version of the rows that the command writes is its log sequence number (LSN), which is unique and the same on
-    // all replicas.
-    context.version = index * LSNS_PER_ENTRY + position;
-    context.seed = (index * LSNS_PER_ENTRY + position) | 0;
+    // The log sequence number (LSN) is unique and the same on all replicas. It becomes the version of the written rows.
+    const lsn = index * LSNS_PER_ENTRY + position;
+    context.version = lsn;
+    context.seed = lsn | 0;
     context.begin(limits);
     context.locks = this.#state.participant.lockingBatch;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     context.notifier.beginWrite(context);
     const { args } = command;
-    // A handler parses all its arguments before it touches a row.
+    // Parsing the arguments touches no row, so nothing else would tell the meter that it takes long.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
-    const reply =
-      spec.commandsIn === undefined && spec.runsInSlices !== true
-        ? runCommand(spec, context, slot, args)
-        : this.transactions.run(spec, slot, args);
+    // `commandsIn` identifies an EXEC.
+    const mayYield = spec.commandsIn !== undefined || spec.runsInSlices === true;
+    const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : context.abortError();
@@ -77,9 +77,11 @@ export class CommandRunner {
     return reply;
   }
 
+  /** Stores the command's changes to the script cache, and performs its scripts' side effects, such as PUBLISH. */
   #commitScripts(spec: CommandSpec, reply: Reply): void {
     const effects = this.#state.scripts.commit();
-    // An EXEC that was aborted does not reply with an array.
+    // Only the proposer performs the effects, so that they happen once. An EXEC that replies with anything but an array
+    // was discarded.
     if (!this.#state.context.notifier.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
     for (const effect of effects) this.#state.onScriptEffect?.(effect);
   }

@@ -6,11 +6,12 @@ import type { LevelState } from "./level-state.ts";
 import type { Prefetcher } from "./prefetcher.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
 
-/** What running commands needs of a shard, beyond the state that all features share. */
+/** All of a shard's in-memory state that running a command needs. Simple features get by with `ShardState`. */
 export interface CommandState extends ShardState {
   readonly level: LevelState;
   readonly databases: Databases;
   readonly scripts: ShardScripts;
+  /** The script cache. */
   readonly texts: ScriptTexts;
   readonly libraries: StoredLibraries;
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;

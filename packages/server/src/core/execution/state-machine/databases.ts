@@ -12,11 +12,11 @@ import {
 const ROW = "databases";
 
 /**
- * Maps the database numbers that clients use to the numbers under which the store keeps the keys. The two are equal
- * until SWAPDB exchanges two entries of this table, so no row has to move.
+ * Maps logical databases, which have the numbers that clients use, to physical databases, under which the store keeps
+ * the keys. The numbers are equal until SWAPDB exchanges two entries of this table, which moves no row.
  */
 export class Databases {
-  /** The store's number for each of the clients' numbers. */
+  /** The physical number of each logical database. */
   readonly #numbers: Uint8Array = Uint8Array.from({ length: DATABASES }, (_, number) => number);
   #dirty = false;
   /** False as long as the mapping is the identity. */
@@ -24,8 +24,8 @@ export class Databases {
   /** The LSN of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /**
-   * For each database, by its number in the store: the LSN of the last SWAPDB that moved the database at level 3, or 0.
-   * WATCH depends on it, so it is stored.
+   * For each physical database, the LSN of the last SWAPDB that affected it at level 3, or 0. WATCH depends on these
+   * LSNs, so they are stored.
    */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 
@@ -37,24 +37,22 @@ export class Databases {
     this.#swapped = true;
   }
 
-  /** The store's number for a client's database number. */
   physicalNumberOf(database: number): number {
     return this.#numbers[database] as number;
   }
 
-  /** The slot in the given client database, with the store's number of that database. */
+  /** Returns the same hash slot in the physical database that holds the logical `database`. */
   slotIn(database: number, slot: Slot): Slot {
     return withDatabaseNumber(this.physicalNumberOf(database), slot);
   }
 
-  /** Translates a command's slot from the client's database number to the store's. */
+  /** A `Slot` includes a database number. This translates that number from logical to physical. */
   physicalSlotOf(slot: Slot): Slot {
     return this.#swapped ? this.slotIn(databaseOf(slot), slot) : slot;
   }
 
-  /** `number` is the store's number of the database. */
-  lastSwapOf(number: number): number {
-    return this.#lastSwaps[number] as number;
+  lastSwapOf(physicalDatabase: number): number {
+    return this.#lastSwaps[physicalDatabase] as number;
   }
 
   swap(one: number, other: number, lsn: number, level: Level): void {

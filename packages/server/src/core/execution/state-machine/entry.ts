@@ -1,3 +1,13 @@
+/**
+ * The format of a Raft entry, which holds the commands that a shard's leader proposes together (docs/formats/entry.md).
+ * The same bytes are replicated, logged and applied. Golden files guard the format.
+ *
+ *   u8 version · u64 log time (ms) · u16 count · count × command
+ *   command: u16 opcode · u16 slot · u64 session · [u32 pipeline] · [if session: u64 sequence · u64 acknowledged below]
+ *            · args · [u8 database]
+ *   args: u16 count · count × (u32 length · bytes)
+ */
+
 import {
   ByteReader,
   ByteWriter,
@@ -15,15 +25,6 @@ import {
   withDatabaseNumber,
 } from "../../base/index.ts";
 
-/**
- * An entry is one batch of commands for one shard (docs/formats/entry.md). The same bytes are replicated, logged and
- * applied. Golden files guard the format.
- *
- *   u8 version · u64 log time (ms) · u16 count · count × command
- *   command: u16 opcode · u16 slot · u64 session · [u32 pipeline] · [if session: u64 sequence · u64 acknowledged below]
- *            · args · [u8 database]
- *   args: u16 count · count × (u32 length · bytes)
- */
 const VERSION = 1;
 const HEADER_BYTES = 11;
 const TIME_OFFSET = 1;
@@ -33,17 +34,21 @@ const COMMAND_BYTES_MIN = 14;
 
 export const NO_SESSION = 0;
 
-/** A pipeline id is between 1 and PIPELINE_ID_MAX: see `PipelineOrderFeature`. */
+/**
+ * The pipelined writes of one connection share a pipeline id from 1 to PIPELINE_ID_MAX (see `PipelineOrderFeature`).
+ */
 export const NO_PIPELINE = 0;
 export const PIPELINE_ID_MAX: number = 2 ** 30 - 1;
 /** This bit in the upper half of the session field says that a pipeline id follows. It needs format level 3. */
 const HAS_PIPELINE_ID = 0x2000_0000;
 
-/** A hash slot has 14 bits. One more bit says that the command's keys may be in other slots of the shard. */
+/** The low 14 bits of a `Slot` are the hash slot. The next bit says that the command has keys in several slots. */
 const SLOT_BITS = 0x7fff;
 const HAS_DATABASE = 0x8000;
 
-/** The value of a command's slot field. A database other than 0 is stored in a separate byte after the arguments. */
+/**
+ * Returns the u16 that is stored for a slot. A database other than 0 is stored in a separate byte after the arguments.
+ */
 export const slotField = (slot: Slot): number => (slot <= SLOT_BITS ? slot : (slot & SLOT_BITS) | HAS_DATABASE);
 
 export function encodeDatabase(out: ByteWriter, slot: Slot): void {
@@ -58,7 +63,10 @@ export function decodeDatabase(input: ByteReader, field: number): Slot {
   return withDatabaseNumber(database, toSlot(field & SLOT_BITS));
 }
 
-/** Identifies a command for deduplication. `session` is NO_SESSION for a command that is never retried. */
+/**
+ * Identifies a command, so that the shard recognizes a retry and does not run it twice (see `SessionFeature`).
+ * `session` is NO_SESSION for a command that is never retried.
+ */
 export interface SessionHeader {
   readonly session: number;
   readonly sequence: number;
@@ -71,7 +79,7 @@ export interface SessionHeader {
   readonly isFromClient?: boolean;
 }
 
-/** Returns the origin in the form that a node or group at format level `level` understands. */
+/** Returns the header in the form that a node or group at this format level understands. */
 export function sessionHeaderAt(level: Level, sessionHeader: SessionHeader | undefined): SessionHeader | undefined {
   return level < LEVEL_3 && sessionHeader?.isFromClient === true
     ? { ...sessionHeader, isFromClient: false }
@@ -89,8 +97,7 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
 }
 
 /**
- * Decodes the fields that `encodeSequence` wrote, and stores them in `origin`. Throws ShortInput if a number is out of
- * range.
+ * Decodes the fields that `encodeSequence` wrote into `sessionHeader`. Throws ShortInput if a number is out of range.
  */
 export function decodeSequence(
   input: ByteReader,
@@ -105,7 +112,10 @@ export function decodeSequence(
     throw new ShortInput("The acknowledged sequence number is too large.");
 }
 
-/** This count announces a u32 count. Only forwarded commands need it, because such a command is logged in parts. */
+/**
+ * This value of the u16 count says that a u32 count follows. It occurs only in commands that are forwarded between
+ * nodes. In the log, such a command is split into parts.
+ */
 const MANY_ARGS = 0xffff;
 
 export function encodeCommandArgs(out: ByteWriter, args: readonly Uint8Array[]): void {
@@ -191,7 +201,7 @@ export class EntryEncoder {
   }
 }
 
-/** One decoded command. Its arguments are views of the entry's bytes. */
+/** One decoded command. Its arguments are views of the entry's bytes, and the decoder reuses the object. */
 export interface DecodedCommand {
   opcode: number;
   slot: Slot;
@@ -203,6 +213,7 @@ export interface DecodedCommand {
   args: Uint8Array[];
 }
 
+/** Receives a command's first argument, which is usually its key, as the range `bytes[from, to)`. */
 export interface FirstArgumentVisitor {
   onFirstArgument(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
 }
@@ -227,7 +238,7 @@ export class EntryDecoder {
     args: [],
   };
 
-  /** `where` names the group and the index in the error for an entry that cannot be decoded. */
+  /** `location` names the group and the index, for the error about an entry that cannot be decoded. */
   open(data: Uint8Array, location: string): void {
     this.#location = location;
     this.#input = new ByteReader(data);
@@ -262,8 +273,9 @@ export class EntryDecoder {
   }
 
   /**
-   * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder.
-   * Returns how many commands it has seen. It stops silently at malformed bytes, because `next` reports them.
+   * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder and
+   * without allocating. Returns how many commands it has seen. It stops silently at malformed bytes, because `next`
+   * reports them.
    */
   peekFirstArguments(commandsMax: number, visitor: FirstArgumentVisitor): number {
     const { bytes } = this.#input;
@@ -274,6 +286,7 @@ export class EntryDecoder {
       const opcode = u16At(bytes, at);
       const field = u16At(bytes, at + 2);
       const high = u32At(bytes, at + 8);
+      // The opcode, slot and session take 12 bytes. A session adds 16 for its two sequence numbers.
       at += (u32At(bytes, at + 4) | (high & ~HAS_PIPELINE_ID)) === NO_SESSION ? 12 : 28;
       if ((high & HAS_PIPELINE_ID) !== 0) at += 4;
       const args = u16At(bytes, at);

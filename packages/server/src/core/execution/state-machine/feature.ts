@@ -13,15 +13,19 @@ import type { RowContext } from "./row-context.ts";
 import { type ParticipantState } from "./two-phase/participant-state.ts";
 
 /**
- * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader
- * jobs, and `ShardStateMachine` calls them. A feature loads its state from the system rows in its constructor.
+ * A replicated feature of a shard, such as expiry or sessions. It is a plug-in of the apply loop (`ShardStateMachine`),
+ * and has up to four parts:
+ * - Log operations, which are internal commands that nodes propose.
+ * - Stored state. The feature loads it from the system rows when it is created, and writes it in `save`.
+ * - A guard, which checks every command.
+ * - Leader jobs, which run in the background.
  *
  * Everything except the leader jobs must be deterministic: it may depend only on the shard's state and on the entry.
  */
 export interface ShardFeature<Operation extends ShardOperation = never> {
   readonly operations: Readonly<Record<Operation, OperationHandler>>;
   readonly guard?: CommandGuard;
-  /** Called before the commands of an entry, and again whenever the entry continues after a pause. */
+  /** Called before the commands of an entry, and again each time that `apply` continues the entry. */
   beginEntry?(logTimeMs: number): void;
   /** Called after the last command of an entry. */
   endEntry?(): void;
@@ -39,7 +43,7 @@ export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply |
 
 /** A check that runs before every command and operation of an entry. It is on the hot path and must not allocate. */
 export interface CommandGuard {
-  /** Returns a reply to give instead of running the command. It is called again if the command has to wait for rows. */
+  /** Returns a reply to give instead of running the command. It is called again each time the command restarts. */
   before(command: DecodedCommand): Reply | undefined;
   /** Called once with the final reply of a command that `before` has let through. */
   after(command: DecodedCommand, reply: Reply): void;
@@ -82,7 +86,7 @@ export interface JobServices {
 
 /** What leader jobs use of their replica. */
 export interface JobReplica {
-  /** The replica leads and has capacity for another request. */
+  /** The replica is the leader, and has capacity for another request. */
   readonly accepts: boolean;
   /** The replica is logging a large write in parts. */
   readonly isStaging: boolean;
@@ -90,7 +94,7 @@ export interface JobReplica {
   submitWrite(request: InternalRequest, args: readonly Uint8Array[]): void;
 }
 
-/** An operation that a leader proposes itself. It is never forwarded or retried. */
+/** A request for a log operation that a leader proposes itself. It is never forwarded or retried. */
 export class InternalRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];

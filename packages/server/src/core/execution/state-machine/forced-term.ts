@@ -5,15 +5,17 @@ import { AppliedState } from "./applied.ts";
 const ROW = "forced";
 
 /**
- * The term in which a recovery has made one replica the only voter of its group, or 0. The configuration changes of earlier
- * terms are void.
+ * The term in which a recovery from a lost quorum has made one replica the only voter of its group, or 0. Configuration
+ * changes from earlier terms are ignored.
  */
 export function forcedTermOf(keyspace: Pick<Keyspace, "system">): Term {
   const row = keyspace.system(ROW);
   return term(row === undefined ? 0 : new ByteReader(row).u64());
 }
 
-/** Makes the replica the only voter of its group. The replica must not be running, and the caller must flush the rows. */
+/**
+ * Makes the replica the only voter of its group. The replica must not be running, and the caller must flush the store.
+ */
 export function makeOnlyVoter(keyspace: Keyspace, inTerm: Term): void {
   const applied = AppliedState.read((name) => keyspace.system(name));
   const voters = [keyspace.replica];

@@ -1,8 +1,15 @@
 /**
- * The state machine of a shard. It applies Raft entries to the rows (the storage engine's records) and produces the
- * replies. `shard-state-machine.ts` is the apply loop, and `features/` holds the replicated features, such as expiry
- * and sessions. Each feature brings its own log operations (internal commands in the Raft log), stored state, and
- * background jobs that run on the leader (`feature.ts`).
+ * The state machine of a shard. It applies committed Raft entries to the shard's rows, and produces the replies.
+ *
+ * Where to start
+ * - `shard-state-machine.ts` is the apply loop. It passes each client command to `command-runner.ts`, which calls the
+ *   command's handler.
+ * - The handler reads rows through `row-lookups.ts` and writes them through `row-context.ts`. The pages of a large
+ *   value go through `shard-pages.ts`.
+ * - `shard-reader.ts` runs read-only commands, which are not logged.
+ * - `features/` holds the replicated features, such as expiry and sessions. A feature has its own log operations
+ *   (internal commands in the Raft log), stored state, and background jobs on the leader (`feature.ts`).
+ * - `two-phase/` and `moves/` hold a shard's state and messages for cross-shard commits and for moving slots.
  *
  * Invariants
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no

@@ -1,3 +1,8 @@
+/**
+ * The declarations of internal commands, which nodes send and log. Clients cannot name them. `opcodes.ts` says what
+ * each does.
+ */
+
 import { ByteWriter, DATABASES } from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, type FixedLevel, NO_KEYS, ONE_KEY } from "../commands/index.ts";
 import { isSessionNumbers } from "./client-sessions.ts";
@@ -14,7 +19,6 @@ function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: FixedLev
   });
 }
 
-// Internal commands are sent and logged by nodes. Clients cannot name them.
 /** Opens the session in which a node forwards writes. */
 export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.sessionOpen);
 export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 0, 2);
@@ -69,10 +73,7 @@ export function encodeFieldsMax(fields: number): Uint8Array {
 
 /** What other parts of a node need to know about a log operation. */
 interface OperationTraits {
-  /**
-   * The first argument is a key whose head row is prefetched. The operation's slot has the store's number of the
-   * database.
-   */
+  /** The first argument is a key whose row is prefetched. The operation's slot names the physical database. */
   readonly hasKey: boolean;
   /**
    * Validates the arguments that another node has forwarded, and returns the command to propose. It returns undefined
@@ -126,7 +127,9 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   dropStaged: LEADER_ONLY,
 };
 
-/** Turns a table by the names of operations into a look-up by opcode, which returns undefined for any other command. */
+/**
+ * Turns a table that is keyed by operation name into a look-up by opcode, which returns undefined for other commands.
+ */
 export function byOpcode<T>(table: Readonly<Record<ShardOperation, T>>): (opcode: number) => T | undefined {
   const names = Object.keys(ShardOpcode) as ShardOperation[];
   const rows = new Map<number, T>(names.map((name) => [ShardOpcode[name], table[name]]));

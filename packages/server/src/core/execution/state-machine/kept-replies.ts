@@ -20,17 +20,19 @@ interface Kept {
 
 const nameOf = (session: number, sequence: number): string => `${session}:${sequence}`;
 const pieceRowOf = (name: string, number: number): string => `${PIECE_PREFIX}${name}:${number}`;
-/** A restarted replica does not know the order of replies with the same log time, so their names decide. */
+/**
+ * A restarted replica does not know the order of replies with the same log time, so session and sequence number decide.
+ */
 const byAge = (left: Kept, right: Kept): number =>
   left.keptMs - right.keptMs || left.session - right.session || left.sequence - right.sequence;
 
 /**
- * The large replies of writes that a shard keeps for retries, from format level 3 on. They are kept apart from their
- * sessions for two reasons: no row is large, and a session's later writes need not wait until the reply has been
- * received. A reply is encoded only if a flush happens while it is kept.
+ * The large replies of writes, which a shard keeps for retries from format level 3 on. They are stored outside their
+ * sessions for two reasons. A session's row stays small, and the session's later writes need not wait until the large
+ * reply has been received. A reply is encoded only if a flush happens while it is kept.
  *
- * The oldest replies make room for a new one. A retry that finds no reply learns from its session that the write took
- * effect.
+ * The oldest replies are dropped to make room for a new one. A retry that finds no reply still learns from its session
+ * that the write took effect.
  */
 export class KeptReplies {
   static readonly rowPrefix: string = PREFIX;

@@ -11,8 +11,8 @@ import {
 } from "../../base/index.ts";
 
 /**
- * The slots whose counts share a system row. A flush after random writes then writes rows of 512 bytes, not one of 64
- * KiB or thousands of 4 bytes.
+ * The counts of this many slots share a system row of 512 bytes. With one row for all slots, every flush would write 64
+ * KiB. With one row per slot, a flush after random writes would write thousands of rows.
  */
 const SLOTS_PER_ROW = 128;
 const ROWS_PER_DATABASE = SLOT_COUNT / SLOTS_PER_ROW;
@@ -25,7 +25,7 @@ const EXPIRING_ROW = "expiring";
 /** The row with the number of hashes in which a field has a TTL, named in the same way. */
 const FIELD_TTLS_ROW = "with-ends";
 
-/** The counters of one database, by the store's number for it. */
+/** The counters of one physical database. */
 class DatabaseCounts {
   readonly slots: Uint32Array = new Uint32Array(SLOT_COUNT);
   keys = 0;
@@ -38,8 +38,8 @@ class DatabaseCounts {
 }
 
 /**
- * The number of keys in each slot of each database. It is replicated state, so DBSIZE and CLUSTER COUNTKEYSINSLOT never
- * scan.
+ * The number of keys in each slot of each physical database. It is replicated state, so DBSIZE and CLUSTER
+ * COUNTKEYSINSLOT never scan.
  */
 export class KeyCounts {
   /** A database gets its counters with its first key. */
@@ -48,7 +48,10 @@ export class KeyCounts {
   readonly #dirty: Set<number> = new Set();
   readonly #excludes: (slot: Slot) => boolean;
 
-  /** The keys of slots that the shard does not own are counted per slot, but appear in no answer except `expiring`. */
+  /**
+   * `excludes` tells which slots the shard does not own. It may have keys of such slots while they move. Those keys are
+   * tracked per slot, but left out of the key counts that this class returns. The counts of TTLs do include them.
+   */
   constructor(excludes: (slot: Slot) => boolean = () => false) {
     this.#excludes = excludes;
   }
@@ -95,6 +98,7 @@ export class KeyCounts {
     return counts;
   }
 
+  /** Call this when a key is created or deleted. */
   change(slot: Slot, by: 1 | -1): void {
     const database = databaseOf(slot);
     const at = hashSlotOf(slot);
@@ -128,7 +132,7 @@ export class KeyCounts {
       counts.keys = 0;
       counts.expiring = 0;
       counts.expiringDirty = true;
-      // A shard at level 1 must not get this row.
+      // The row does not exist at level 1, so it is written only if the count was not 0.
       if (counts.hashesWithTtls > 0) counts.hashesWithTtlsDirty = true;
       counts.hashesWithTtls = 0;
     }

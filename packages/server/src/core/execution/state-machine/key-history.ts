@@ -5,11 +5,14 @@ import type { AppliedState } from "./applied.ts";
 import type { Databases } from "./databases.ts";
 import type { SlotOwnership } from "./moves/ownership.ts";
 
-/** With this many buckets, a deletion rarely shares one with a key that is being read. They take 128 KiB. */
+/** With this many buckets, a deleted key rarely shares one with a key that is being read. The buckets take 128 KiB. */
 const BUCKETS = 16_384;
 
-/** Absent keys are recorded in two generations, each large enough for all the keys that one client may watch. */
-const ABSENT_KEYS_PER_GENERATION = 250_000;
+/**
+ * Absent keys are recorded in two maps. When the newer one has this many keys, it replaces the older one. Each is large
+ * enough for all the keys that one client may watch.
+ */
+const ABSENT_KEYS_PER_MAP = 250_000;
 
 /** FNV-1a, cut to a small integer. A collision only makes a client try again, so the hash needs no seed. */
 function hashOf(slot: Slot, key: Uint8Array): number {
@@ -26,8 +29,10 @@ interface LookupCounts {
 }
 
 /**
- * Tells when a key last changed. A row has its version for that. A deleted key has no row, so this class records the
- * LSNs of deletions in a hash table. The table is not replicated, and exists only once a read has asked for it.
+ * Tells when a key last changed, as an LSN. An existing key has its row's version for that. A deleted key has no row,
+ * so this class records the LSNs of deletions in a hash table. The answer may be too recent, but never too old.
+ *
+ * The table is not replicated, and exists only once a read has asked for it.
  */
 export class ShardKeyHistory implements KeyHistory {
   readonly #keyspace: Pick<Keyspace, "metadata">;
@@ -36,10 +41,10 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "historyOf"> | undefined;
   #deletions: Float64Array | undefined;
-  /** Any key may have been deleted at this LSN: by a flush, or because the table did not exist yet. */
+  /** Deletions up to this LSN are not in the table, so every absent key counts as deleted then. */
   #anyDeletedAt = 0;
   /**
-   * By hash, the keys that WATCH has found absent and that have not been written since, with the LSN of the WATCH.
+   * The keys that WATCH has found absent and that have not been written since. It maps a key's hash to the WATCH's LSN.
    */
   #absent: Map<number, number> = new Map();
   #olderAbsent: Map<number, number> = new Map();
@@ -76,7 +81,7 @@ export class ShardKeyHistory implements KeyHistory {
     const hash = hashOf(slot, key);
     let since = this.#absent.get(hash) ?? this.#olderAbsent.get(hash);
     if (since === undefined) {
-      if (this.#absent.size >= ABSENT_KEYS_PER_GENERATION)
+      if (this.#absent.size >= ABSENT_KEYS_PER_MAP)
         [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
       since = this.lsn;
       this.#absent.set(hash, since);
@@ -108,6 +113,7 @@ export class ShardKeyHistory implements KeyHistory {
     this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
   }
 
+  /** Call this when keys may have vanished without `deleting`: a database was cleared, or slots have arrived. */
   recordUnknownDeletions(): void {
     this.#anyDeletedAt = this.lsn;
   }

@@ -18,15 +18,17 @@ interface RecordingContext extends CommandContext {
 }
 
 /**
- * Reports a shard's changes to the node: as keyspace notifications, and as invalidations. Nothing here is replicated.
+ * Tells the node about changed keys, for two purposes: keyspace notifications (`events`), and the invalidations of
+ * client-side caching (`observer`). Nothing here is replicated.
  */
 export class KeyNotifier {
   /**
-   * Only the replica that proposed an entry sends its events and its scripts' messages, so that happens at most once.
+   * This replica has proposed the entry that is being applied. Only that replica sends the entry's keyspace
+   * notifications and the messages of its scripts, so they are sent at most once.
    */
   isProposer = false;
   observer: ChangeObserver | undefined;
-  /** The writer of the command that is being applied. It is set only while there is an observer. */
+  /** The client that has sent the command that is being applied. It is set only while there is an observer. */
   writer: WriterId = NO_WRITER;
   readonly #sink: EventSink | undefined;
 
@@ -70,8 +72,9 @@ export class KeyNotifier {
   }
 
   /**
-   * A batch of the coordinator is reported when it is prepared. From then on reads of its keys wait for the outcome,
-   * and its clients may get their replies before this shard learns it.
+   * Invalidates the keys of a cross-shard batch when the shard prepares it. The commit would be too late, because the
+   * batch's clients may get their replies before this shard learns the outcome. It is not too early, because reads of
+   * those keys now wait for the outcome.
    */
   prepared({ rows, writers, clearedDatabases, swaps }: ShardChanges): void {
     const { observer } = this;
@@ -80,6 +83,7 @@ export class KeyNotifier {
     for (const [at, { key }] of rows.entries()) observer.changed(key, writers?.[at] ?? NO_WRITER);
   }
 
+  /** Sends the keyspace notifications of a cross-shard batch. */
   committed({ events = [] }: ShardChanges): void {
     if (this.isProposer && events.length > 0) this.#sink?.send(events, 0);
   }

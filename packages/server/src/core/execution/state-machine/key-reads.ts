@@ -1,3 +1,9 @@
+/**
+ * Internal reads about a shard's keys as a whole, and the formats of their arguments and replies
+ * (docs/formats/messages.md). Nodes send them for SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER GETKEYSINSLOT, blocking
+ * commands, moves of slots and cluster snapshots. The replica answers them outside the log.
+ */
+
 import {
   ByteReader,
   ByteWriter,
@@ -24,21 +30,17 @@ import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
 
-/**
- * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER
- * GETKEYSINSLOT and the blocking commands send them, and `replica/key-reads.ts` answers them.
- */
 function read(name: string, opcode: number): CommandSpec {
   return defineInternalCommand({ name, opcode, level: 1, arity: -1, flags: ["readonly"], keys: NO_KEYS });
 }
 
-/** Returns a page of keys from a range of slots that begins at the request's slot. */
+/** Returns the next keys of a scan over a range of slots, which begins at the request's slot. */
 export const KEY_SCAN: CommandSpec = read("keys.page", Opcode.keyScan);
 /** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
 /**
- * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument it counts on up to that slot,
- * as far as the shard owns them, and returns the count and the next slot.
+ * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument, it also counts the following
+ * slots up to that one, for as long as the shard owns them. It then returns the count and the next slot.
  */
 export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
 /** Returns a random key of the shard, or nil. */
@@ -161,13 +163,16 @@ function isValidKeyWait([fields, ...keys]: readonly Uint8Array[]): boolean {
 const WAIT_BYTES = 13;
 /** From format level 3 on, the u64 id of the poll may follow. */
 const WAIT_WITH_ID_BYTES: number = WAIT_BYTES + 8;
-/** A poll without an id cannot be withdrawn, and giving up its offer gives up the key's oldest offer. */
+/**
+ * A poll without an id cannot be withdrawn. If its client declines an offer, the key's oldest offer is released
+ * instead.
+ */
 export const NO_POLL_ID = 0;
 const U32_MAX = 2 ** 32 - 1;
 
 /**
- * For streams, each key is followed by its condition. A `leftMs` of 0 says that the client has stopped waiting and
- * takes nothing more of what it was offered. Without `leftMs` the client waits for ever.
+ * Encodes the arguments of KEY_WAIT. For streams, each key is followed by its condition. Without `leftMs` the client
+ * waits indefinitely. A `leftMs` of 0 says that the client has stopped waiting, and declines the rest of its offer.
  */
 export function encodeKeyWait(
   { kind, keys, keyConditions, countMax }: Pick<BlockingRequest, "kind" | "keys" | "keyConditions" | "countMax">,

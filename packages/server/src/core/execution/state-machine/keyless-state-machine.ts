@@ -18,7 +18,10 @@ const NO_KEYS: KeyspaceView = {
   lengthOf: () => 0,
 };
 
-/** The base of state machines whose whole state is in system rows, so that it is always in memory. */
+/**
+ * The base of state machines without keys, such as that of the meta group. Their whole state is in system rows, so it
+ * is always in memory.
+ */
 export abstract class KeylessStateMachine implements StateMachine {
   readonly applied: AppliedState;
   abstract readonly level: Level;

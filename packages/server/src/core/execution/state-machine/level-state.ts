@@ -9,7 +9,7 @@ export function encodeLevel(level: Level): Uint8Array {
   return out.copy();
 }
 
-/** `where` names the entry in the error for a level that this version does not know. */
+/** `location` names the entry in the error for a level that this version does not know. */
 export function decodeLevel(argument: Uint8Array | undefined, location: string): Level {
   const level = argument?.length === 2 ? new ByteReader(argument).u16() : undefined;
   if (level !== undefined && level <= LEVEL_NEWEST) return level;
@@ -18,8 +18,8 @@ export function decodeLevel(argument: Uint8Array | undefined, location: string):
 }
 
 /**
- * The format level of a group's state. One level applies to an entry from its first command to its last. A raise takes
- * effect with the next entry, so later commands of its own entry still follow the old level.
+ * The format level of a group's state. The log operation `level` raises it, with effect from the next entry on, so all
+ * commands of an entry follow the same level.
  */
 export class LevelState {
   #current: Level = LEVEL_1;
@@ -49,7 +49,7 @@ export class LevelState {
     return this.#current;
   }
 
-  /** A level is never lowered. Returns false if the raise changes nothing. */
+  /** A level is never lowered. Returns false if this call changes nothing. */
   raise(level: Level): boolean {
     if (level <= this.#next) return false;
     this.#next = level;

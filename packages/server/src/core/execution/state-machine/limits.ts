@@ -3,9 +3,9 @@
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** Within an entry, the clock is read after this many bytes of charged work. */
+/** While an entry is applied, the clock is read after this much charged work, to see whether it is time to yield. */
 export const APPLY_CLOCK_CHECK_BYTES: number = 1 * MIB;
-/** Every command counts as at least this much work. */
+/** Every command adds this much toward APPLY_CLOCK_CHECK_BYTES, in addition to its charged work. */
 export const COMMAND_BASE_WORK_BYTES: number = 4 * KIB;
-/** The keys of a smaller shard are in the CPU cache anyway, so they are not prefetched. */
+/** A shard prefetches keys into the CPU cache only if it has this many. The keys of a smaller one are there anyway. */
 export const WARMED_FROM_KEYS = 1_024;

@@ -1,3 +1,5 @@
+/** Bounds the memory of the key lists that KEYS, SCAN and RANDOMKEY need within a transaction or script. */
+
 import { LEVEL_2_REQUEST_LIMITS } from "../../base/index.ts";
 import type { ScannedKey } from "../../storage/store/index.ts";
 import { err, type Reply } from "../commands/index.ts";

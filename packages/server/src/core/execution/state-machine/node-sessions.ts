@@ -12,12 +12,6 @@ import {
 import type { Reply } from "../commands/index.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
-/**
- * The sessions in which nodes forward writes exactly once (Raft thesis, section 6.3). The sender numbers its commands
- * 1, 2, 3, ..., and the state keeps the replies that the sender may not have seen. A command runs only if it is the
- * next one of its session. So a retry finds its stored reply, and commands that have overtaken a lost one are refused
- * (`gap`) and sent again in order.
- */
 const PREFIX = "session:";
 const FORMAT = 1;
 
@@ -35,8 +29,8 @@ export const SESSION_ERROR = {
 export type SessionErrorKind = (typeof SESSION_ERROR)[keyof typeof SESSION_ERROR];
 
 /**
- * These limits decide how entries are applied, so they must be the same on all replicas for ever. The simulator lowers
- * them so that short runs reach them.
+ * These limits decide how entries are applied, so they must be the same on all replicas and can never change. The
+ * simulator lowers them so that short runs reach them.
  */
 export interface SessionLimits {
   readonly sessionsMax: number;
@@ -58,8 +52,10 @@ interface StoredReply {
 
 interface Session {
   readonly id: number;
+  /** The sequence number of the last command that has run. */
   lastSequence: number;
   ackedBelow: number;
+  /** The log time of the session's last command. */
   usedMs: number;
   replyBytes: number;
   /** The replies of the latest commands, in order. Commands are run and acknowledged without gaps. */
@@ -73,6 +69,14 @@ const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error
 
 const notOpen = (id: number): Reply => refusal(SESSION_ERROR.unknown, `session ${id} is not open here`);
 
+/**
+ * The sessions in which nodes forward their clients' writes, so that each takes effect exactly once and in order (Raft
+ * thesis, section 6.3).
+ *
+ * The sender numbers its commands 1, 2, 3, ..., and the session stores the replies that the sender may not have seen. A
+ * command runs only if it is the next one of its session. A retry therefore gets its stored reply. A command that has
+ * overtaken a lost one is refused with SESSIONGAP, and the sender repeats both in order.
+ */
 export class NodeSessions {
   /** The sessions in order of last use, oldest first. */
   readonly #sessions: Map<number, Session> = new Map();
@@ -103,7 +107,7 @@ export class NodeSessions {
 
   /**
    * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
-   * `store` its reply.
+   * pass its reply to `storeReply`.
    */
   check(id: number, sequence: number, ackedBelow: number, nowMs: number): Reply | undefined {
     const session = this.#sessions.get(id);
@@ -116,7 +120,10 @@ export class NodeSessions {
     return this.#replyWithoutRunning(session, sequence, 0, 0);
   }
 
-  /** Like `admit`, but changes nothing. It assumes that the next `pending` commands of the session will have run. */
+  /**
+   * Like `check`, but changes nothing. It assumes that the next `pending` commands of the session will have run. The
+   * cross-shard coordinator uses it, because it runs a command before anything is logged.
+   */
   peek(id: number, sequence: number, ackedBelow: number, pending: number): Reply | undefined {
     const session = this.#sessions.get(id);
     if (session === undefined) return notOpen(id);
@@ -129,8 +136,8 @@ export class NodeSessions {
   }
 
   /**
-   * Stores the reply of a command that `peek` has let through. If the session has been dropped since, a retry learns
-   * that.
+   * Stores the reply of a command that `peek` has let through. If the session has been dropped since, nothing is
+   * stored, and a retry gets SESSIONUNKNOWN.
    */
   record(id: number, sequence: number, ackedBelow: number, slot: Slot, reply: Reply, nowMs: number): void {
     const session = this.#sessions.get(id);

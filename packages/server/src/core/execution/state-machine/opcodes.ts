@@ -14,7 +14,7 @@ export const ShardOpcode = {
   /** Advances log time and changes nothing else. */
   time: 0xff01,
   /**
-   * Replaces a command of a session that the leader has rejected. It consumes the sequence number and replies with the
+   * Stands in for a session's command that the leader has rejected. It uses up the sequence number and replies with the
    * error.
    */
   refuse: 0xff03,
@@ -31,8 +31,8 @@ export const ShardOpcode = {
   /** Deletes up to a given number of the fields of a hash that have expired by log time. */
   expireFields: 0xff0c,
   /**
-   * Deletes all keys of the shard. If the slot has the flag `hasMultiSlotFlag`, it deletes only the keys of that slot's
-   * database.
+   * Deletes all keys of the shard (FLUSHALL). If the slot has the multi-slot flag, it deletes only the keys of that
+   * slot's database (FLUSHDB).
    */
   clearKeys: 0xff10,
   /** Stores one part of a command that is too large for an entry. */
@@ -45,7 +45,7 @@ export const ShardOpcode = {
   takeReply: 0xff28,
   /** Drops such a reply, because it has been received. */
   releaseReply: 0xff29,
-  /** Locks keys, or the whole shard, for a batch of the coordinator. */
+  /** Locks keys, or the whole shard, for a cross-shard batch. */
   lock: 0xff30,
   /** Validates and locks what a batch has read, stores its changes, and replies with the shard's vote. */
   prepare: 0xff31,

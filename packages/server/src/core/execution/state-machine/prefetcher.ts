@@ -8,8 +8,8 @@ import { operationTraits } from "./internal-commands.ts";
 import type { Read } from "./types.ts";
 
 /**
- * When a command has to wait for rows, the keys of this many later commands are fetched with them. That fills a few
- * engine reads, and decoding these commands again for every wait is still cheap.
+ * When a command has a cache miss, the keys of this many later commands are fetched with its rows. That is enough to
+ * fill a few engine reads, and few enough to decode again at every miss.
  */
 const APPLY_AHEAD_COMMANDS = 256;
 /** Prefetching a single key into the CPU cache gains nothing. */
@@ -42,7 +42,9 @@ export class Prefetcher implements FirstArgumentVisitor {
     this.#databases = databases;
   }
 
-  /** The missing rows of an entry's commands. `where` names the entry in the error if it cannot be decoded. */
+  /**
+   * Returns the missing rows of an entry's commands. `location` names the entry in the error if it cannot be decoded.
+   */
   rowsOf(data: Uint8Array, location: string): RowToFetch[] {
     const rows: RowToFetch[] = [];
     this.#lookahead.open(data, location);
@@ -88,15 +90,15 @@ export class Prefetcher implements FirstArgumentVisitor {
     if (spec?.keys.first === 1) this.#keyspace.addPrefetchKey(this.#databases.physicalSlotOf(slot), bytes, from, to);
   }
 
-  /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
+  /** Adds the rows under the command's keys. Only running the command shows which large values and pages it needs. */
   #addMissingRows({ opcode, slot: commandSlot, args }: DecodedCommand, rows: RowToFetch[]): void {
     const spec = this.#commandOf(opcode);
     const isExpiryOperation = operationTraits(opcode)?.hasKey === true;
     const keys = isExpiryOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
-    // A command that reads no value only overwrites or deletes, and for that the key index is enough.
+    // A command that reads no value only overwrites or deletes, and for that the key index is usually enough.
     const isBlindWrite = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
     for (const key of keys) {
-      // The slot of an expiry operation already has the store's number of the database.
+      // The slot of an expiry operation already names the physical database.
       const slot = isExpiryOperation ? commandSlot : slotFor(this.#databases.physicalSlotOf(commandSlot), key);
       const cached = isBlindWrite ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.metadata(slot, key);
       if (cached === undefined) rows.push({ slot, key: this.#env.latin1(key), metadataOnly: true });

@@ -1,10 +1,13 @@
 import type { Slot } from "../../base/index.ts";
 
-/** Observes the keys that commands write at a leader, for as long as clients are blocked on keys. */
+/**
+ * Finds the keys that may unblock a client, which Redis calls ready keys. A leader has a tracker for as long as clients
+ * are blocked in commands such as BLPOP.
+ */
 export interface ReadyKeyTracker {
-  /** A command has written or deleted a key. The database in `slot` is numbered as in the store. */
+  /** A command has written or deleted a key. `slot` names the physical database. */
   written(slot: Slot, key: Uint8Array): void;
-  /** Whole databases have been flushed or swapped. */
+  /** Any key may have changed: databases have been cleared or swapped, or slots have moved. */
   allWritten(): void;
   /** A client is blocked on a key that has been written since the last `serveBlocked`. */
   readonly hasReadyKeys: boolean;

@@ -1,3 +1,9 @@
+/**
+ * Encodes and decodes a large reply one piece at a time, so that other work can run in between (docs/formats/entry.md).
+ * The pieces together are the ordinary encoding with two more tags. A piece ends between two items or within the bytes
+ * of a block, never within a header.
+ */
+
 import { ByteReader, ByteWriter, REPLY_BYTES_LEVEL_3_MAX, smallBytes, unreachable } from "../../base/index.ts";
 import {
   type Aggregate,
@@ -12,17 +18,11 @@ import {
 } from "../commands/index.ts";
 import { decodeReply, encodeReply, ReplyTag } from "./reply.ts";
 
-/**
- * Encodes and decodes a large reply one piece at a time, so that other work can run in between (docs/formats/entry.md).
- * The pieces together are the ordinary encoding with two more tags. A piece ends between two items or within the bytes
- * of a block, never within a header.
- */
-
 const PACKED_TYPES = ["array", "set", "map", "pairs"] as const;
 const AGGREGATE_OF: ReadonlyMap<number, Aggregate["type"]> = new Map(
   (["array", "set", "map", "pairs", "named"] as const).map((type) => [ReplyTag[type], type]),
 );
-/** A piece is closed by the item that fills it, which may be this much too long. */
+/** A short item is never split, so the last item of a piece may make it this much too long. */
 const SPARE_BYTES = 256;
 /** No block is longer than this, so a malformed length cannot exhaust memory. Lua's heap bounds a script's reply. */
 const BLOCK_BYTES_MAX: number = 2 * REPLY_BYTES_LEVEL_3_MAX;

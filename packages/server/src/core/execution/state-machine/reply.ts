@@ -31,7 +31,7 @@ export const ReplyTag = {
   verbatimOf: 16,
   pairs: 17,
   named: 18,
-  // These two occur only in the pieces of a large reply (`reply-pieces.ts`).
+  // `packed` and `wrapped` occur only in the pieces of a large reply (`reply-pieces.ts`).
   packed: 19,
   wrapped: 20,
   roundedDouble: 21,
@@ -154,7 +154,7 @@ export function decodeReply(input: ByteReader): Reply {
 /** `BigInt` also accepts empty and hexadecimal texts, which `encodeReply` never writes. */
 function decodeBigInteger(bytes: Uint8Array): bigint {
   const text = utf8(bytes);
-  if (!/^-?\d{1,19}$/.test(text)) throw new RangeError("an integer reply that is none");
+  if (!/^-?\d{1,19}$/.test(text)) throw new RangeError("an integer reply with malformed digits");
   return BigInt(text);
 }
 

@@ -7,32 +7,38 @@ const KIB = 1024;
 
 /**
  * A command switches to blocking reads once its aborted runs have done this much work. A command on one element never
- * does, so the fetches of many such commands still share engine reads and do not block the event loop.
+ * gets that far, so the fetches of many such commands still share engine reads and do not block the event loop.
  */
 const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
 const RESTART_WORK_BYTES = 16 * KIB;
 const SLICE_MS_MIN = 1;
-/** A time slice is at least about twice as long as the run that was aborted. */
+/** Converts the work of an aborted run into a time slice that is about twice as long as that run took. */
 const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
 /** A blocking read counts as at least this long, so that a time slice also ends on a coarse or simulated clock. */
 const READ_MS_MIN = 0.01;
 
 /**
- * Keeps the cost of a command linear in the rows that it misses. A command that learns each row's name from the
- * previous row would restart once per row. Instead, its later runs wait for missing rows in place, for a time slice
- * that at least doubles with each restart. All aborted runs together therefore cost no more than a constant times the
- * last one, even if none of their rows stays in memory.
+ * Keeps the cost of a command linear in the number of rows that it misses.
  *
- * Create an instance when a command is first aborted, and keep it until the command is done.
+ * A cache miss normally aborts a command, which restarts from the beginning when the row has been fetched. If each row
+ * gives the name of the next, as in a script that follows a chain of keys, the command restarts once per row, and its
+ * cost is quadratic. So after some restarts the command may use blocking reads, which read a missing row from the
+ * engine at once and stall the event loop meanwhile.
+ *
+ * A run may do so for one time slice, which at least doubles with each restart. All aborted runs together therefore
+ * cost no more than a constant times the last one, even if none of their rows stays in memory.
+ *
+ * Create an instance at a command's first cache miss, and keep it until the command is done.
  */
 export class RestartTracker implements BlockingReadPolicy {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #waitFromWorkBytes: number;
   #context: RowContext | undefined;
   #abortedWorkBytes = 0;
+  /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
   #sliceMs = 0;
-  /** The end of the time slice, which starts with the run's first wait. */
+  /** The end of the time slice, which starts with the run's first blocking read. */
   #untilMs: number | undefined;
 
   constructor(clock: Pick<Env, "monotonicMs">, waitFromWorkBytes: number = WAIT_FROM_WORK_BYTES) {
@@ -52,7 +58,7 @@ export class RestartTracker implements BlockingReadPolicy {
     this.#untilMs = undefined;
   }
 
-  /** Returns the wait for a run in this context, or undefined if the run must not wait. */
+  /** Returns the argument for `Keyspace.allowBlockingReads` during a run in this context. */
   policyFor(context: RowContext): BlockingReadPolicy | undefined {
     this.#context = context;
     return this.#sliceMs === 0 ? undefined : this;
@@ -60,7 +66,7 @@ export class RestartTracker implements BlockingReadPolicy {
 
   mayWait(): boolean {
     const context = this.#context as RowContext;
-    // A run that is going to be aborted only collects rows, and the store fetches those in batches.
+    // A run that is going to abort anyway only collects its misses, which the store then fetches together.
     if (context.missingRows.length > 0 || !context.isWithinLimits) return false;
     coverageProbe("state machine: command waits for a row in place");
     context.meter.step();

@@ -13,8 +13,9 @@ export class ShardLibraries implements LibraryStore {
   }
 
   /**
-   * Clients may already know of a change that the shard has only prepared. And a shard without slots gets no changes,
-   * so a command that has reached a slot's former owner must not use its libraries.
+   * Escalates the command if this shard's copy of the libraries may be outdated, which happens in two cases. The shard
+   * has prepared a change that clients may already know of. Or it no longer owns the slot, and a shard without slots
+   * gets no changes.
    */
   read(slot: Slot): Libraries | undefined {
     const { context, ownership, libraries } = this.#state();

@@ -12,7 +12,7 @@ import { FetchRun } from "./two-phase/fetch.ts";
 import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
 import type { Read, StateReader } from "./types.ts";
 
-/** Runs read-only commands on a shard's present state, outside the log. */
+/** Runs read-only commands on a shard's current state, outside the log. `StateReader` documents its members. */
 export class ShardReader implements StateReader {
   wasPreempted = false;
   isBlockedByLock = false;
@@ -48,6 +48,7 @@ export class ShardReader implements StateReader {
     isLinearizable = false,
   ): Reply | typeof ABORTED {
     this.isBlockedByLock = false;
+    // FETCH is the read by which the cross-shard coordinator gets rows.
     if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
     if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     const { keyspace, context } = this.#state;
@@ -78,8 +79,8 @@ export class ShardReader implements StateReader {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
     context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
-    // A read is not logged, so it follows the newest rules at any level. WATCH is the exception: its reply returns in
-    // an entry.
+    // A read is not logged, so it follows the newest rules at any level. WATCH is the exception, because the versions
+    // in its reply are later logged with the EXEC.
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(limits, level.current);
@@ -101,6 +102,7 @@ export class ShardReader implements StateReader {
     }
     if (reply !== ABORTED) return reply;
     if (slices?.isSuspended === true) slices.suspend(scripts);
+    // A read that has only exceeded the lowered limit `workMax` has not failed. It runs again once it is admitted.
     this.wasPreempted = slices?.isSuspended ?? (hasWorkLimit && context.valuesLeft >= 0 && !context.charge(0));
     return this.wasPreempted || context.hasCacheMiss ? ABORTED : context.abortError();
   }
@@ -124,7 +126,7 @@ export class ShardReader implements StateReader {
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], sinceLsn: number): boolean {
     const { keyspace, databases, applied } = this.#state;
     if (readsUnknownKeys(spec) || databases.swappedAt >= sinceLsn) return true;
-    // The check below looks for all keys in one database.
+    // The check below knows only the declared keys, and looks for all of them in one database.
     for (const queued of spec.commandsIn?.(args) ?? []) {
       if (readsUnknownKeys(queued.spec) || queued.database !== undefined) return true;
     }
@@ -141,8 +143,8 @@ const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec): bo
   hasUndeclaredKeys === true || derivedKeysIn !== undefined;
 
 /**
- * At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which
- * is cheap.
+ * Whether the row with this version was written at or after `sinceLsn`. A version is an LSN, but at level 1 it is an
+ * entry's index, and a row does not say which. Both readings are tried, because a false positive only repeats a read.
  */
 const isAtOrAfter = (version: number, sinceLsn: number, applied: Index): boolean =>
   version >= sinceLsn || (version * LSNS_PER_ENTRY >= sinceLsn - (sinceLsn % LSNS_PER_ENTRY) && version <= applied);

@@ -25,19 +25,23 @@ import { ShardReader } from "./shard-reader.ts";
 import type { LockingBatch } from "./two-phase/locking-batch.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
 
+/** `apply` returns this empty list when it yields to other work and needs nothing fetched. */
 const NO_ROWS: readonly RowToFetch[] = [];
 const NO_ENTRY = 0 as Index;
 
 type CommandOf = (opcode: number) => CommandSpec | undefined;
 
 /**
- * The state machine of a shard. This class is the apply loop, which runs the commands of a Raft entry one by one. A
- * client's command goes to `CommandRunner`. An internal command goes to a *feature*, which is a module of the state
- * machine, such as expiry or sessions. A feature may also have a *guard*, which sees each command first and may reply
- * in its place.
+ * The state machine of a shard. This class is the apply loop, which runs the commands of a Raft entry one by one.
+ * `StateMachine` documents its methods.
  *
- * Commands work on rows (the storage engine's records) in the replica's `Keyspace`. A command that needs a row that is
- * not in memory returns ABORTED without effect, and runs again when the row has been fetched.
+ * Each command passes through these steps:
+ * 1. `#runAndTrackRestarts` notes whether an earlier run of the command was aborted by a cache miss.
+ * 2. `#runWithGuards` lets the guards check the command. A guard may reply in its place, for example to a retry.
+ * 3. `#dispatch` passes a client's command to `CommandRunner`, and an internal command to its `ShardFeature`.
+ *
+ * A command that needs a row that is not in memory aborts without effect. `apply` then returns the missing rows, and
+ * the command restarts when the caller has fetched them.
  */
 export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
@@ -50,12 +54,12 @@ export class ShardStateMachine implements StateMachine {
   readonly #guards: readonly CommandGuard[];
   readonly #runner: CommandRunner;
   readonly #clockCheckBytes: number;
-  /** Holds the next command of the open entry (`#open`). */
+  /** The decoder is positioned at the next command of the entry `#openIndex`. */
   readonly #decoder: EntryDecoder = new EntryDecoder();
-  /** The entry that has been partly applied. */
+  /** The index of the entry that is being applied, or NO_ENTRY between entries. */
   #openIndex: Index = NO_ENTRY;
   #hasNextCommand = false;
-  /** Set from the time that a cache miss aborts the next command until that command completes. */
+  /** Exists from a command's first cache miss until the command completes. */
   #restarts: RestartTracker | undefined;
 
   /**
@@ -106,7 +110,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.sessions.size;
   }
 
-  /** The pages of deleted or replaced large values are waiting for garbage collection. */
+  /** Whether pages of deleted or replaced values are waiting for garbage collection. */
   get hasUnlinkedPages(): boolean {
     return !this.#state.context.pages.garbage.isEmpty;
   }
@@ -143,14 +147,15 @@ export class ShardStateMachine implements StateMachine {
   apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): readonly RowToFetch[] | undefined {
     const { applied, context } = this.#state;
     if (this.#openIndex !== entry.index) this.#openEntry(entry);
+    // Only the replica that has proposed the entry has clients that wait for its replies.
     context.notifier.isProposer = replies !== undefined;
     this.#runner.transactions.shouldYield = shouldYield;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
-    // Applying an entry can pause, and reads use the same context during the pause. The context is therefore set up
-    // again each time the entry continues.
+    // Reads use the same context between two calls of this method, so it is set up again each time.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {
+      // Level 1 applies an entry in one step, so all its rows must be in memory before its first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0) return context.missingRows;
     }
@@ -165,7 +170,9 @@ export class ShardStateMachine implements StateMachine {
     return undefined;
   }
 
-  /** Skips the commands that were applied before a restart or a snapshot. */
+  /**
+   * Starts to decode an entry. It skips commands that the stored state already contains, after a crash or a snapshot.
+   */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
     decoder.open(entry.data, this.#locationOf(entry));
@@ -185,16 +192,20 @@ export class ShardStateMachine implements StateMachine {
     const decoder = this.#decoder;
     const runner = this.#runner;
     const { staging } = this.#features;
-    for (let prefetched = 0; this.#hasNextCommand; prefetched -= 1) {
-      if (prefetched <= 0) prefetched = prefetcher.warmCpuCacheForEntry(decoder);
+    for (let warmedCommands = 0; this.#hasNextCommand; warmedCommands -= 1) {
+      if (warmedCommands <= 0) warmedCommands = prefetcher.warmCpuCacheForEntry(decoder);
+      // A command that is too large for an entry was logged in parts before, and `runStaged` stands in for it.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);
       if (context.notifier.observer !== undefined) context.notifier.writer = this.#nextWriter(replies);
+
       const reply = this.#runAndTrackRestarts(decoder.command, entry);
       if (reply === ABORTED) {
+        // Either a long transaction has used up its time slice, or the command has had a cache miss.
         if (runner.transactions.isSuspended) return NO_ROWS;
         this.missingKeyList = context.missingKeyList;
         return prefetcher.addFollowing(decoder, context.missingRows);
       }
+
       if (context.keyLists.size > 0) context.keyLists.clear();
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
@@ -202,6 +213,8 @@ export class ShardStateMachine implements StateMachine {
         this.#wakeBlockedClients(context.readyKeys, decoder.command, replies);
       staging.commandDone();
       this.#hasNextCommand = decoder.next();
+
+      // `shouldYield` reads the clock, which is too slow to do after every command.
       if (runner.workBytes < this.#clockCheckBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;
       if (context.level !== LEVEL_1 && shouldYield?.() === true) return NO_ROWS;
@@ -210,19 +223,18 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /**
-   * Returns the id of the client that sent the next command, so that CLIENT TRACKING NOLOOP can skip that client's
-   * invalidation. A transaction that resumes after a pause no longer knows whether it has seen an expired key. It
-   * therefore gets NO_WRITER, and its own client receives the invalidation too.
+   * Identifies the client that has sent the next command. With CLIENT TRACKING NOLOOP, that client gets no invalidation
+   * for its own write, unless the write has replaced an expired key.
+   *
+   * A suspended transaction forgets whether it has seen an expired key. It therefore gets NO_WRITER, which means that
+   * every client is told.
    */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;
     return replies?.writerAt?.(this.applied.commandsApplied) ?? NO_WRITER;
   }
 
-  /**
-   * Runs a command. If an earlier run was aborted by a cache miss, this run may read missing rows synchronously from
-   * the storage engine.
-   */
+  /** Runs a command, and records a cache miss in the command's `RestartTracker`. */
   #runAndTrackRestarts(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const reply =
       this.#restarts === undefined
@@ -236,6 +248,7 @@ export class ShardStateMachine implements StateMachine {
     return reply;
   }
 
+  /** Runs a command after a cache miss. `restarts` decides whether this run may use blocking reads of the engine. */
   #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) restarts.beginRun();
@@ -247,6 +260,7 @@ export class ShardStateMachine implements StateMachine {
     }
   }
 
+  /** Calls the guards like nested middleware: `before` in order, and `after` in reverse order for those that passed. */
   #runWithGuards(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const guards = this.#guards;
     let passed = 0;
@@ -284,7 +298,6 @@ export class ShardStateMachine implements StateMachine {
     if (replies !== undefined) this.#state.statistics.expired += this.#state.context.expiredRemoved;
   }
 
-  /** Called when a flush begins. Writes the in-memory metadata to the system rows, so that the flush includes it. */
   saveSystemRows(): void {
     const { keyspace, counts } = this.#state;
     const put = (name: string, bytes: Uint8Array): void => keyspace.putSystem(name, bytes);

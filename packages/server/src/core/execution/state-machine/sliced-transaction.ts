@@ -1,3 +1,8 @@
+/**
+ * Runs a long transaction in several time slices, so that it does not block the event loop. Other commands use the
+ * shard's context between two slices, so the transaction saves its part of the context and restores it later.
+ */
+
 import { coverageProbe, type Slot } from "../../base/index.ts";
 import type { RowToFetch } from "../../storage/store/index.ts";
 import {
@@ -13,7 +18,7 @@ import {
 } from "../commands/index.ts";
 import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
 
-/** What a command has used of its limits, and which rows it has missed. */
+/** The fields of `RowContext` that carry over from one time slice to the next. */
 export interface RunState {
   awaitsLogTime: boolean;
   keyHits: number;
@@ -63,27 +68,16 @@ export abstract class SlicedTransaction implements TransactionSlices {
   /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
   suspend(scripts: ShardScripts): void {
     const context = this.context as SlicedContext;
-    const {
-      awaitsLogTime,
-      keyHits,
-      keyMisses,
-      missingRows,
-      missingKeyList,
-      rowsLeft,
-      valuesLeft,
-      workLeft,
-      chargedValues,
-    } = context;
     this.#savedRun = {
-      awaitsLogTime,
-      keyHits,
-      keyMisses,
-      missingRows,
-      missingKeyList,
-      rowsLeft,
-      valuesLeft,
-      workLeft,
-      chargedValues,
+      awaitsLogTime: context.awaitsLogTime,
+      keyHits: context.keyHits,
+      keyMisses: context.keyMisses,
+      missingRows: context.missingRows,
+      missingKeyList: context.missingKeyList,
+      rowsLeft: context.rowsLeft,
+      valuesLeft: context.valuesLeft,
+      workLeft: context.workLeft,
+      chargedValues: context.chargedValues,
     };
     context.missingRows = [];
     context.chargedValues = new Set();
@@ -101,6 +95,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
     return this.#savedRun === undefined || (this.context as SlicedContext).areCached(changes);
   }
 
+  /** Called at the start of each time slice, with the command's remaining budget of work. */
   protected abstract startCounting(workLeft: number): void;
   protected abstract isSliceOver(workLeft: number): boolean;
 }
@@ -125,8 +120,8 @@ export class SlicedRead extends SlicedTransaction {
 }
 
 /**
- * A transaction that writes. `pause` is called after every `clockCheckBytes` of work and ends the time slice. Each
- * replica pauses at other points, so the result must not depend on them.
+ * A transaction that writes. After every `clockCheckBytes` of work, `shouldYield` decides whether the time slice is
+ * over. Each replica yields at different points, so the result must not depend on them.
  */
 class SlicedWrite extends SlicedTransaction {
   readonly #clockCheckBytes: number;
@@ -151,7 +146,7 @@ class SlicedWrite extends SlicedTransaction {
   }
 }
 
-/** Runs the transactions of entries, and their commands with `runsInSlices`, in time slices. */
+/** Runs the logged commands that may take several time slices: EXEC, and commands with `runsInSlices`. */
 export class TransactionSlicer {
   /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
   shouldYield: (() => boolean) | undefined;

@@ -19,14 +19,15 @@ import { type LockingBatch } from "./two-phase/locking-batch.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
-  /** These decide how entries are applied, so they must be the same on all replicas for ever. */
+  // These decide how entries are applied, so they must be the same on all replicas and can never change.
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly escalatedPipelinesMax?: number | undefined;
   readonly command?: CommandLimits | undefined;
   readonly paging?: Paging | undefined;
-  /** These also decide how entries are applied. */
   readonly replies?: LargeReplyLimits | undefined;
+
+  // These affect only timing.
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
   /** Overrides WAIT_FROM_WORK_BYTES. */
@@ -38,6 +39,7 @@ export interface ShardLimits {
 /** Receives the replies of an entry, one for each command and in their order. */
 export interface ReplySink {
   reply(position: number, reply: Reply): void;
+  /** Identifies the client that has sent the command at this position. */
   writerAt?(position: number): WriterId | undefined;
 }
 
@@ -46,7 +48,7 @@ export interface DatabaseKeys {
   readonly keys: number;
   /** How many of the keys have a TTL. */
   readonly expiring: number;
-  /** The number that the store uses for the database, which SWAPDB can change (see `Keyspace.database`). */
+  /** The physical database that holds the keys. SWAPDB can change it (see `Databases`). */
   readonly number: number;
 }
 
@@ -56,7 +58,7 @@ export interface Read {
   readonly args: readonly Uint8Array[];
 }
 
-/** Counters and look-ups about the keys of a state. None of them scans. */
+/** Answers questions about a shard's keys from counters and from rows in memory. No method scans or fetches. */
 export interface KeyspaceView {
   /** The stored keys of all databases, including those that have expired and are not deleted yet. */
   readonly keys: number;
@@ -76,14 +78,19 @@ export interface KeyspaceView {
 }
 
 /**
- * Runs reads on the present state. To avoid allocations, the details of the last `run` are left in fields until the
- * next call.
+ * Runs read-only commands on the current state. To avoid allocations, `run` leaves the details of its result in fields,
+ * which are valid until the next call.
  */
 export interface StateReader {
   /**
-   * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and
-   * must be the same for every attempt. The result is ABORTED if rows are `missing`, or if the read was `stopped`
-   * or `locked`.
+   * Runs a read. If the result is ABORTED, the read must run again later, and `isBlockedByLock`, `wasPreempted` or
+   * `missingRows` gives the reason.
+   * - `clockMs` is the node's clock. The read does not see keys that have expired by it or by log time.
+   * - `workMax` limits the work of a read that has not passed admission control.
+   * - `seed` chooses random elements. It must be the same for every run of one read.
+   * - `slices` lets a transaction run in several time slices.
+   * - `restarts` comes from `recordCacheMiss`.
+   * - `isLinearizable` makes the read respect the locks of a cross-shard batch.
    */
   run(
     spec: CommandSpec,
@@ -97,15 +104,14 @@ export interface StateReader {
     isLinearizable?: boolean,
   ): Reply | typeof ABORTED;
   /**
-   * The last read was linearizable and has met keys that `lockingBatch` has locked. It must run again when that has
-   * finished.
+   * The last read needs keys that `StateMachine.lockingBatch` has locked. It must wait until that batch has finished.
    */
   readonly isBlockedByLock: boolean;
-  /** Call when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
+  /** Call this when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
   recordCacheMiss?(restarts: RestartTracker | undefined): RestartTracker;
   /** The rows that the last read needs and that are not in memory. */
   readonly missingRows: readonly RowToFetch[];
-  /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `slices`. */
+  /** The last read would have done more work than `workMax`, or has reached the end of its time slice. */
   readonly wasPreempted: boolean;
   /**
    * The last read met a key that has expired by the leader's clock but not by log time. The caller must hold the reply
@@ -113,11 +119,11 @@ export interface StateReader {
    */
   readonly awaitsLogTime: boolean;
   /**
-   * The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side
-   * effects.
+   * Call this just before the last read's reply is sent. It counts the read in the keyspace statistics, and performs
+   * its side effects: keyspace notifications, and those of its scripts.
    */
   completeRead(): void;
-  /** Whether the read's reply may have changed since `applied.lsn` had the value `since`. */
+  /** Whether the read's reply may have changed since `applied.lsn` had the value `sinceLsn`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], sinceLsn: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
   warmCpuCache?(reads: readonly Read[], from: number): void;
@@ -130,32 +136,37 @@ export interface StateMachine {
   readonly level: Level;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
-  /** The batch of the coordinator that holds locks in this shard. */
+  /** The cross-shard batch that holds locks in this shard. */
   readonly lockingBatch?: LockingBatch | undefined;
   /** The commit records. Only the coordinator's group stores them. */
   readonly decisions?: Decisions;
+  /** What the leader needs to move slots to another shard. */
   readonly slotSource?: SlotSource;
   /** The group's leaders may hold read leases. Only shards have this. */
   readonly allowsLeases?: boolean;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /**
-   * Applies a normal entry, or continues it, and returns undefined when the entry is complete. Otherwise `applied` says
-   * how far it got, and the result lists the rows that the next command needs. The caller must fetch them, keep them
-   * pinned until that command is done, and call again. The list is empty if `pause`, which is called now and then
-   * between commands, has returned true.
+   * Applies a normal entry, as opposed to a configuration change, or continues to apply it. `replies` is undefined
+   * unless this replica has proposed the entry. The result is one of these:
+   * - Undefined: the entry is complete.
+   * - A list of rows: the next command needs them. The caller must fetch them, keep them pinned until that command is
+   *   done, and call again.
+   * - An empty list: `shouldYield`, which is called from time to time, has returned true. The caller must call again
+   *   later. The list may also be empty if `missingKeyList` is set.
    *
-   * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
+   * `applied` tells how far an incomplete entry has got. Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded,
+   * and the caller must then stop the replica.
    */
   apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): readonly RowToFetch[] | undefined;
   /**
-   * Set if the next command also needs all keys of a database. The value is the number that the store uses for the
-   * database. The caller must read the keys and pass them to `takeKeys`.
+   * Set if the next command needs all keys of this physical database, as KEYS in a transaction does. The caller must
+   * read the keys and pass them to `provideKeyList`.
    */
   readonly missingKeyList: number | undefined;
   /**
-   * The keys must be those of the present state. They are forgotten when the command is done. The caller may stop
-   * reading keys once they exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
+   * The keys must be those of the current state. They are dropped when the command is done. The caller may stop reading
+   * once the long keys exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
    */
   provideKeyList(database: number, keys: readonly ScannedKey[]): void;
   /**
@@ -163,17 +174,17 @@ export interface StateMachine {
    * does.
    */
   rowsToPrefetch(entry: Entry): RowToFetch[];
-  /** Call this after each entry. It returns what the entry asks of the replica's pins for cluster snapshots. */
+  /** Call this after each entry. It returns the entry's orders to pin or release rows for a cluster snapshot. */
   takeClusterSnapshotSteps?(): readonly ClusterSnapshotStep[];
-  /** Reports written keys to `watch` from now on, instead of to the previous one. */
+  /** Reports written keys to `tracker` from now on, instead of to the previous one. */
   trackReadyKeys(tracker: ReadyKeyTracker | undefined): void;
   /** Reports changed keys to `observer` from now on, instead of to the previous one. */
   observeChanges?(observer: ChangeObserver | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[];
   /**
-   * Writes the system rows (applied position, sessions, key counts) for the current state, because a flush is about to
-   * begin.
+   * Call this when a flush begins. It writes the state that is kept in memory (the applied position, sessions, key
+   * counts and so on) to system rows, so that the flush stores it atomically with the data.
    */
   saveSystemRows(): void;
 }

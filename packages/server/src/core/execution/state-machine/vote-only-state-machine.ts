@@ -13,8 +13,8 @@ import { type AppliedPosition, AppliedState, encodeApplied } from "./applied.ts"
 import { KeylessStateMachine } from "./keyless-state-machine.ts";
 
 /**
- * The system row with the index after which the WAL must keep this replica's entries, because its rows do not hold
- * them.
+ * The system row with an index. The WAL must keep this replica's entries after it, because they were not applied to
+ * rows.
  */
 const KEPT_ROW = "kept";
 

@@ -46,7 +46,7 @@ class World {
     return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
   };
   readonly looked: string[] = [];
-  readonly reports: { reportsExpiry: boolean; observer: ChangeObserver | undefined } = {
+  readonly notifier: { reportsExpiry: boolean; observer: ChangeObserver | undefined } = {
     reportsExpiry: false,
     observer: undefined,
   };
@@ -284,7 +284,7 @@ test("keys that are gone or have a new TTL are not proposed, although the index 
 });
 
 test("while clients wait to hear of expired keys, sweeps are frequent, and go back only after a flush", () => {
-  world.reports.reportsExpiry = true;
+  world.notifier.reportsExpiry = true;
   world.expiry.flushed(500);
   for (let sweep = 0; sweep < 2; sweep += 1) world.tick(EXPIRY_REPORTED_SWEEP_MS);
   world.add(["flushed late", 600]);
@@ -296,7 +296,7 @@ test("while clients wait to hear of expired keys, sweeps are frequent, and go ba
 test.each(["keys", "members"] as const)("caches are flushed while expired %s wait for too long", (what) => {
   const late = new World(undefined, what);
   let flushes = 0;
-  late.reports.observer = { changed: () => {}, allChanged: () => (flushes += 1) };
+  late.notifier.observer = { changed: () => {}, allChanged: () => (flushes += 1) };
   const flushesAfter = (ms: number): number => {
     late.clockMs += ms;
     late.tick(ms);

@@ -12,8 +12,8 @@ export const EXPIRY_SWEEP_MS = 1_000;
 /** This replaces EXPIRY_SWEEP_MS for keys while clients wait for invalidations or for `expired` events. */
 export const EXPIRY_REPORTED_SWEEP_MS = 200;
 /**
- * A key is invalidated when it is deleted. While keys wait for that for longer than this, the caches of tracking clients
- * are flushed at this interval instead.
+ * Client-side caches hear of an expired key only when it is deleted. While deletions lag behind by more than this, the
+ * clients' whole caches are invalidated at this interval instead.
  */
 export const EXPIRY_UNREPORTED_MS_MAX = 2_500;
 /** At this interval a sweep starts at the beginning of the expiry index, whatever earlier sweeps have covered. */
@@ -23,9 +23,9 @@ export const EXPIRY_BATCH_KEYS = 512;
 /** The hash fields in one batch, for all its keys together. */
 export const EXPIRY_BATCH_FIELDS = 1_000;
 /**
- * The cost that admission control charges for a batch. One batch is in flight per node, and with the pauses between
- * batches its shards delete 20,000 keys a second together. At a higher rate the disk is so busy that a client's write
- * sometimes waits more than 0.1 s.
+ * The cost that admission control charges for a batch. It lets a node have one batch in flight, and makes it pause
+ * between batches, so that all its shards together delete 20,000 keys a second. At a higher rate the disk is so busy
+ * that a client's write sometimes waits more than 0.1 s.
  */
 const BATCH_WORK_BYTES: number = 16 * 1024 * 1024;
 /**
@@ -40,28 +40,32 @@ export interface ExpiryState {
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
   readonly notifier: Pick<KeyNotifier, "reportsExpiry" | "observer">;
   /**
-   * The time at which the key, or its first field, expires now. It is 0 or negative if there is nothing to delete, and
-   * undefined if the row is not in memory.
+   * The current expiry time of the key, or the earliest one of its fields. It is 0 or negative if there is nothing to
+   * delete, and undefined if the row is not in memory.
    */
   expiryOf(kind: ExpiryKind, slot: Slot, key: Uint8Array): number | undefined;
   /**
-   * A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs`
-   * will need.
+   * A hint for prefetching. Returns the rows that are not in memory and that are needed to delete the hash's fields
+   * that have expired by `clockMs`.
    */
   missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowToFetch[];
 }
 
 /**
  * Deletes expired keys, or expired hash fields, that no command accesses. This only reclaims space: log time alone
- * decides what commands see. The leader finds them in the store's expiry index, at most one batch per tick, and deletes
- * them through the log. The operation checks again that they have expired.
+ * decides what commands see.
  *
- * Clients' writes are applied after that entry. So its rows are fetched before it is proposed, and it passes admission
- * control like any expensive write.
+ * The leader reads the store's expiry index, which lists keys by expiry time. One pass over the index is a sweep. A
+ * sweep handles at most one batch of keys per tick, in these steps:
+ * 1. `#scanIndex` finds the keys.
+ * 2. `#filterAndPrefetch` drops those that are no longer expired, and fetches the rows that deleting the others needs.
+ *    The writes of clients are applied after the deletions, and would otherwise wait for those rows too.
+ * 3. `runTimeSlice` waits for admission control, like any expensive write.
+ * 4. `#proposeDeletions` proposes a log operation for each key, which checks again that the key has expired.
  *
- * A sweep starts where the previous one may have missed something. LevelDB keeps tombstones until it compacts them, and
- * starting at the beginning of the index would step over all of them every time. Anything new in the index was written
- * after the last flush that the previous sweep saw, so it expires after that flush's log time.
+ * Most sweeps skip the start of the index, where they would only step over LevelDB's tombstones of earlier deletions. A
+ * sweep starts at the log time of the last flush that the previous sweep saw. Any index record that the previous sweep
+ * did not see was written after that flush, and therefore has a later expiry time.
  */
 export class ActiveExpiry implements LeaderJob, ScheduledWork {
   readonly #node: JobServices;
@@ -70,6 +74,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   readonly #kind: ExpiryKind;
   /** Where the running sweep continues. It is undefined between sweeps. */
   #cursor: number | Expiry | undefined;
+  /** The expiry time at which the next sweep starts to read the index. */
   #sweepFromMs = 0;
   /** The log time of the durably flushed state, now and at the start of the running sweep. */
   #flushedMs = 0;
@@ -80,7 +85,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #scannedUntilMs = 0;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #fullSweepMs = Number.NEGATIVE_INFINITY;
-  /** When the oldest key or field of the latest batch has expired. It is infinite once no batch is left. */
+  /** The earliest expiry time in the latest batch. It is infinite once no batch is left. */
   #oldestMs = Number.POSITIVE_INFINITY;
   #cachesInvalidatedMs = Number.NEGATIVE_INFINITY;
   /** A batch is being looked up, waits for admission, or is in flight. */
@@ -89,7 +94,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #batch: ExpiryBatch | undefined;
   /** The hashes that have more expired fields than the last batch deleted. */
   #unfinished: Expiry[] = [];
-  /** Counts the losses of leadership, so that callbacks from an earlier one are ignored. */
+  /** Increases when the replica loses its leadership, so that callbacks from before that are ignored. */
   #leadership = 0;
 
   constructor(node: JobServices, replica: JobReplica, state: ExpiryState, kind: ExpiryKind) {
@@ -152,7 +157,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     observer.allChanged();
   }
 
-  /** Only a flush adds keys to the index. Until the next one, frequent sweeps need not read any part of it twice. */
+  /** Only a flush adds keys to the index. Without a flush, a frequent sweep can continue where the last one ended. */
   #beginSweep(nowMs: number, hasListeners: boolean): void {
     const resumeMs = hasListeners && !this.#hasFlushed ? this.#scannedUntilMs : 0;
     this.#hasFlushed = false;
@@ -192,7 +197,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     if (this.#cursor === undefined && this.#unfinished.length === 0) this.#oldestMs = Number.POSITIVE_INFINITY;
   }
 
-  /** The index changes only with a flush, so it still lists what earlier sweeps have deleted, and TTLs that have changed. */
+  /** The index changes only with a flush, so it may list keys that have been deleted or have a new TTL. */
   #stillExpired(expiries: readonly Expiry[], clockMs: number): Expiry[] {
     return expiries.flatMap((listed) => {
       const expiresAtMs = this.#state.expiryOf(this.#kind, listed.slot, latin1Bytes(listed.key)) ?? listed.expiresAtMs;
@@ -213,7 +218,10 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     );
   }
 
-  /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
+  /**
+   * For hash fields, this runs once for each height of the B+tree, because only the head row and the inner pages tell
+   * which leaves hold the fields.
+   */
   #filterAndPrefetch(batch: ExpiryBatch): void {
     const clockMs = Math.floor(this.#node.env.wallMs());
     const expiries = this.#stillExpired(batch.expiries, clockMs);
@@ -273,6 +281,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     for (const expiry of expiries) {
       const args = [latin1Bytes(expiry.key), ...moreArgs];
       const complete = (reply?: Reply): void => {
+        // A reply other than 0 means that the hash has more expired fields.
         if (this.#leadership === leadership && reply?.type === "integer" && reply.value !== 0)
           this.#unfinished.push(expiry);
         onReply(reply !== undefined && reply.type !== "error");

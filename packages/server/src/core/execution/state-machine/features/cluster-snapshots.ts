@@ -16,8 +16,9 @@ import type { ParticipantFeature } from "./participant.ts";
 const NO_STEPS: readonly ClusterSnapshotStep[] = [];
 
 /**
- * A shard's side of a cluster snapshot (docs/inside/cross-shard.md). The only replicated effect is a lock on the whole
- * shard. Each replica pins its own rows, and may lose them, so no reply depends on a pin.
+ * A shard's side of a cluster snapshot (docs/inside/cross-shard.md). Its only replicated effect is a lock on the whole
+ * shard. While that lock is held, each replica pins its own rows. A replica may lose its pins, so no reply depends on
+ * them.
  */
 export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
   readonly #state: CommandState;
@@ -34,8 +35,8 @@ export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
   };
 
   /**
-   * Returns the steps of the entry that has just been applied. The rows are those of a snapshot only while its lock is
-   * held, so a `take` is dropped if the same entry has released the lock.
+   * Returns the steps of the entry that has just been applied. The shard's rows belong to the cluster snapshot only
+   * while its lock is held, so a `take` is dropped if the same entry has released the lock.
    */
   takeSteps(): readonly ClusterSnapshotStep[] {
     if (this.#steps.length === 0) return NO_STEPS;

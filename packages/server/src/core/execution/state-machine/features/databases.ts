@@ -3,10 +3,7 @@ import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 
-/**
- * Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its
- * reply.
- */
+/** Deletes the keys of one physical database, or of all. Sessions survive, so that a retry finds its reply. */
 export function clearDatabase(
   { keyspace, counts, context, ownership }: CommandState,
   database: number | undefined,
@@ -31,8 +28,8 @@ export function swapDatabases(
 }
 
 /**
- * SWAPDB, FLUSHDB and FLUSHALL of one shard. They take constant time, because they change or drop whole keyspaces and
- * never visit a key. They are refused while a batch of the coordinator holds locks.
+ * SWAPDB, FLUSHDB and FLUSHALL of one shard. They take constant time, because they swap or drop whole databases and
+ * never visit a key. They are escalated to the coordinator while a cross-shard batch holds locks.
  */
 export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "clearKeys"> => ({
   operations: {
@@ -45,6 +42,8 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "cle
     },
     clearKeys({ slot }) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
+      // For this operation, the multi-slot flag means that only the slot's database is cleared. Level 1 has no such
+      // flag.
       const isAll = !hasMultiSlotFlag(slot) || state.context.level === LEVEL_1;
       state.context.notifier.observer?.allChanged();
       clearDatabase(state, isAll ? undefined : state.databases.physicalNumberOf(databaseOf(slot)));

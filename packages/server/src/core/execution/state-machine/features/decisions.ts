@@ -33,8 +33,9 @@ export interface Decisions {
 }
 
 /**
- * The commit records of the coordinator's group. A shard cannot prepare a batch before it has finished the previous
- * one, so one record for each shard is enough, and none has to be deleted.
+ * The commit records of two-phase commit, which the coordinator's group stores. A shard cannot prepare a cross-shard
+ * batch before it has finished the previous one. It is therefore enough to store the last committed batch of each
+ * shard, and no record has to be deleted.
  */
 export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, Decisions {
   recoveries = 0;
@@ -73,7 +74,8 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
   }
 
   decide({ batch, participants, nextValueId, replies }: Decision): Reply {
-    // A later coordinator aborts every batch that has no record once it has applied an entry of its own term.
+    // A new coordinator aborts every batch that has no commit record when its own term begins. A batch of an earlier
+    // term must therefore not commit any more.
     if (batch.term !== this.#state.applied.term) return OTHER_TERM;
     // The coordinator proposes a decision again if it does not learn the outcome in time.
     if (compareBatchIds(batch, this.#last) <= 0) return OK;

@@ -14,9 +14,11 @@ import type { ShardFeature, ShardState } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**
- * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only
- * reclaim space. Their slots carry the store's number of the database, as the expiry index does. They refuse
- * locked keys, which a later sweep finds again. They skip the rows of slots that the shard does not own.
+ * The log operations that delete expired keys and hash fields. Commands decide by log time whether something has
+ * expired, so these operations only reclaim space.
+ *
+ * An operation's slot names the physical database, as the expiry index does. The operations skip slots that the shard
+ * does not own. They refuse locked keys, which a later sweep finds again.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { keyspace, applied, counts, context, limits } = state;
@@ -47,7 +49,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         if (state.participant.lockingBatch?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
         const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : ABORTED);
-        // The recorder emits `expired` itself, for any command that removes an expired row.
+        // No event rule is needed, because removing an expired row always emits `expired`.
         return context.notifier.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
       expireFields({ slot, args }, lsn) {

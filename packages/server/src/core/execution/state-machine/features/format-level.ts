@@ -11,8 +11,8 @@ export const formatLevelFeature = (
   operations: {
     level({ args: [target, seeds] }) {
       const isRaised = level.raise(decodeLevel(target, `shard ${keyspace.group}, index ${applied.index + 1}`));
-      // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1
-      // ends.
+      // These hash seeds order the members of collections, so they are set only once, when the shard leaves level 1.
+      // That level has no collections.
       if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.pages.setSeeds(seeds);
       return OK;
     },

@@ -13,14 +13,14 @@ import { COLLECT_PAGES } from "../internal-commands.ts";
 import type { PageGarbage } from "../page-garbage.ts";
 
 /**
- * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their
- * roots into a queue. The queue is replicated state, so every replica deletes the same pages, also one that has just
- * installed a snapshot.
+ * Drives the garbage collection of pages (see `PageGarbage`). The leader proposes each step as a log operation, so
+ * every replica deletes the same pages.
  */
 export const pageGcFeature = ({ context, participant }: ShardState): ShardFeature<"collectPages"> => ({
   operations: {
     collectPages() {
-      // A handover has read the queue, and relies on it and on the pages staying as they are.
+      // Slots are locked for their handover to another shard. The handover has read the queue, and needs the queue and
+      // its pages to stay unchanged.
       if (participant.lockingBatch?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
       return context.pages.garbage.runStep() ? OK : ABORTED;

@@ -33,8 +33,13 @@ const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
 const NO = bulk(VOTE_CODEC.encode({ isYes: false, answered: [] }).slice());
 
 /**
- * A shard's side of two-phase commit (docs/inside/cross-shard.md). The shard takes part in one batch at a time. Its
- * locks are replicated state, so safety depends neither on who leads nor on a timeout. Only `finish` releases them.
+ * A shard's side of two-phase commit (docs/inside/cross-shard.md). The shard takes part in one cross-shard batch at a
+ * time, through three operations:
+ * - `lock` is optional, and locks keys before the coordinator reads them.
+ * - `prepare` validates and locks what the batch has read, stores its changes, and replies with the shard's vote.
+ * - `finish` applies or discards the changes, and releases the locks.
+ *
+ * The locks are replicated state and have no timeout, so safety depends neither on who leads nor on a clock.
  */
 export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
@@ -48,7 +53,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     this.#sessions = sessions;
   }
 
-  // The held batch keeps views of the arguments, which are valid only during the call, so they are copied first.
+  // `LockingBatch` keeps views of the arguments, which are valid only during the call, so they are copied first.
   readonly operations: ShardFeature<Operation>["operations"] = {
     lock: ({ args }) => {
       const bytes = (args[0] as Uint8Array).slice();
@@ -65,7 +70,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
   }
 
-  /** A client's retry must not run here while a prepared batch is going to take its number. */
+  /** A client's retry must not run here while a prepared batch contains the same write. */
   before(command: DecodedCommand): Reply | undefined {
     const { lockingBatch } = this.#state.participant;
     return lockingBatch !== undefined && command.isFromClient && lockingBatch.hasSequence(command)
@@ -75,7 +80,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   after(): void {}
 
-  /** The batch has judged expiry by its own time. What it has seen as expired must not be alive here afterwards. */
+  /**
+   * Advances log time to the time of the prepared batch. A key that the batch has seen as expired must not appear
+   * unexpired here afterwards.
+   */
   endEntry(): void {
     const { applied, participant } = this.#state;
     applied.logTimeMs = Math.max(applied.logTimeMs, participant.lockingBatch?.prepared?.timeMs ?? 0);
@@ -149,7 +157,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return bulk(FINISH_REPLY_CODEC.encode({ applied, version, slots: this.#state.ownership.report }));
   }
 
-  /** A delayed message must not lock keys for a batch whose `finish` has come and will not come again. */
+  /**
+   * Rejects a finished batch, because a delayed message would take locks that no later `finish` releases. It also
+   * rejects any batch while another one holds locks.
+   */
   mayJoin(batch: BatchId): boolean {
     const { finished, lockingBatch } = this.#state.participant;
     return (
@@ -158,7 +169,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     );
   }
 
-  /** Returns undefined if rows are not in memory. All are looked up, so the result does not depend on the cache. */
+  /**
+   * Whether the keys still have the versions that the batch has read. Returns undefined on a cache miss. It looks up
+   * all keys even after a difference, so that the result does not depend on the cache.
+   */
   areUnchanged(reads: readonly KeyVersion[]): boolean | undefined {
     const { context, databases, keyspace, limits } = this.#state;
     context.begin(limits);
@@ -173,14 +187,15 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   }
 
   /**
-   * Whether a client may have seen a key or field as expired that the batch has seen alive. That is impossible for keys
-   * that were locked before they were fetched, because the batch's time is then at least that of the lock.
+   * Whether a client may have seen a key or field as expired that the batch has seen as unexpired. That is impossible
+   * if all keys were locked before they were fetched, because the batch's time is then at least that of the lock.
    */
   mayHaveExpired({ validUntilMs, reads }: Prepare): boolean {
     const { context, participant } = this.#state;
     return context.nowMs >= validUntilMs && !reads.every((key) => participant.lockingBatch?.isLocked(key) === true);
   }
 
+  /** Returns the batch's writes that their sessions reject, for example because they have already run. */
   answeredWrites({ changes }: Prepare): AnsweredWrite[] {
     return changes.replies.flatMap((write, index) => {
       const reply = this.#sessions.checkForClient(write);

@@ -14,13 +14,14 @@ const ESCALATED_PIPELINES_MAX = 16_384;
 const ROW = "pipelines";
 
 /**
- * Keeps the order of a connection's pipelined writes, which share a pipeline id. A write that the shard escalates
- * (hands back without running it) runs later on the cross-shard coordinator, so the shard must not run the writes after
- * it. The shard therefore remembers the id, and escalates the later writes that carry it. The connection then continues
- * with a new id.
+ * Keeps the order of a connection's pipelined writes, which share a pipeline id.
  *
- * This feature's guard (its check before each command) must come after the sessions' guard, so that a retry gets its
- * stored reply, and before any guard that escalates commands.
+ * A shard may escalate a write, that is, hand it back without running it. That write runs later on the cross-shard
+ * coordinator, so the shard must not run the writes that follow it. The shard therefore remembers the pipeline id, and
+ * escalates all later writes that carry it. The connection then continues with a new id.
+ *
+ * This feature's guard must come after the sessions' guard, so that a retry gets its stored reply. It must come before
+ * any guard that escalates commands.
  */
 export class PipelineOrderFeature implements ShardFeature, CommandGuard {
   readonly operations: ShardFeature["operations"] = {};

@@ -35,7 +35,8 @@ export class ReadLeaseFeature implements ShardFeature<"leases"> {
     if (argument?.length !== ARGUMENT_BYTES) return OTHER_TERM;
     const input = new ByteReader(argument);
     const areAllowed = input.u8() === 1;
-    // A leader's first entry is empty, so the previous entry has the term of this one.
+    // `applied.term` is the term of the previous entry. This entry has the same term, because a term's first entry is
+    // always empty.
     if (input.u64() !== this.#applied.term) return OTHER_TERM;
     this.areAllowed = areAllowed;
     return OK;

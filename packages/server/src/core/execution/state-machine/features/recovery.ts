@@ -58,7 +58,7 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
     coverageProbe("recovery: slots reassigned");
     ownership.reassign(owned);
     if (libraries !== undefined) this.#state.libraries.update(libraries);
-    // A seal would reject the cleanups of a shard that has slots again.
+    // A shard that has slots again must be unsealed, because a sealed shard would reject their cleanups.
     const { mapVersion, isSealed } = this.#seal.state;
     if (isSealed && owned.length > 0) this.#seal.set({ mapVersion: mapVersion + 1, isSealed: false });
     counts.recount();
@@ -67,8 +67,8 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
   }
 
   /**
-   * The cleanup deletes all pages of the slots that the shard loses, so garbage collection must not look for them.
-   * Returns false, without effect, if items of its queues are not in memory.
+   * Empties the garbage collection items of the slots that the shard loses. The cleanup deletes all pages of those
+   * slots, so the garbage collector must not look for them. Returns false, without effect, on a cache miss.
    */
   emptyGcItemsOutside(owned: Reassignment["owned"]): boolean {
     const { context } = this.#state;

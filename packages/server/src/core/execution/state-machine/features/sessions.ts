@@ -22,8 +22,11 @@ const numbersIn = (args: readonly Uint8Array[]): [number, number] => args.map(de
 
 /**
  * Deduplicates retried writes (Raft thesis, section 6.3). A command with a session runs once, and a retry gets the
- * stored reply. Nodes forward their clients' writes in ordered sessions. Client libraries have unordered sessions of
- * their own. In place of a large reply a session stores REPLY_NOT_KEPT, which `KeptReplies` overrides while it has the reply.
+ * stored reply. There are two kinds of sessions: `NodeSessions` for writes that a node forwards, and `ClientSessions`
+ * for client libraries that retry on their own.
+ *
+ * A large reply goes to `KeptReplies`, and its session stores the error REPLY_NOT_KEPT as a placeholder. A retry gets
+ * the real reply for as long as that is kept.
  */
 export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
@@ -131,7 +134,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const { sequence, slot } = command;
     if (command.session === NO_SESSION) return;
     const session = this.#localIdOf(command, this.#isClientSession(command));
-    // The coordinator runs a refused command under the same sequence number, so the refusal must not take it.
+    // The coordinator runs an escalated command under the same sequence number, so that number must stay unused.
     if (needsCoordinator(reply) && this.#isClientSession(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
     if (this.#isClientSession(command)) this.#clientSessions.storeReply(session, sequence, stored);
@@ -147,8 +150,8 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     return REPLY_NOT_KEPT;
   }
 
-  // The coordinator runs a write outside the log. The write's session is checked before its batch is decided, and the
-  // reply is stored afterwards, unconditionally.
+  // --- For the cross-shard coordinator, which runs a write outside the log. The write's session is checked before the
+  // batch commits, and the reply is stored afterwards without another check.
 
   peekForNode({ session, sequence, ackedBelow }: SessionHeader, pending: number): Reply | undefined {
     return this.#withKeptReply(this.#nodeSessions.peek(session, sequence, ackedBelow, pending), session, sequence);
@@ -177,7 +180,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply));
   }
 
-  /** Below level 3 an entry does not say who named the session. */
+  /** Below level 3 an entry has no flag `isFromClient`, so the session's id has to tell. */
   #isClientSession({ isFromClient, session }: DecodedCommand): boolean {
     return isFromClient || this.#clientSessions.has(session);
   }

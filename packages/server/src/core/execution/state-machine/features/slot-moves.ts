@@ -31,8 +31,10 @@ const NOT_SEALED = errorReply("CONFLICT", "the shard is not empty, or has seen a
 const NOT_IMPORTING = errorReply("CONFLICT", "the shard does not take part in this transfer, or no longer");
 
 /**
- * A shard's side of moving slots (docs/inside/resharding.md). Imports write only rows of slots that the shard does not
- * own, which no command can see. The owner changes only in a batch of the coordinator, on both shards together.
+ * A shard's side of moving slots (docs/inside/resharding.md). A move has three phases:
+ * 1. The destination imports copies of the rows. It does not own their slots yet, so no command sees them.
+ * 2. The handover changes the owner. It is a cross-shard batch, so it happens on both shards atomically.
+ * 3. The cleanup deletes the rows at the source.
  */
 export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, SlotSource {
   readonly guard: CommandGuard = this;
@@ -69,8 +71,9 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   /**
-   * A command belongs to the shard of its first key, even if it never touches that key. Otherwise the session of a
-   * client could store the reply here while a retry runs at the slot's new owner.
+   * Escalates a command if the slot of its first key has left the shard or is being handed over, even if the command
+   * never touches that key. Otherwise a client's session could store the reply here while a retry runs at the slot's
+   * new owner.
    */
   before({ opcode, slot }: DecodedCommand): Reply | undefined {
     const locked = this.#state.participant.lockingBatch?.range;
@@ -85,12 +88,12 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     this.seal.writeChanges(put);
   }
 
-  // --- The destination
+  // --- Imports, which also carry out the cleanup
 
   importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply | typeof ABORTED {
     const { context, limits, participant } = this.#state;
     const { ownership } = this;
-    // The rows must stay as they are from the vote for a handover until its end.
+    // Once the shard has voted for a handover, its rows must not change until the handover has finished.
     if (participant.lockingBatch?.prepared?.changes.acquisition !== undefined) return NOT_IMPORTING;
     if (step.chunk === 0 && this.#mayBegin(step)) ownership.beginImport(step.transfer, step.range);
     const progress = compareBatchIds(step.transfer, ownership.transfer) === 0 ? ownership.import : undefined;
@@ -108,7 +111,10 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     return bulk(SLOT_REPORT_CODEC.encode(ownership.report));
   }
 
-  /** A copy needs an empty range, because it sends no deletions for the rows that an earlier transfer has left. */
+  /**
+   * A copy may begin only if the shard has no rows in the range, because it would not delete those of an earlier
+   * transfer.
+   */
   #mayBegin({ transfer, range, isCleanup }: TransferStep): boolean {
     const { ownership } = this;
     if (this.seal.state.isSealed) return false;

@@ -29,16 +29,17 @@ interface Staged {
 }
 
 /**
- * Assembles a command that is too large for one entry. The leader logs its parts, between which other commands may
- * pass, and then `runStaged`, which carries the command's slot and session. Parts have no effect of their own, so the
- * command takes effect atomically and once, like any other.
+ * Assembles a command that is too large for one entry. The leader logs the command in parts, which the shard stages
+ * (stores without running anything), and other commands may pass between them. It then logs `runStaged`, which carries
+ * the command's slot and session. The parts have no effect of their own, so the command takes effect atomically and
+ * once, like any other.
  *
  * A shard stages one command at a time. The parts are system rows, so they survive restarts, snapshots and FLUSHALL.
  */
 export class StagingFeature implements ShardFeature<Operation> {
   readonly #state: ShardState;
   #staged: Staged | undefined;
-  /** The command that `resolve` has replaced by the staged one, until it is done. */
+  /** The command that `substituteStagedCommand` has rewritten, until it is done. */
   #running: DecodedCommand | undefined;
 
   constructor(state: ShardState) {
@@ -59,7 +60,7 @@ export class StagingFeature implements ShardFeature<Operation> {
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     stagePart: ({ args }) => this.#stage(decodeCommandPart(args)),
-    // This handler runs only if `resolve` has found no complete command.
+    // This handler runs only if `substituteStagedCommand` has found no complete command.
     runStaged: () => PART_MISSING,
     dropStaged: ({ args: [id] }) => {
       if (this.#stagedWithId(id as Uint8Array) !== undefined) this.#drop();
@@ -85,7 +86,7 @@ export class StagingFeature implements ShardFeature<Operation> {
   /** The apply loop calls this after every command. The parts stay until then, because the command may restart. */
   commandDone(): void {
     if (this.#running === undefined) return;
-    // A single view of an argument would keep the whole buffer alive.
+    // Any view of an argument would keep the whole buffer alive. The decoded command and the context both hold some.
     this.#running.args = [];
     this.#running = undefined;
     this.#state.context.begin(NO_LIMITS);

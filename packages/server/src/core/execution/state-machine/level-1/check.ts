@@ -19,9 +19,10 @@ export class Level1Check {
   }
 
   /**
-   * Afterwards `context.missing` lists the entry's rows that are not in memory. This also throws for anything in the
-   * entry that cannot be decoded: level 1 stores no position within an entry, so an entry must not begin unless it can
-   * be completed. `where` names the entry in that error.
+   * Looks up the rows of all commands, so that `context.missingRows` lists those that are not in memory.
+   *
+   * It also throws for anything in the entry that cannot be decoded, and `location` names the entry in that error.
+   * Level 1 stores no position within an entry, so an entry must not begin unless it can be completed.
    */
   scanEntry(data: Uint8Array, location: string, specOf: (opcode: number) => CommandSpec): void {
     const lookahead = this.#lookahead;
@@ -45,9 +46,8 @@ export class Level1Check {
 }
 
 /**
- * Looks up the rows that a command of level 1 needs, so that `context.missing` lists those that are not in memory. At
- * level 1 all rows of an entry are in memory before its first command runs, and that state decides which commands need
- * too many values. Returns false if this command does.
+ * Looks up the rows that one command needs. Returns false if the command must be refused because its values are too
+ * large together. At level 1 that is decided by the state before the entry.
  */
 function lookUpRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
   if (level1.needsSeveralValues(spec)) return lookUpSeveralValues(context, spec, slot, args);

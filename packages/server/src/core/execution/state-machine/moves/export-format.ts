@@ -3,7 +3,7 @@ import { type Codec, codec, readFlag, writeFlag } from "../two-phase/wire.ts";
 
 export const CHANGES_CODEC: Codec<ShardChanges> = codec(writeChanges, readChanges);
 
-/** The two parts of the batch that changes the owner of a range. */
+/** The two parts of the cross-shard batch that changes the owner of a range. */
 export interface Handover {
   readonly source: ShardChanges;
   readonly destination: ShardChanges;

@@ -14,7 +14,7 @@ import {
   writeList,
 } from "../two-phase/wire.ts";
 
-/** Slots that one shard owns, and that have the same history. */
+/** A range of slots that one shard owns, and that have the same epoch and seeds. */
 export interface OwnedRange extends SlotRange {
   /** It is 1 in the first assignment of slots, and increases with every handover. */
   readonly epoch: number;
@@ -22,7 +22,11 @@ export interface OwnedRange extends SlotRange {
   readonly seeds: readonly [number, number];
 }
 
-/** The offsets of eight epochs in a row lie far apart, and below the versions of the coordinator's batches. */
+/**
+ * Row versions are positions in one shard's log, so a key could get the same version again after a move. WATCH
+ * therefore adds this offset. The offsets of eight consecutive epochs lie far apart, and below the versions that the
+ * coordinator uses.
+ */
 export const versionOffsetOfEpoch = (epoch: number): number => ((epoch - 1) % 8) * 2 ** 49;
 
 export function writeRange(out: ByteWriter, { from, to }: SlotRange): void {
@@ -71,8 +75,10 @@ export const readSlotReport = (input: ByteReader): SlotReport => ({
 export const SLOT_REPORT_CODEC: Codec<SlotReport> = codec(writeSlotReport, readSlotReport);
 
 /**
- * One step of a transfer. A *copy* exports rows from the shard that owns the range, and imports them into another shard.
- * A *cleanup* exports deletions of the rows that a shard has of slots that it does not own, and imports them there.
+ * One step of a transfer, which exports changes from a shard in chunks and imports them. There are two kinds:
+ * - A copy exports the rows of the shard that owns the range, and imports them into another shard.
+ * - A cleanup deletes a shard's rows in slots that it does not own. It exports deletions, and imports them into the
+ *   same shard.
  */
 export interface TransferStep {
   /** Transfers take their ids from the same counter as batches. */
@@ -81,7 +87,10 @@ export interface TransferStep {
   readonly isCleanup: boolean;
   /** Chunks are numbered from 1. An import of chunk 0 has no rows, and begins the transfer. */
   readonly chunk: number;
-  /** In an export: the range is locked, so that the handover is wanted. In an import: the cleanup is complete. */
+  /**
+   * In an export: the range is locked, and the reply should include the handover. In an import: the cleanup is
+   * complete.
+   */
   readonly isFinal: boolean;
 }
 
@@ -102,17 +111,17 @@ export const TRANSFER_STEP_CODEC: Codec<TransferStep> = codec<TransferStep>(
   }),
 );
 
-/** An item of the garbage collection queue of the database with this store number. */
+/** Names an item in the garbage collection queue of a physical database. */
 export type GcItemId = readonly [database: number, number: number];
 
-/** The source's part of the batch that changes the owner of a range. */
+/** The source's part of a handover, which is the cross-shard batch that changes the owner of a range. */
 export interface Release {
   readonly range: SlotRange;
   /** These items name pages of the range. The destination collects the pages instead. */
   readonly gcItems: readonly GcItemId[];
 }
 
-/** The destination's part of that batch. */
+/** The destination's part of a handover. */
 export interface Acquisition {
   /** The destination must have imported exactly this many chunks of the transfer. */
   readonly transfer: BatchId;

@@ -28,7 +28,7 @@ export interface Import {
   chunks: number;
 }
 
-/** What a shard has of a slot: the slot itself, possibly rows although it is not the owner, or nothing. */
+/** A slot is owned, or `foreign` (not owned, but the shard may have rows of it), or undefined (neither). */
 type SlotState = OwnedRange | "foreign" | undefined;
 
 /** Returns the maximal ranges of slots that have the same state, except those without one. */
@@ -56,20 +56,28 @@ const outside = (ranges: readonly OwnedRange[], { from, to }: SlotRange): OwnedR
 
 /**
  * The slots that a shard owns. This is replicated state, so a command is refused at the same log position on every
- * replica, whatever their nodes' maps say. Until a shard first takes part in a move it stores nothing here and owns the
- * slots of the cluster's first assignment, and no node sends it a command for other slots.
+ * replica, whatever their nodes' cluster maps say.
+ *
+ * Until a shard first takes part in a move, it stores nothing here. It owns the slots of the cluster's first
+ * assignment and checks no command, because no node sends it one for other slots.
  */
 export class SlotOwnership {
   /** The latest transfer that has begun here, and its state until it ends or is cancelled. */
   transfer: BatchId = NO_BATCH;
   import: Import | undefined;
-  /** The slots that the shard has given away, until their cleanup deletes the first row. A recovery may give them back. */
+  /** The slots that the shard has given away and still has all rows of. A recovery may give them back. */
   released: readonly OwnedRange[] = [];
-  /** The slots that a recovery has given to the shard while it had incomplete rows of them. It owns them after their cleanup. */
+  /**
+   * The slots that a recovery has given to the shard while it had only some of their rows. The shard owns them once a
+   * cleanup has deleted those rows.
+   */
   #awaited: readonly OwnedRange[] = [];
   readonly #ownsAtFirst: (slot: Slot) => boolean;
   readonly #firstSeeds: () => readonly [number, number];
-  /** Slots with the same history share one object, whose bounds mean nothing. */
+  /**
+   * The state of each slot, or undefined before the first move. Slots share `OwnedRange` objects, of which only the
+   * epoch and the seeds are valid here.
+   */
   #slots: SlotState[] | undefined;
   #version = 0;
   #report: SlotReport | undefined;
@@ -120,7 +128,9 @@ export class SlotOwnership {
     return this.#slots === undefined ? this.#ownsAtFirst(slot) : !this.excludes(slot);
   }
 
-  /** Returns undefined if the slot has the shard's own seeds and epoch 1, or is not owned. */
+  /**
+   * Returns the slot's epoch and seeds. Returns undefined before the shard's first move, or if the slot is not owned.
+   */
   historyOf(slot: Slot): Pick<OwnedRange, "epoch" | "seeds"> | undefined {
     const state = this.#slots?.[hashSlotOf(slot)];
     return typeof state === "object" ? state : undefined;
@@ -173,7 +183,9 @@ export class SlotOwnership {
     this.#isDirty = true;
   }
 
-  /** A flush or a swap would lose imported rows, or leave them in the wrong database. */
+  /**
+   * Call this when a database is cleared or swapped, which loses imported rows or leaves them in the wrong database.
+   */
   cancelImport(): void {
     this.#isDirty ||= this.import !== undefined;
     this.import = undefined;
@@ -200,7 +212,10 @@ export class SlotOwnership {
     }
   }
 
-  /** Replaces the slots after a lost quorum. The rows of an unfinished import or cleanup must be deleted before a slot is served. */
+  /**
+   * Replaces the owned slots after a lost quorum. If an import or a cleanup of a slot was unfinished, the shard owns
+   * that slot only after its rows have been deleted.
+   */
   reassign(owned: readonly OwnedRange[]): void {
     for (const range of this.report.owned) this.release(range);
     const { foreign } = this.report;

@@ -18,9 +18,9 @@ export const SEAL_CODEC: Codec<SealState> = codec<SealState>(
 );
 
 /**
- * Keeps a shard empty while it is being removed from the map, even against a coordinator with an outdated map. The removal
- * is a compare-and-set on the seal's map version. Only a newer version lifts the seal, and the removal can then no longer
- * succeed.
+ * Keeps a shard empty while it is being removed from the cluster map, even if a coordinator with an outdated map sends
+ * it slots. The removal is a compare-and-set on the map version that the seal names. Only a newer map version lifts the
+ * seal, and the removal can then no longer succeed.
  */
 export class Seal {
   state: SealState;

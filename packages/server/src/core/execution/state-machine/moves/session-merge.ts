@@ -1,7 +1,9 @@
 /**
- * What a handover of slots does to clients' sessions. A session expires in each shard by itself, so one of the two shards
- * may have forgotten replies that the other never had. The session then stays unknown for that shard's slots, as it would
- * have without the move. Otherwise a late retry would run a second time.
+ * Merges a client's sessions when slots are handed over from one shard to another.
+ *
+ * A session expires in each shard independently. If one of the two shards lacks the session, it may have had it and
+ * dropped its replies. The merged session therefore answers SESSIONUNKNOWN for that shard's slots, as that shard would
+ * have done. Otherwise a late retry would run a second time.
  */
 
 import { SLOT_COUNT, type SlotRange } from "../../../base/index.ts";
@@ -12,7 +14,10 @@ export const RANDOM_BASE_MIN: number = 2 ** 32;
 /** The ids from here on are derived from bases. No shard gives them out. */
 export const FIRST_BASE_ID: number = 2 ** 52;
 
-/** This id names the session with this random base in any shard. An adopted session has it, because its old id may be taken. */
+/**
+ * Derives an id from a random base. It names the session in any shard. An adopted session is stored under this id,
+ * because its old id may be in use.
+ */
 export const sessionIdOfBase = (base: number): number => FIRST_BASE_ID + (base % FIRST_BASE_ID);
 
 const ALL_SLOTS: readonly SlotRange[] = [{ from: 0, to: SLOT_COUNT - 1 }];

@@ -8,9 +8,9 @@ import type { Seal } from "./seal.ts";
 export interface SlotSource {
   readonly ownership: SlotOwnership;
   readonly seal: Pick<Seal, "state">;
-  /** The shard has no slots, no rows of other slots, and no part in a batch. */
+  /** The shard has no slots, no rows of other slots, and no part in a cross-shard batch. */
   readonly isEmpty: boolean;
-  /** The store's number of each of the clients' databases. */
+  /** The physical number of each logical database. */
   readonly databaseNumbers: readonly number[];
   /** The items in the garbage collection queues. A handover reads them all. */
   readonly gcItemCount: number;

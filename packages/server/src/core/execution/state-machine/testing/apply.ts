@@ -2,7 +2,7 @@ import type { Entry } from "../../../raft/index.ts";
 import type { Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import type { ReplySink, StateMachine } from "../types.ts";
 
-/** As a replica does: what the next command misses is fetched and kept until the entry is in the state. */
+/** Applies an entry as a replica does: missing rows are fetched, and stay pinned until the entry is complete. */
 export function applyEntry(
   machine: StateMachine,
   keyspace: Keyspace,

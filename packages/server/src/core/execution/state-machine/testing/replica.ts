@@ -67,7 +67,7 @@ export class Entries {
   }
 }
 
-/** What a node refuses never comes into an entry. */
+/** Whether a node would accept the command, and whether it can be written as a line. Others never reach an entry. */
 export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
   const given = args.map(latin1Bytes);
   const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given);
@@ -86,7 +86,7 @@ function parse(line: string): [opcode: number, args: Uint8Array[]] {
   return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];
 }
 
-/** `key@version` or `key@version@until` before the first command: watched. `1 get key`: in database 1. */
+/** A line `key@version` or `key@version@deadline` watches a key. A line `1 get key` runs in database 1. */
 function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
   const encoder = new TransactionEncoder();
   const watched = lines
@@ -101,20 +101,20 @@ function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
   return [transactions.grow.opcode, [encoder.finish(versions, Number(watched[0]?.[2] ?? 0))]];
 }
 
-/** One replica's state; it may have nothing in memory, pause behind each command, and lose its power there. */
+/** One replica's state. Tests can run it without a cache, make it yield after each command, and crash it there. */
 export class Replica {
   world: World = new World();
   keyspace!: Keyspace;
   machine!: ShardStateMachine;
   readonly replies: Map<string, string> = new Map();
-  /** Replies as they were given, with what they said then: they are sent later. */
-  readonly #given: { readonly reply: Reply; readonly said: string }[] = [];
+  /** Each reply with the text that it had when it was produced. A real reply is sent later, so it must not change. */
+  readonly #given: { readonly reply: Reply; readonly text: string }[] = [];
   readonly #cacheBytes: number;
   readonly #limits: ShardLimits;
   readonly #dependencies: ScriptDependencies | undefined;
   readonly #blockWords: number | undefined;
 
-  /** `blockWords`: of the store; more, and longer payloads stand in its pages. */
+  /** `blockWords` is the size of the store's memory blocks. Larger blocks hold longer payloads in place. */
   constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number, dependencies?: ScriptDependencies) {
     this.#dependencies = dependencies;
     this.#blockWords = blockWords;
@@ -166,13 +166,13 @@ export class Replica {
     this.world.settle();
   }
 
-  /** The power fails: it goes on from what was flushed. */
+  /** Simulates a power failure. The replica continues from what was flushed. */
   crash(): void {
     this.world = this.world.crash();
     this.#open();
   }
 
-  /** It goes on at another node, which has nothing but a snapshot of it. */
+  /** Continues on another node, which has only a snapshot of this replica. */
   move(): void {
     const chunks = chunksOf(this.world, this.keyspace);
     this.world = new World();
@@ -194,7 +194,7 @@ export class Replica {
     for (let next = this.#next(all); next !== undefined; next = this.#next(all)) {
       const { index: at } = next;
       const { commandsApplied: done } = this.machine.applied;
-      const sink = { reply: (n: number, reply: Reply) => this.#said(`${at} ${n}`, this.#give(reply)) };
+      const sink = { reply: (n: number, reply: Reply) => this.#recordReply(`${at} ${n}`, this.#give(reply)) };
       const missing = this.machine.apply(next, sink, () => true);
       this.keyspace.setAppliedIndex(this.machine.applied.index);
       if (missing === undefined || this.machine.applied.commandsApplied > done) release();
@@ -206,18 +206,18 @@ export class Replica {
   }
 
   #give(reply: Reply): string {
-    const said = shown(reply);
-    this.#given.push({ reply, said });
-    return said;
+    const text = shown(reply);
+    this.#given.push({ reply, text });
+    return text;
   }
 
-  /** Whatever was changed since, replies say what they said. */
+  /** Checks that later writes have not changed any reply. */
   expectRepliesToStay(): void {
-    for (const { reply, said } of this.#given) expect(shown(reply)).toBe(said);
+    for (const { reply, text } of this.#given) expect(shown(reply)).toBe(text);
   }
 
-  /** A command that runs again because the power failed says what it said. */
-  #said(position: string, reply: string): void {
+  /** A command that runs again after a crash must give the same reply. */
+  #recordReply(position: string, reply: string): void {
     expect(this.replies.get(position) ?? reply).toBe(reply);
     this.replies.set(position, reply);
   }
@@ -246,7 +246,7 @@ export class Replica {
     }
   }
 
-  /** Rows of this class that the engine has, of databases 0 and 1. */
+  /** The number of rows of this class that the engine has in databases 0 and 1. */
   rowsOf(rowClass: number): number {
     const spaces = [0, 1].flatMap((database) => this.keyspace.database(database) ?? []);
     return spaces.reduce((sum, { prefix }) => {

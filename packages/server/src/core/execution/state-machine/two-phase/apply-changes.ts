@@ -6,8 +6,9 @@ import { clearDatabase, swapDatabases } from "../features/databases.ts";
 import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
 
 /**
- * Applies a committed batch's changes to keys, scripts and functions, all at once. No limit applies, because other
- * shards have applied their part. Returns false, without effect, if rows that it replaces are not in memory.
+ * Applies a committed cross-shard batch, or a chunk of imported rows, in one step. No limit applies, because other
+ * shards may already have applied their part. Returns false, without effect, if rows that it replaces are not in
+ * memory.
  */
 export function applyChanges(state: CommandState, changes: ShardChanges, lsn: number): boolean {
   const { context, databases, texts } = state;

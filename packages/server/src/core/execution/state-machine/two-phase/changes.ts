@@ -1,3 +1,5 @@
+/** The changes that a cross-shard batch or a move of slots makes to one shard, and their format. */
+
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type Slot } from "../../../base/index.ts";
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
@@ -58,7 +60,7 @@ export interface SessionReply {
 }
 
 /**
- * The net effect of a batch on one shard. It is applied in the order of these fields, and all databases have the
+ * The net effect of a batch on one shard. It is applied in the order of these fields. Databases have their logical
  * numbers from before the swaps. Rows get their version when they are applied.
  */
 export interface ShardChanges {
@@ -74,7 +76,7 @@ export interface ShardChanges {
   readonly release?: Release | undefined;
   readonly acquisition?: Acquisition | undefined;
   readonly libraries?: LibraryUpdate | undefined;
-  /** For each of `rows`, its only writer, or NO_WRITER. It may be empty. */
+  /** For each of `rows`, the client that wrote it, or NO_WRITER if several did. The list may be empty. */
   readonly writers?: readonly WriterId[] | undefined;
   /** The keyspace notifications that the shard's leader sends when it applies the changes. */
   readonly events?: readonly KeyEvent[] | undefined;

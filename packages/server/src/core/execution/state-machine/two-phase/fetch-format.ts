@@ -42,7 +42,8 @@ export interface Fetch {
 
 export interface FetchedKey {
   /**
-   * The row as it is stored, even if it has expired. Null if there is none, and undefined if the cached row will do.
+   * The row as it is stored, even if it has expired. It is null if there is none, and undefined if the coordinator's
+   * cached copy is up to date.
    */
   readonly row: Row | RowMetadata | null | undefined;
   readonly pages: readonly NumberedPage[];

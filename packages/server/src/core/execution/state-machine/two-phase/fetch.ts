@@ -12,9 +12,9 @@ const FETCH_REPLY_BYTES: number = 4 * 1024 * 1024;
 const FETCH_MISSES_MAX = 256;
 
 /**
- * One run of the coordinator's fetch. It ignores locks and expiry, and needs no ReadIndex round, because the prepare
- * validates every row that the batch has used. Rows have the versions that WATCH uses, which also show a SWAPDB. The
- * caller must have called `context.begin`.
+ * Answers one fetch of the cross-shard coordinator. It ignores locks and expiry, and needs no ReadIndex round, because
+ * the prepare phase validates every row that the batch has used. Rows are returned with the versions that WATCH uses,
+ * which also change with a SWAPDB. The caller must have called `context.begin`.
  */
 export class FetchRun {
   readonly #state: CommandState;

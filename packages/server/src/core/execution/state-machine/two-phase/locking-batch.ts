@@ -12,7 +12,7 @@ import type { SessionHeader } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
 import type { BatchId, SlotKey } from "./wire.ts";
 
-/** What a command asks before it looks up a key, while a batch holds locks. Slots have the store's database numbers. */
+/** A command asks this before each look-up while a cross-shard batch holds locks. Slots name physical databases. */
 export interface LockCheck {
   blocksKey(slot: Slot, key: Uint8Array): boolean;
   /** Whether a command that lists or counts keys must not run. */
@@ -21,7 +21,9 @@ export interface LockCheck {
   blocksLibraries(): boolean;
 }
 
-/** The lock check of reads. It records what the running read has met. */
+/**
+ * The lock check of reads, which may see keys that the batch has only read. It records the locks that a read has met.
+ */
 export class ReadLockCheck implements LockCheck {
   readonly #batch: LockingBatch;
   #hasMetChange = false;
@@ -56,8 +58,9 @@ export class ReadLockCheck implements LockCheck {
   }
 
   /**
-   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired
-   * since, and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
+   * Whether the read must wait until the batch has finished. It must if it has met a key that the batch changes. It
+   * also must if it has met both a locked key and an expired one: the batch may have seen that key before it expired,
+   * and may still remove its TTL.
    */
   mustWait(hasSeenExpiry: boolean): boolean {
     return this.#hasMetChange || (this.#hasMetLock && hasSeenExpiry);
@@ -69,8 +72,9 @@ type KeyLock = "read" | "changed";
 const RecordKind = { lock: 1, prepare: 2 } as const;
 
 /**
- * The batch that holds locks on a shard. A write must not touch any of its keys, even one that does not exist. A read
- * must not see the old state of a key that the batch changes, because the clients may already have their replies.
+ * The cross-shard batch that holds locks on a shard. A write must not touch any of its keys, even one that does not
+ * exist. A read must not see the old state of a key that the batch changes, because the batch's clients may already
+ * have their replies.
  */
 export class LockingBatch implements LockCheck {
   readonly id: BatchId;
@@ -80,11 +84,11 @@ export class LockingBatch implements LockCheck {
   range: SlotRange | undefined;
   readonly #databases: Databases;
   readonly #latin1: (bytes: Uint8Array) => string;
-  /** Look-ups in other slots pass without building the key's name. */
+  /** The slots of the locked keys. A look-up in any other slot is spared the cost of building the key's name. */
   readonly #slots: Set<Slot> = new Set();
   readonly #keys: Map<string, KeyLock> = new Map();
   #isWholeShard = false;
-  /** The batch flushes or swaps databases. */
+  /** The batch clears or swaps databases. */
   #changesAll = false;
   /** The operations that have built this state. Replaying them restores it. */
   readonly #records: (readonly [kind: number, bytes: Uint8Array])[] = [];
@@ -116,18 +120,24 @@ export class LockingBatch implements LockCheck {
     return true;
   }
 
-  /** A shard that gives away its last slots takes no part in later changes, even before it has applied the handover. */
+  /**
+   * The libraries are also blocked while the shard hands slots over. If those are its last slots, it gets no later
+   * changes of the libraries, even before it has applied the handover.
+   */
   blocksLibraries(): boolean {
     const changes = this.prepared?.changes;
     return changes?.libraries !== undefined || changes?.release !== undefined;
   }
 
-  /** The slot has the clients' number of its database. */
+  /** `slot` names the logical database. */
   isLocked({ slot, key }: SlotKey): boolean {
     return this.blocksKey(this.#databases.physicalSlotOf(slot), key);
   }
 
-  /** Whether the batch may be going to take this number. The session's id is ignored, because a move gives it several. */
+  /**
+   * Whether the prepared batch contains a client's write with this sequence number. The session's id is ignored,
+   * because a session has several ids after a move.
+   */
   hasSequence({ sequence }: Pick<SessionHeader, "sequence">): boolean {
     return this.prepared?.changes.replies.some(({ sessionHeader }) => sessionHeader.sequence === sequence) === true;
   }

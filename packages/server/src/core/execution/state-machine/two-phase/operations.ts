@@ -44,7 +44,7 @@ import {
   writeSlotKey,
 } from "./wire.ts";
 
-/** Locks keys before the coordinator fetches them, so that the batch cannot fail on them. */
+/** Locks keys before the coordinator fetches them, so that no other write can make the batch's validation fail. */
 export interface Lock {
   readonly batch: BatchId;
   readonly keys: readonly SlotKey[];
@@ -132,9 +132,9 @@ export interface KeyVersion extends SlotKey {
  */
 export interface Prepare {
   readonly batch: BatchId;
-  /** The time by which the batch has judged expiry. */
+  /** The time that the batch has used to decide which keys have expired. */
   readonly timeMs: number;
-  /** The earliest expiry of a key or field that the batch has seen alive. */
+  /** The earliest expiry time of a key or field that the batch has seen as unexpired. */
   readonly validUntilMs: number;
   readonly reads: readonly KeyVersion[];
   readonly changes: ShardChanges;

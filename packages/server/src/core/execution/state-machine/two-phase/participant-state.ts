@@ -4,12 +4,15 @@ import type { LockingBatch } from "./locking-batch.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, readBatchIdsToEnd, writeBatchId } from "./wire.ts";
 
 const ROW = "batch";
-/** The held batch is stored in rows of this size, named `batch:0`, `batch:1` and so on. */
+/** The batch that holds locks is stored in rows of this size, named `batch:0`, `batch:1` and so on. */
 const CHUNK_BYTES: number = 1024 * 1024;
 
 const chunkRow = (number: number): string => `${ROW}:${number}`;
 
-/** What a shard remembers of two-phase commit. Most batches finish between two flushes, and are never written out. */
+/**
+ * A shard's replicated state in two-phase commit. Most cross-shard batches begin and finish between two flushes, so
+ * their locks and changes are never written to system rows.
+ */
 export class ParticipantState {
   /** Every batch up to this one has been applied or discarded. */
   finished: BatchId = NO_BATCH;

@@ -11,7 +11,7 @@ import {
   slot as toSlot,
 } from "../../../base/index.ts";
 
-/** Identifies one attempt to commit a batch. Ids increase, because a coordinator's term does. */
+/** Identifies one attempt to commit a cross-shard batch. Ids increase, also when the coordinator's leader changes. */
 export interface BatchId {
   /** The Raft term in which the coordinator leads its group. */
   readonly term: number;
@@ -31,7 +31,7 @@ export function writeBatchId(out: ByteWriter, { term, counter }: BatchId): void 
 
 export const readBatchId = (input: ByteReader): BatchId => ({ term: input.u64(), counter: input.u64() });
 
-/** A key with its hash slot and its database. Messages number databases as clients do. */
+/** A key with its hash slot and its logical database, which is the number that clients use. */
 export interface SlotKey {
   readonly slot: Slot;
   readonly key: Uint8Array;
@@ -110,7 +110,10 @@ export function writePage(out: ByteWriter, [number, bytes]: NumberedPage): void 
 
 export const readPage = (input: ByteReader): NumberedPage => [input.u32(), readOptionalBlock(input)];
 
-/** Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is malformed. */
+/**
+ * Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if the input is
+ * malformed.
+ */
 export interface Codec<Message> {
   encode(message: Message): Uint8Array;
   decode(bytes: Uint8Array): Message;
