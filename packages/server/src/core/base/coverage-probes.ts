@@ -125,7 +125,7 @@ export const COVERAGE_PROBES = [
   "staging: command assembled",
   "staging: parts loaded",
   "state machine: command exceeds its limits",
-  "state machine: command waits for a row in place",
+  "state machine: command uses a blocking read",
   "state machine: rows of a transaction were evicted",
   "state machine: transaction yields",
   "store: corrupt keyspace rewritten from memory",

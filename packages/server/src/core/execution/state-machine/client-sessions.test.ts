@@ -67,7 +67,7 @@ test("the window of sequence numbers is limited, and starts at the first unackno
   sessions.open(ID, BASE);
   expect(run(sessions, window)[1]).toBe(true);
   expect(kindOf(run(sessions, window + 1)[0])).toBe("SESSIONFULL");
-  // The command itself may tell of answers.
+  // The command's own acknowledgement moves the window.
   expect(run(sessions, window + 1, 2)[1]).toBe(true);
   expect(run(sessions, 3 * window, 2 * window + 1)[1]).toBe(true);
 });
@@ -124,7 +124,7 @@ test("replies beyond the total limit are not stored, and only the session that s
   sessions.open(ID + 1, BASE);
   const large = (bytes: number) => (): Reply => ({ type: "bulk", bytes: new Uint8Array(bytes) });
   expect(run(sessions, 1, 1, large(3_000))).toEqual([large(3_000)(), true]);
-  // The client gets it, but not a second time.
+  // The client gets this reply, but a retry does not.
   expect(run(sessions, 2, 1, large(3_000))).toEqual([large(3_000)(), true]);
   expect([run(sessions, 1), run(sessions, 2)].map(([reply, ran]) => [kindOf(reply), ran])).toEqual([
     ["bulk", false],

@@ -10,7 +10,7 @@ const KIB = 1024;
 
 const KEYS = ["a", "b", "c", "d"];
 const key = fc.constantFrom(...KEYS);
-/** Some are larger than what a head brings along. */
+/** Some values are too large to be fetched with their metadata. */
 const value = fc.constantFrom("1", "x", "y".repeat(5 * KIB));
 const command: fc.Arbitrary<string> = fc.oneof(
   fc.tuple(key, value).map(([k, v]) => `set ${k} ${v}`),
@@ -25,7 +25,7 @@ const command: fc.Arbitrary<string> = fc.oneof(
   fc.tuple(key, key).map(([k, to]) => `copy ${k} ${to} db 1 replace`),
   fc.constantFrom("flushall", "swap 0 1"),
 );
-/** What runs on rows. */
+/** The commands that a transaction may contain. */
 const inExec = command.filter((one) => one !== "flushall" && one !== "swap 0 1");
 const line = fc.oneof(
   { weight: 5, arbitrary: command },
@@ -37,7 +37,7 @@ const line = fc.oneof(
 
 test("state and replies do not depend on the cache or on what happens between two commands", () => {
   const entries = fc.array(fc.array(line, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 5 });
-  /** What happens at each place: nothing, a flush, the loss of the power, or both. */
+  /** What happens between two commands: nothing, a flush, a power failure, or both. */
   const events = fc.array(fc.nat(3), { minLength: 1, maxLength: 12 });
   fc.assert(
     fc.property(entries, events, (written, happens) => {
@@ -54,7 +54,7 @@ test("state and replies do not depend on the cache or on what happens between tw
         const event = happens[places % happens.length] as number;
         places += 1;
         if (event === 1 || event === 3) cold.flush();
-        // Else one that never flushes would never come to an end.
+        // The crashes are limited, because a replica that never flushes would otherwise never finish.
         if (event < 2 || places > 60) return false;
         cold.crash();
         return true;
@@ -224,7 +224,7 @@ test("a time-sliced EXEC has the same random members, new pages and limits as an
     let places = 0;
     replica.apply(log, () => {
       places += 1;
-      // What it has seen leaves memory, and a read has its turn.
+      // The rows that the transaction has read are evicted, and a read runs in between.
       if (clockCheckBytes === 0) replica.flush();
       replica.read("srandmember {k}set 5");
       return false;

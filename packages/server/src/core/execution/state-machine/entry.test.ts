@@ -78,7 +78,7 @@ test("corrupt entries are rejected with an error code, and never read past their
   );
 });
 
-/** What `skim` tells of the commands behind the first one. */
+/** What `peekFirstArguments` reports about the commands after the first one. */
 function skimmed(data: Uint8Array, commandsMax: number) {
   const decoder = new EntryDecoder();
   decoder.open(data, "shard 1, index 1");

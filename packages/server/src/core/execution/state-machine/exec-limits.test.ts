@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
-/** By type. Some leave nothing of their key, and some change pages. */
+/** A transaction for each type. Some commands delete their key, and some change pages. */
 const LINES = {
   string: "set a 1 ; append a 2 ; copy a b ; rename b c ; getdel a ; del c d ; set d 1 px 5 ; getex d persist ; del d",
   hash: "hset {k}hash 7 x ; hdel {k}hash 8 ; hset a f 1 ; hdel a f ; hget {k}hash 7 ; copy {k}hash b ; del b",

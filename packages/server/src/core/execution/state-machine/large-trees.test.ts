@@ -12,11 +12,11 @@ const member = below(MEMBERS).map((at) => `m${at}`);
 const value = fc.oneof(
   { weight: 9, arbitrary: below(1e6).map(String) },
   { weight: 2, arbitrary: below(200).map((length) => "s".repeat(length + 1)) },
-  // Its rest has a page of its own.
+  // This needs an overflow page.
   { weight: 1, arbitrary: below(2_500).map((length) => "l".repeat(length + 300)) },
 );
 
-/** `M`, `V`, `N`: a member, a value, a number. What ends in `...` comes several times. */
+/** `M`, `V` and `N` stand for a member, a value and a number. `...` repeats the arguments. */
 const FAMILIES = {
   hash: ["hset k M V", "hset k M V...", "hdel k M", "hdel k M...", "hget k M", "hlen k"],
   list: [

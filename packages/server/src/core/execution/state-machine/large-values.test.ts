@@ -30,7 +30,7 @@ import { applyEntry } from "./testing/apply.ts";
 const MIB = 1 << 20;
 const GROUP = groupId(1);
 const SLOT: Slot = slot(3);
-/** One value less would be allowed. */
+/** This is one value more than the limit allows. */
 const COUNT = COMMAND_VALUES_BYTES_MAX / MIB + 1;
 const KEYS = Array.from({ length: COUNT }, (_, i) => `k${i}`);
 
@@ -57,7 +57,7 @@ class Replica {
   readonly world: World = new World();
   readonly keyspace: Keyspace;
   readonly machine: ShardStateMachine;
-  /** Forgets all that is in the engine before each entry. */
+  /** Evicts all flushed rows before each entry. */
   readonly #forgetful: boolean;
 
   constructor(forgetful: boolean) {
@@ -223,7 +223,7 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
   expect(bytes(command("incr", "small"))).toBe(1);
   expect(bytes(command("getdel", "large"))).toBe(MIB);
   expect(bytes(command("copy", "large", "small"))).toBe(MIB);
-  // Nobody looks at these.
+  // These commands do not read the value.
   for (const one of [command("set", "large", "x"), command("del", "large"), command("mset", "large", "x")]) {
     expect(bytes(one, pair.cold)).toBe(0);
   }

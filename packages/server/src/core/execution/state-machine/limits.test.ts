@@ -3,7 +3,7 @@ import * as limits from "../../base/index.ts";
 
 const MIB = 1024 * 1024;
 
-/** All by which a replica that applies an entry decides what the entry does, or that it cannot be read. */
+/** The limits that decide what an entry does, or whether it can be decoded. */
 const APPLIED = {
   VALUE_BYTES_MAX: 8 * MIB,
   REPLY_BYTES_MAX: 16 * MIB,

@@ -68,7 +68,7 @@ export class RestartTracker implements BlockingReadPolicy {
     const context = this.#context as RowContext;
     // A run that is going to abort anyway only collects its misses, which the store then fetches together.
     if (context.missingRows.length > 0 || !context.isWithinLimits) return false;
-    coverageProbe("state machine: command waits for a row in place");
+    coverageProbe("state machine: command uses a blocking read");
     context.meter.step();
     const nowMs = this.#clock.monotonicMs();
     this.#untilMs = (this.#untilMs ?? nowMs + this.#sliceMs) - READ_MS_MIN;

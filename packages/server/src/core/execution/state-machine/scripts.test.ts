@@ -32,7 +32,7 @@ import { SlicedRead } from "./sliced-transaction.ts";
 
 const specOf = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as CommandSpec;
 
-/** One replica: its rows, and what it is told of scripts. */
+/** One replica with its rows and the side effects of its scripts. */
 class Replica {
   readonly system: Map<string, Uint8Array>;
   readonly rows: Map<string, Row> = new Map();

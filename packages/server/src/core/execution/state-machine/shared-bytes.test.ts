@@ -46,7 +46,7 @@ class Model {
   }
 }
 
-/** From 64 KiB on a value that was appended to has room behind it; from 8 KiB on it has a buffer of its own. */
+/** From 8 KiB on, a value has a buffer of its own. From 64 KiB on, APPEND leaves spare capacity after it. */
 const lsn = fc.constantFrom(0, 1_000, 66_000, 70_001, 90_000);
 const part = fc.constantFrom("x", "yz", "w".repeat(1_100), "v".repeat(9_000), "u".repeat(66_000));
 const key = fc.constantFrom(...KEYS);
@@ -84,7 +84,7 @@ test("a reference to a large value stays intact when the value is appended to or
         replica.crash();
         return true;
       });
-      // Not by `toEqual`: nobody wants to see these texts.
+      // A failing `toEqual` would print these long texts.
       const isAsExpected = (said: string, at: number): boolean => said === expected[at];
       expect([...replica.replies.values()].every(isAsExpected)).toBe(true);
       for (const each of KEYS) expect(replica.read(`get ${each}`) === model.get(each)).toBe(true);

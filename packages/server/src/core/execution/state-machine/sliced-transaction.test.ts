@@ -6,7 +6,7 @@ import { Entries, Replica } from "./testing/replica.ts";
 
 const KIB = 1024;
 const KEYS = ["a", "b", "c", "d", "e"];
-/** Some are so large that they count once, however often a command looks at them. */
+/** Some values are so large that they are charged only once, however often a command reads them. */
 const VALUES = ["1", "y".repeat(40), "z".repeat(5 * KIB), "w".repeat(9 * KIB)];
 const lines = (text: string): string[] => text.split("|");
 /** K: one of KEYS; V: one of VALUES; M: a member; N: a small number. */
@@ -77,12 +77,12 @@ test("a time-sliced EXEC has the same effects and replies as an uninterrupted on
         places += 1;
         if (event === "flush" || event === "move") inParts.flush();
         else if (event !== "nothing" && event !== "crash") inParts.read(event);
-        // Else an EXEC that begins again each time would never come to an end.
+        // The events are limited, because an EXEC that restarts each time would otherwise never finish.
         if (places > 60 || (event !== "crash" && event !== "move")) return false;
         inParts[event]();
         return true;
       });
-      // Not by `toEqual`: nobody wants to see all of these texts.
+      // A failing `toEqual` would print these long texts.
       for (const [at, reply] of whole.replies) expect(inParts.replies.get(at) === reply, `reply ${at}`).toBe(true);
       for (const look of LOOKS) expect(inParts.read(look) === whole.read(look), look).toBe(true);
       expect(inParts.machine.applied).toEqual(whole.machine.applied);

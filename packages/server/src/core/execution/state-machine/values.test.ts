@@ -21,14 +21,14 @@ const LOOKS = [
   "xinfo stream KEY full count 0",
 ].map((line) => (key: string) => line.replace("KEY", key));
 
-/** From the fourth entry on: some of what ends has ended. */
+/** The log time from the fourth entry on, by which some TTLs have expired. */
 const LATE_MS = 5_000_000_000_500;
 
-/** Into the other database, which every third entry gives back. */
 const ends = fc.tuple(fc.constantFrom(...KEYS), fc.constantFrom("1", "1000")).map((args) => ["end-members", ...args]);
+/** These move a key into the other database. */
 const moves = fc.constantFrom(...KEYS).map((key) => ["move", key, "1"]);
 
-/** What comes between two commands. */
+/** What happens between two commands. */
 const EVENTS = ["nothing", "flush", "crash", "flush and crash", "move"] as const;
 
 test.each([
@@ -96,7 +96,7 @@ test.each([
   );
 });
 
-/** What answers with bytes of a value, and what changes it; `F`, `V`, `N`: a field, a value, a number. */
+/** Commands that return bytes of a value, and commands that change it. `F`, `V` and `N` are a field, a value and a number. */
 const SHOWING = {
   hash: [
     "hset K F V",

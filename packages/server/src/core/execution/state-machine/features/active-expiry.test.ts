@@ -55,7 +55,7 @@ class World {
   readonly expiryOf = (_what: ExpiryKind, _slot: Slot, key: Uint8Array): number | undefined =>
     this.rows.get(latin1(key));
   flushesAsked = 0;
-  /** That are not in memory, each known when the one before it is. */
+  /** Pages that are not in memory. Each is discovered only when the previous one has been fetched. */
   readonly pages: string[] = [];
   nowMs = 0;
   clockMs = 1_000_000;
@@ -235,7 +235,7 @@ test("expired fields are deleted in batches, with their pages in memory, until n
 });
 
 describe("a batch passes admission control like any expensive write", () => {
-  /** Of the same node. */
+  /** Another shard of the same node. */
   let other: World;
   beforeEach(() => {
     other = new World(world.admission);
@@ -293,7 +293,7 @@ test("while clients wait to hear of expired keys, sweeps are frequent, and go ba
   expect([world.asked, world.flushesAsked]).toEqual([[0, world.clockMs, 500], 3]);
 });
 
-test.each(["keys", "members"] as const)("caches are flushed while expired %s wait for too long", (what) => {
+test.each(["keys", "members"] as const)("client caches are invalidated while expired %s wait for too long", (what) => {
   const late = new World(undefined, what);
   let flushes = 0;
   late.notifier.observer = { changed: () => {}, allChanged: () => (flushes += 1) };

@@ -114,7 +114,7 @@ export class Replica {
   readonly #dependencies: ScriptDependencies | undefined;
   readonly #blockWords: number | undefined;
 
-  /** `blockWords` is the size of the store's memory blocks. Larger blocks hold longer payloads in place. */
+  /** `blockWords` is the size of the store's memory blocks (see `StoreOptions`). */
   constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number, dependencies?: ScriptDependencies) {
     this.#dependencies = dependencies;
     this.#blockWords = blockWords;
