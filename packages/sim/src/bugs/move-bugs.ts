@@ -1,5 +1,5 @@
 import { concatBytes } from "sherd/core/base";
-import { RowContext, PageGarbage, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
+import { PageGarbage, RowContext, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
 import { SlotExport } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";

@@ -167,9 +167,7 @@ export class AdmissionControl {
       if (queued === undefined) break;
       this.#deferred.delete(queued.work);
       this.#admitted = queued.work;
-      const isDone = queued.work.runTimeSlice(
-        this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY,
-      );
+      const isDone = queued.work.runTimeSlice(this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY);
       this.#admitted = undefined;
       tookMs = this.#deps.env.monotonicMs() - startMs;
       if (isDone) continue;

@@ -114,7 +114,13 @@ export class AppliedState {
   }
 }
 
-export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confState: ConfState, commandsApplied = 0): Uint8Array {
+export function encodeApplied(
+  at: Index,
+  inTerm: Term,
+  logTimeMs: number,
+  confState: ConfState,
+  commandsApplied = 0,
+): Uint8Array {
   const out = new ByteWriter(64);
   out.u8(commandsApplied === 0 ? FORMAT : FORMAT_PARTLY_APPLIED);
   out.u64(at);

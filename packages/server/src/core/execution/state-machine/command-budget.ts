@@ -27,8 +27,8 @@ const PAGE_REVISIT_WORK_BYTES = 512;
 /**
  * Counts what the running command uses against its `CommandLimits`. To count something in this way is to charge it.
  *
- * A charge must not depend on what is cached, so that a command exceeds its limits on all replicas or on none. The
- * methods that return a boolean return false once a limit is exceeded. The command must then abort.
+ * A charge must not depend on what is cached, so that a command exceeds its limits on all replicas or on none. If a
+ * `charge` method returns false, a limit is exceeded and the command must abort.
  */
 export class CommandBudget {
   limits: CommandLimits = NO_LIMITS;
@@ -47,6 +47,7 @@ export class CommandBudget {
   protected shardLevel: Level = LEVEL_1;
   /** Once `valuesLeft` is below this, small values and pages are added to `chargedValues` too. */
   #rememberAllBelow = 0;
+  /** The values of `rowsLeft` and `workLeft` at the start of the run. */
   #rowsGranted = 0;
   #workGranted = 0;
   /** The argument of the first `abortWith`. */
@@ -69,7 +70,8 @@ export class CommandBudget {
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
     this.#error = undefined;
     this.shardLevel = level;
-    this.#rememberAllBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE);
+    this.#rememberAllBelow =
+      level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE);
   }
 
   /** Lowers the limits of a read that has not passed admission control (see `AdmissionLimits.freeReadBytes`). */
@@ -136,7 +138,8 @@ export class CommandBudget {
 
   chargePage(name: Uint8Array, bytes: number): boolean {
     this.chargeRow();
-    // Only an overflow page, which holds one long element, is this large. It counts as a value, but not as work.
+    // Only an overflow page, which holds the bytes of a long element, is this large. It counts as memory, but not as
+    // work.
     if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
     if (this.shardLevel >= LEVEL_3) {
       const valuesLeftBefore = this.valuesLeft;

@@ -1,6 +1,13 @@
 /** The format of the items in the garbage collection queues (`page-garbage.ts`). Each item is stored like a page. */
 
-import { ByteReader, ByteWriter, putU32BigEndian, type Slot, slot as toSlot, withDatabaseNumber } from "../../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  putU32BigEndian,
+  type Slot,
+  slot as toSlot,
+  withDatabaseNumber,
+} from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 
 /** An item is named by its number in the queue. The name is shorter than that of a page, so the two cannot collide. */
@@ -46,7 +53,11 @@ export function decodeGcItem(bytes: Uint8Array): GcItem {
   while (input.remaining > 0) {
     const page = input.u32();
     const flags = input.u8();
-    pages.push({ page, mayHaveLinks: (flags & MAY_HAVE_LINKS) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+    pages.push({
+      page,
+      mayHaveLinks: (flags & MAY_HAVE_LINKS) !== 0,
+      hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0,
+    });
   }
   return { slot, valueId, pages };
 }

@@ -165,9 +165,9 @@ export {
   type SessionLimits,
 } from "./node-sessions.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
-export type { ReadyKeyTracker } from "./ready-keys.ts";
 export { PageGarbage } from "./page-garbage.ts";
 export { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
+export type { ReadyKeyTracker } from "./ready-keys.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { RestartTracker } from "./restart-tracker.ts";

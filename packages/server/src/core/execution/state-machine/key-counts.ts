@@ -11,8 +11,8 @@ import {
 } from "../../base/index.ts";
 
 /**
- * The counts of this many slots share a system row of 512 bytes. With one row for all slots, every flush would write 64
- * KiB. With one row per slot, a flush after random writes would write thousands of rows.
+ * The counts of this many slots share a system row of 512 bytes. With a single row for all slots, every flush would
+ * write 64 KiB. With one row per slot, a flush after random writes would write thousands of rows.
  */
 const SLOTS_PER_ROW = 128;
 const ROWS_PER_DATABASE = SLOT_COUNT / SLOTS_PER_ROW;

@@ -81,8 +81,7 @@ export class ShardKeyHistory implements KeyHistory {
     const hash = hashOf(slot, key);
     let since = this.#absent.get(hash) ?? this.#olderAbsent.get(hash);
     if (since === undefined) {
-      if (this.#absent.size >= ABSENT_KEYS_PER_MAP)
-        [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
+      if (this.#absent.size >= ABSENT_KEYS_PER_MAP) [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
       since = this.lsn;
       this.#absent.set(hash, since);
     }

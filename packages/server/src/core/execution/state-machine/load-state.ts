@@ -61,10 +61,7 @@ export function loadState(
     context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
     limits: limits.command ?? COMMAND_LIMITS,
     ownership,
-    participant: new ParticipantState(
-      keyspace,
-      (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes)),
-    ),
+    participant: new ParticipantState(keyspace, (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes))),
     readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
     scripts,
     texts,

@@ -116,7 +116,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.workLeft -= row.payload.length;
     this.meter.add(ROW_WORK_BYTES);
 
-    // After a blind write's look-up, such as that of SET, the old row is unknown and the key index answers instead.
+    // The old row is at hand only if the command has just read it. A plain SET has not, so the key index answers.
     const oldRow = this.takeLastLookup(slot, key);
     const oldExpiresAtMs = oldRow === null ? NO_ROW : (oldRow?.expiresAtMs ?? this.keyspace.expiryOf(slot, key));
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command replaces is known");
@@ -139,8 +139,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
     // Storing a page marks its id as used. But the copy of a collection can have an id and no pages, so the head row
-    // must mark the id too. Release 0.2.0 did not, and could give the id to another value. Entries of its format level
-    // (2) must keep their effect, so the fix starts at level 3.
+    // must mark the id too. Format level 2 does not, which is a bug: it can give the same id to another value. Logged
+    // entries must keep their effect, so the fix applies only from level 3 on.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);

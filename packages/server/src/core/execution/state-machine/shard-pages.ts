@@ -48,7 +48,7 @@ export type CommandKeyspace = Pick<
   | "system"
 >;
 
-/** Charges a command for the pages that it reads, and records those that are missing. */
+/** What `ShardPages` needs of the running command's context: it charges page reads, and records cache misses. */
 export interface PageBudget {
   /** Charges for reading a page. Returns false if the command has exceeded its limits. */
   chargePage(name: Uint8Array, bytes: number): boolean;
@@ -151,7 +151,8 @@ export class ShardPages implements CollectionPages {
       this.failOnLostPage(valueId);
       return undefined;
     }
-    if (bytes !== undefined) this.#recent.add(this.#recentSlotOf(slot), valueId, page, this.#keyspace.lastAddress, bytes);
+    if (bytes !== undefined)
+      this.#recent.add(this.#recentSlotOf(slot), valueId, page, this.#keyspace.lastAddress, bytes);
     return bytes;
   }
 

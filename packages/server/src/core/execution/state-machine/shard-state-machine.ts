@@ -170,9 +170,7 @@ export class ShardStateMachine implements StateMachine {
     return undefined;
   }
 
-  /**
-   * Starts to decode an entry. It skips commands that the stored state already contains, after a crash or a snapshot.
-   */
+  /** Starts to decode an entry, and skips the commands that were applied before a crash or a snapshot. */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
     decoder.open(entry.data, this.#locationOf(entry));
@@ -193,6 +191,7 @@ export class ShardStateMachine implements StateMachine {
     const runner = this.#runner;
     const { staging } = this.#features;
     for (let warmedCommands = 0; this.#hasNextCommand; warmedCommands -= 1) {
+      // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
       if (warmedCommands <= 0) warmedCommands = prefetcher.warmCpuCacheForEntry(decoder);
       // A command that is too large for an entry was logged in parts before, and `runStaged` stands in for it.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);

@@ -110,7 +110,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     );
     const scriptBytesLeft = this.#state.texts.pinnableBytes;
     const { current } = this.#state.libraries;
-    const libraryFields = { libraryVersion: current.version, libraries: lock.wantsLibraries && libraryUpdateTo(current) };
+    const libraryFields = {
+      libraryVersion: current.version,
+      libraries: lock.wantsLibraries && libraryUpdateTo(current),
+    };
     return bulk(
       LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...libraryFields }),
     );
