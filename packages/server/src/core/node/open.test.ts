@@ -57,5 +57,5 @@ test("a failure after the first replicas were created is passed to the callback,
   );
   expect(failures).toEqual([]);
   turn();
-  expect(failures).toEqual([new RangeError("the space has no applied row")]);
+  expect(failures).toEqual([new RangeError("the keyspace has no applied row")]);
 });

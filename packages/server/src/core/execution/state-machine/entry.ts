@@ -97,7 +97,8 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
 }
 
 /**
- * Decodes the fields that `encodeSequence` wrote into `sessionHeader`. Throws ShortInput if a number is out of range.
+ * Decodes the result of `encodeSequence`, and stores the fields in `sessionHeader`. Throws ShortInput if a number is
+ * out of range.
  */
 export function decodeSequence(
   input: ByteReader,
@@ -113,8 +114,8 @@ export function decodeSequence(
 }
 
 /**
- * This value of the u16 count says that a u32 count follows. It occurs only in commands that are forwarded between
- * nodes. In the log, such a command is split into parts.
+ * This value of the u16 count says that a u32 count follows. Only the messages that forward a command need it, because
+ * the log holds a command with so many arguments in parts.
  */
 const MANY_ARGS = 0xffff;
 

@@ -85,7 +85,9 @@ export class PageGarbage {
     return items;
   }
 
-  /** Removes the pages from an item, because their slot is leaving the shard. The item stays, so the queue has no gap. */
+  /**
+   * Removes the pages from an item because their slot is leaving the shard. The item stays, so the queue has no gap.
+   */
   emptyItem(database: number, number: number): void {
     const slot = gcItemSlot(database);
     this.#rows.putItem(slot, gcItemName(number), encodeGcItem({ slot, valueId: 0, pages: [] }));

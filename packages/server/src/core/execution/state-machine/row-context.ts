@@ -225,7 +225,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
    * Applies changes that come from outside the shard: from a cross-shard commit, or from a shard whose slots are moving
    * here. It differs from `change` in two ways:
    * - It frees no pages. The sender lists the pages to free, and the caller has already queued them.
-   * - It invalidates no client caches. A cross-shard commit did that in its prepare phase, and moved keys are unchanged.
+   * - It invalidates no client caches. A cross-shard commit did so when it was prepared, and moved keys are unchanged.
    */
   applyRemoteChanges(changes: readonly RowChange[]): void {
     this.#isApplyingRemoteChanges = true;

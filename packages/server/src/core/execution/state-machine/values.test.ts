@@ -96,7 +96,10 @@ test.each([
   );
 });
 
-/** Commands that return bytes of a value, and commands that change it. `F`, `V` and `N` are a field, a value and a number. */
+/**
+ * Commands that return bytes of a value, and commands that change it. `F`, `V` and `N` are a field, a value and a
+ * number.
+ */
 const SHOWING = {
   hash: [
     "hset K F V",

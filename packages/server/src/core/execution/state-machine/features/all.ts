@@ -50,8 +50,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
-  // The guards run in this order. Sessions come first, so that a retry gets its stored reply whatever else has
-  // happened.
+  // The guards run in this order. Sessions come first, so that a retry always gets its stored reply.
   const all = [
     sessions,
     new PipelineOrderFeature(state, limits.escalatedPipelinesMax),

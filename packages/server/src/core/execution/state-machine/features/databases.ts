@@ -42,8 +42,7 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "cle
     },
     clearKeys({ slot }) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
-      // For this operation, the multi-slot flag means that only the slot's database is cleared. Level 1 has no such
-      // flag.
+      // Here the multi-slot flag means that only the slot's database is cleared. Level 1 ignores the flag.
       const isAll = !hasMultiSlotFlag(slot) || state.context.level === LEVEL_1;
       state.context.notifier.observer?.allChanged();
       clearDatabase(state, isAll ? undefined : state.databases.physicalNumberOf(databaseOf(slot)));
