@@ -85,7 +85,7 @@ export class SimTransport implements Transport {
     if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
       this.#arrived.push(structuredClone(request));
-      if (this.#options.random.chance(FLUSH_PROBABILITY)) this.#arrived.push({ id: OWN_ID, kind: "settle" });
+      if (this.#options.random.chance(FLUSH_PROBABILITY)) this.#arrived.push({ id: OWN_ID, kind: "writeMemtable" });
     } else this.#arrived.push(request);
     this.#wake();
   }

@@ -13,13 +13,13 @@
 export interface Engine {
   /**
    * Reads values in the order of `keys`. A value is undefined if the key does not exist, and null if its data is
-   * corrupt; `damage` then describes the file and offset. The result ends with the value that reaches `bytesMax` or the
+   * corrupt; `corruption` then describes the file and offset. The result ends with the value that reaches `bytesMax` or the
    * engine's own limit. It then has fewer values than keys, but at least one, and says nothing about the remaining
    * keys.
    */
   getMany(
     keys: readonly Uint8Array[],
-    done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    done: (values: (Uint8Array | null | undefined)[], corruption?: string) => void,
     bytesMax?: number,
   ): void;
   /**
@@ -64,7 +64,7 @@ export interface EngineWatcher {
    * continue meanwhile. Skipping can expose older versions of the lost rows, so the ranges must not be read after
    * `resume`.
    */
-  onCorruption(damages: readonly Corruption[], resume: () => void): void;
+  onCorruption(corruptions: readonly Corruption[], resume: () => void): void;
 }
 
 /** A key range of an SSTable that is corrupt. Rows outside the range are not affected. */
@@ -97,7 +97,7 @@ export interface RangeResult {
   /** False if a limit ended the result early. The caller continues after the last key. */
   readonly complete: boolean;
   /** If set, the range contains corrupt data and rows are missing. The text describes the file and offset. */
-  readonly damage: string | undefined;
+  readonly corruption: string | undefined;
 }
 
 export interface EngineBatch {

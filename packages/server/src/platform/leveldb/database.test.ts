@@ -44,7 +44,7 @@ test("tables that a dead node left half written are removed, and no new ones in 
   next.database.close();
   expect(files.list(PATH).filter((name) => name.endsWith(".ldb"))).toHaveLength(2);
   const last = new Rows(files);
-  expect(last.get("a")).toEqual({ values: [Uint8Array.of(0x32)], damage: undefined });
+  expect(last.get("a")).toEqual({ values: [Uint8Array.of(0x32)], corruption: undefined });
 });
 
 test("it opens again after the system refused to make the new manifest's name durable", () => {
@@ -64,8 +64,8 @@ test("a response is cut off well before it exceeds the module's memory", { timeo
   for (let at = 0; at < large.length; at += 4096) large[at] = at >>> 12;
   rows.write({ large, small: "1" });
   const keys = ["none", "small", ...Array.from({ length: 40 }, () => "large"), "small"];
-  const { values, damage } = rows.get(...keys);
-  expect(damage).toBeUndefined();
+  const { values, corruption } = rows.get(...keys);
+  expect(corruption).toBeUndefined();
   expect(values.map((value) => value?.length)).toEqual([undefined, 1, 8 << 20, 8 << 20]);
   expect(values.slice(2).every((value) => Buffer.compare(value as Uint8Array, large) === 0)).toBe(true);
 });

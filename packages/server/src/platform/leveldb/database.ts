@@ -72,7 +72,7 @@ const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsFlush"] as const;
 export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 
 const OK = 0;
-const DAMAGED = 1;
+const CORRUPT = 1;
 
 /** The results of imports that LevelDB distinguishes (`Refusal` in env.cc). */
 const MISSING = -1;
@@ -346,6 +346,6 @@ export class Database {
 }
 
 function codeOf(code: number, systemError: NodeJS.ErrnoException | undefined): ErrorCode {
-  if (code === DAMAGED) return "SHERD_STORE_DAMAGED";
+  if (code === CORRUPT) return "SHERD_STORE_DAMAGED";
   return systemError?.code === "ENOSPC" || systemError?.code === "EDQUOT" ? "SHERD_DISK_FULL" : "SHERD_ENGINE_FAILED";
 }

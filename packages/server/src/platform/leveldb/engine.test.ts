@@ -93,8 +93,8 @@ describe("the leveldb engine", () => {
     const values = await new Promise<(Uint8Array | null | undefined)[]>((done) => engine.getMany(keys, done));
     expect(values.map((value) => value?.length ?? value)).toEqual([null, 1, null]);
     const range = { from: Uint8Array.of(0), to: Uint8Array.of(255), rowsMax: 10, bytesMax: 100, values: true };
-    const { damage } = await new Promise<RangeResult>((done) => engine.range(range, done));
-    expect(damage).toBeDefined();
+    const { corruption } = await new Promise<RangeResult>((done) => engine.range(range, done));
+    expect(corruption).toBeDefined();
   });
 
   test.each([

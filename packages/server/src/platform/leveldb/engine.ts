@@ -52,8 +52,8 @@ export class LevelEngine implements Engine {
   #closed = false;
   #watcher: EngineWatcher | undefined;
   /** Notifications that arrived before `watch` was called. */
-  #settled = 0;
-  #damages: readonly Corruption[] | undefined;
+  #lastLogInTables = 0;
+  #corruptions: readonly Corruption[] | undefined;
 
   constructor(env: Pick<Env, "fatal">, path: string, transport: Transport) {
     this.#env = env;
@@ -64,12 +64,12 @@ export class LevelEngine implements Engine {
   /** Called with each reply, in order. */
   onReply(reply: Reply): void {
     switch (reply.kind) {
-      case "settled":
-        this.#settled = reply.log;
+      case "inTables":
+        this.#lastLogInTables = reply.log;
         return this.#watcher?.onFlushedToTables(reply.log);
-      case "damages":
-        this.#damages = reply.damages;
-        return this.#reportDamages();
+      case "corruptions":
+        this.#corruptions = reply.corruptions;
+        return this.#reportCorruptions();
       case "failed":
         return this.#env.fatal(
           new SherdError(reply.failure.code, `The store in ${this.#path}: ${reply.failure.detail}`),
@@ -86,13 +86,13 @@ export class LevelEngine implements Engine {
 
   getMany(
     keys: readonly Uint8Array[],
-    done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    done: (values: (Uint8Array | null | undefined)[], corruption?: string) => void,
     bytesMax: number = Number.POSITIVE_INFINITY,
   ): void {
     const bytes = encodeKeys(keys);
     this.#request({ kind: "getMany", count: keys.length, keys: bytes, bytesMax }, (reply) => {
-      const { values, damage } = decodeValues((reply as Extract<Reply, { kind: "read" }>).bytes, keys.length);
-      done(values, damage);
+      const { values, corruption } = decodeValues((reply as Extract<Reply, { kind: "read" }>).bytes, keys.length);
+      done(values, corruption);
     });
   }
 
@@ -142,19 +142,19 @@ export class LevelEngine implements Engine {
 
   watch(watcher: EngineWatcher): void {
     this.#watcher = watcher;
-    if (this.#settled > 0) watcher.onFlushedToTables(this.#settled);
-    this.#reportDamages();
+    if (this.#lastLogInTables > 0) watcher.onFlushedToTables(this.#lastLogInTables);
+    this.#reportCorruptions();
   }
 
-  #reportDamages(): void {
-    const damages = this.#damages;
-    if (this.#watcher === undefined || damages === undefined) return;
-    this.#damages = undefined;
-    this.#watcher.onCorruption(damages, () => this.#send({ kind: "resume" }));
+  #reportCorruptions(): void {
+    const corruptions = this.#corruptions;
+    if (this.#watcher === undefined || corruptions === undefined) return;
+    this.#corruptions = undefined;
+    this.#watcher.onCorruption(corruptions, () => this.#send({ kind: "resume" }));
   }
 
   writeMemtable(done: () => void): void {
-    this.#request({ kind: "settle" }, () => done());
+    this.#request({ kind: "writeMemtable" }, () => done());
   }
 
   snapshot(): EngineSnapshot {
@@ -231,23 +231,23 @@ export function encodeKeys(keys: readonly Uint8Array[]): Uint8Array {
 export function decodeValues(
   bytes: Uint8Array,
   count: number,
-): { readonly values: (Uint8Array | null | undefined)[]; readonly damage: string | undefined } {
+): { readonly values: (Uint8Array | null | undefined)[]; readonly corruption: string | undefined } {
   const sizes = new Uint32Array(bytes.buffer, bytes.byteOffset, count);
   const values: (Uint8Array | null | undefined)[] = [];
   let at = 4 * count;
-  let damaged = false;
+  let hasCorruption = false;
   for (let i = 0; i < count && sizes[i] !== NOT_READ; i += 1) {
     const size = sizes[i] as number;
     if (size === ABSENT) values.push(undefined);
     else if (size === UNREADABLE) {
       values.push(null);
-      damaged = true;
+      hasCorruption = true;
     } else {
       values.push(bytes.subarray(at, at + size));
       at += size;
     }
   }
-  return { values, damage: damaged ? textOf(bytes.subarray(at)) : undefined };
+  return { values, corruption: hasCorruption ? textOf(bytes.subarray(at)) : undefined };
 }
 
 const NOTHING = new Uint8Array(0);
@@ -264,8 +264,8 @@ function decodeRange(bytes: Uint8Array): RangeResult {
     rows[i] = [bytes.subarray(at + 8, value), value === end ? NOTHING : bytes.subarray(value, end)];
     at = end;
   }
-  const damage = view.getUint32(8, true) === 0 ? undefined : textOf(bytes.subarray(at));
-  return { rows, complete: view.getUint32(4, true) === 0, damage };
+  const corruption = view.getUint32(8, true) === 0 ? undefined : textOf(bytes.subarray(at));
+  return { rows, complete: view.getUint32(4, true) === 0, corruption };
 }
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -23,7 +23,7 @@ export type Request = { readonly id: number } & (
   /** Some rows of the batch with this number. They have no effect before its `write`. */
   | { readonly kind: "piece"; readonly batch: number; readonly bytes: Uint8Array }
   | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
-  | { readonly kind: "settle" }
+  | { readonly kind: "writeMemtable" }
   | { readonly kind: "resume" }
   | { readonly kind: "close" }
 );
@@ -39,8 +39,8 @@ export type Reply =
   /** The reply to `getNow`, which goes to the caller that waits for it instead of to `LevelEngine.onReply`. */
   | { readonly kind: "readNow"; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: "written"; readonly id: number; readonly log: number }
-  /** The reply to `settle` and `close`. With id 0 it says that the database is open. */
+  /** The reply to `writeMemtable` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
-  | { readonly kind: "settled"; readonly log: number }
-  | { readonly kind: "damages"; readonly damages: readonly Corruption[] };
+  | { readonly kind: "inTables"; readonly log: number }
+  | { readonly kind: "corruptions"; readonly corruptions: readonly Corruption[] };

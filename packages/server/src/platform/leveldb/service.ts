@@ -3,7 +3,7 @@ import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./data
 import type { Reply, Request } from "./messages.ts";
 
 /** These requests are queued in order. Reads never wait. */
-type Write = Extract<Request, { readonly kind: "write" | "settle" | "close" }>;
+type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
 type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
@@ -20,13 +20,13 @@ export class Service {
   readonly #pieces: Map<number, CopiedPiece[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
   /** These requests complete when all logs older than `log` have been flushed into tables. */
-  readonly #settling: { readonly id: number; readonly log: number }[] = [];
+  readonly #memtableWrites: { readonly id: number; readonly log: number }[] = [];
   readonly #directTableBytesMin: number;
   /** The batch that is being written directly as a table, and the log that was current when it arrived. */
-  #unlogged: { readonly id: number; readonly log: number } | undefined;
+  #directWrite: { readonly id: number; readonly log: number } | undefined;
   #writing = false;
-  #settled = 0;
-  #damagesReported = false;
+  #lastLogInTables = 0;
+  #isCorruptionReported = false;
   /** False from when reclamation has found nothing to do until something happens that may change that. */
   #mayHaveGarbage = true;
 
@@ -39,7 +39,7 @@ export class Service {
   /** The bytes of a piece are copied during the call. */
   take(request: Request): void {
     if (request.kind === "piece") this.#piecesOf(request.batch).push(this.#database.copyPiece(request.bytes));
-    else if (request.kind === "write" || request.kind === "settle" || request.kind === "close")
+    else if (request.kind === "write" || request.kind === "writeMemtable" || request.kind === "close")
       this.#writes.push(request);
     else this.#reads.push(request);
   }
@@ -65,18 +65,18 @@ export class Service {
   }
 
   #isTableAwaited(): boolean {
-    return this.#settling.length > 0 || this.#unlogged !== undefined;
+    return this.#memtableWrites.length > 0 || this.#directWrite !== undefined;
   }
 
   /** An awaited table has been flushed, perhaps in the middle of a compaction, and `serve` would report it. */
   get hasNews(): boolean {
-    return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#settled;
+    return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#lastLogInTables;
   }
 
   serve(): void {
     this.#reportProgress();
     for (const request of this.#reads.splice(0)) this.#attempt(request.id, () => this.#read(request));
-    while (!this.#writing && this.#unlogged === undefined) {
+    while (!this.#writing && this.#directWrite === undefined) {
       const next = this.#writes[0];
       if (next === undefined || next.kind === "close" || this.#database.mustWait(this.#makesTable(next))) break;
       this.#writes.shift();
@@ -107,14 +107,14 @@ export class Service {
     this.#mayHaveGarbage = false;
     this.#attempt(0, () => {
       step = this.#database.reclaim(freeBytes);
-      if (step === "needsFlush") this.#flushForReclaim();
+      if (step === "needsFlush") this.#rotateForReclaim();
       if (step !== "idle") this.#mayHaveGarbage = true;
     });
     this.#reportProgress();
     return step;
   }
 
-  #flushForReclaim(): void {
+  #rotateForReclaim(): void {
     // A write that came in during the step may have begun a flush.
     if (this.#database.mustWait(true)) return;
     this.#writing = true;
@@ -163,7 +163,7 @@ export class Service {
         this.#mayHaveGarbage = true;
         return;
       case "resume":
-        this.#damagesReported = false;
+        this.#isCorruptionReported = false;
         this.#mayHaveGarbage = true;
         database.resume();
     }
@@ -184,11 +184,11 @@ export class Service {
       const pieces = [...this.#piecesOf(request.batch), request.last];
       this.#pieces.delete(request.batch);
       this.#database.write(pieces, request.rows, asTable);
-      if (asTable) this.#unlogged = { id, log };
+      if (asTable) this.#directWrite = { id, log };
       else this.#reply({ kind: "written", id, log: this.#database.currentLog });
     } else {
       this.#database.rotate();
-      this.#settling.push({ id, log: this.#database.currentLog });
+      this.#memtableWrites.push({ id, log: this.#database.currentLog });
     }
   }
 
@@ -196,23 +196,23 @@ export class Service {
   #reportProgress(): void {
     const oldest = this.#database.oldestLog;
     // This comes first: on hearing that a log is settled, the store looks up the batches that it held.
-    if (this.#unlogged !== undefined && this.#unlogged.log < oldest) {
-      const written = this.#unlogged;
-      this.#unlogged = undefined;
+    if (this.#directWrite !== undefined && this.#directWrite.log < oldest) {
+      const written = this.#directWrite;
+      this.#directWrite = undefined;
       this.#reply({ kind: "written", ...written });
     }
-    if (oldest - 1 > this.#settled) {
-      this.#settled = oldest - 1;
-      this.#reply({ kind: "settled", log: this.#settled });
+    if (oldest - 1 > this.#lastLogInTables) {
+      this.#lastLogInTables = oldest - 1;
+      this.#reply({ kind: "inTables", log: this.#lastLogInTables });
     }
-    while (this.#settling[0] !== undefined && this.#settling[0].log <= oldest) {
-      const { id } = this.#settling.shift() as { readonly id: number };
+    while (this.#memtableWrites[0] !== undefined && this.#memtableWrites[0].log <= oldest) {
+      const { id } = this.#memtableWrites.shift() as { readonly id: number };
       this.#reply({ kind: "done", id });
     }
-    if (this.#damagesReported) return;
-    const damages = this.#database.unreadable();
-    if (damages.length === 0) return;
-    this.#damagesReported = true;
-    this.#reply({ kind: "damages", damages });
+    if (this.#isCorruptionReported) return;
+    const corruptions = this.#database.unreadable();
+    if (corruptions.length === 0) return;
+    this.#isCorruptionReported = true;
+    this.#reply({ kind: "corruptions", corruptions });
   }
 }

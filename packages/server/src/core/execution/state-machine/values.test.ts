@@ -186,7 +186,7 @@ test("corruption in a shard without keys counts as corrupt rows while pages awai
   expect(replica.machine.keyspace.keys).toBe(0);
   const { world, keyspace } = replica;
   const [from, to] = [0, 1].map((more) => latin1(prefixStart(keyspace.prefix + more))) as [string, string];
-  world.engine.damage(from, to);
+  world.engine.corruptRange(from, to);
   log.add("clear");
   expect(() => {
     world.elapse(100);

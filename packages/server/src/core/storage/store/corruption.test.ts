@@ -126,7 +126,7 @@ describe("corruption", () => {
 
   /** Makes the whole keyspace unreadable, so that a compaction pauses on it. */
   function loseRowsOf(world: World, { prefix }: Keyspace): void {
-    world.engine.damage(String.fromCharCode(0, 0, 0, prefix), String.fromCharCode(0, 0, 0, prefix + 1));
+    world.engine.corruptRange(String.fromCharCode(0, 0, 0, prefix), String.fromCharCode(0, 0, 0, prefix + 1));
     world.settle();
   }
 
@@ -230,7 +230,7 @@ describe("corruption", () => {
     flush(world);
     const again = world.crash();
     const name = latin1(rowKey(keyspace.prefix, slotOf("bad"), RowClass.primary, "bad"));
-    again.engine.damage(name, `${name}\0`);
+    again.engine.corruptRange(name, `${name}\0`);
     again.settle();
     const only = keyspaceOf(again);
     const owner = new Owner();
@@ -253,7 +253,7 @@ describe("corruption", () => {
   test("corruption of the store's own rows stops the node", () => {
     const world = new World();
     makeKeyspace(world);
-    world.engine.damage("\0\0\0\0", "\0\0\0\x01");
+    world.engine.corruptRange("\0\0\0\0", "\0\0\0\x01");
     expect(
       fatalOf(() => {
         world.store?.tick();

@@ -76,12 +76,12 @@ function fillKey(bytes: Uint8Array, at: number, prefix: PrefixId, slot: Slot, ro
 export function fillStoredKey(
   bytes: Uint8Array,
   at: number,
-  { prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">,
+  { prefix, hasPages }: Pick<KeyIndex, "prefix" | "hasPages">,
   slot: Slot,
   name: string,
 ): void {
-  if (hasPages) fillKey(bytes, at, prefixId, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
-  else fillKey(bytes, at, prefixId, slot, RowClass.primary, name);
+  if (hasPages) fillKey(bytes, at, prefix, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
+  else fillKey(bytes, at, prefix, slot, RowClass.primary, name);
 }
 
 function fillKeyHeader(bytes: Uint8Array, at: number, prefix: PrefixId, slot: number, rowClass: RowClass): void {
@@ -145,7 +145,7 @@ export class RowCodec {
   }
 
   /** Encodes the row at word `at` of an arena block. For a tombstone it builds only the key. */
-  buildFromArena({ prefixId, hasPages }: Pick<KeyIndex, "prefixId" | "hasPages">, block: Block, at: number): void {
+  buildFromArena({ prefix, hasPages }: Pick<KeyIndex, "prefix" | "hasPages">, block: Block, at: number): void {
     const { words, bytes } = block;
     const flags = words[at + Word.flags] as number;
     const writer = this.#writer;
@@ -154,8 +154,8 @@ export class RowCodec {
     this.#keyLength = KEY_HEADER_BYTES + length;
     writer.skip(this.#keyLength);
     const { raw } = writer;
-    if (hasPages) fillKeyHeader(raw, 0, prefixId, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
-    else fillKeyHeader(raw, 0, prefixId, slotIn(flags), RowClass.primary);
+    if (hasPages) fillKeyHeader(raw, 0, prefix, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
+    else fillKeyHeader(raw, 0, prefix, slotIn(flags), RowClass.primary);
     for (let i = 0, from = (at + HEADER_WORDS) * 4; i < length; i += 1)
       raw[KEY_HEADER_BYTES + i] = bytes[from + i] as number;
     const kind = kindIn(flags);

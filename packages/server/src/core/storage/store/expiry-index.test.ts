@@ -62,7 +62,7 @@ test("hashes are found by their earliest field expiry, also before the flush", (
     keyspace.setAppliedIndex(index(at));
   };
   const found = (from: number | Expiry = 0, keysMax = 9): readonly Expiry[] =>
-    world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, keysMax, done));
+    world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "fields", from, 500, keysMax, done));
   change(1, "a", 0, 100);
   change(2, "b", 0, 300);
   change(3, "late", 0, 900);
@@ -89,7 +89,7 @@ test("each of many hashes with unflushed expired fields is found once, page by p
   keyspace.setAppliedIndex(index(1));
   const found: Expiry[] = [];
   for (let page: readonly Expiry[] = [], from: number | Expiry = 0; found.length === 0 || page.length === 30; ) {
-    page = world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, 30, done));
+    page = world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "fields", from, 500, 30, done));
     found.push(...page);
     from = found.at(-1) as Expiry;
   }

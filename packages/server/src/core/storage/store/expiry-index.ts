@@ -63,7 +63,7 @@ export class ExpiryIndex {
     const to = rowOf(expiryName(untilMs + 1, 0, ""));
     const limits = { rowsMax: keysMax, bytesMax: keysMax * ROW_BYTES_MAX, values: true };
     const { corruptionCount } = lifecycle;
-    this.#engine.range({ from: begin, to, ...limits }, ({ rows, damage }) => {
+    this.#engine.range({ from: begin, to, ...limits }, ({ rows, corruption }) => {
       if (lifecycle.state !== "live") return;
       // The generation that was read has been replaced because of corruption. The new one has no keys.
       if (lifecycle.corruptionCount !== corruptionCount) return done([]);
@@ -77,7 +77,7 @@ export class ExpiryIndex {
           slot: withDatabaseNumber(database.number, expiry.slot),
         });
       }
-      if (damage !== undefined) return this.#reportCorruption(lifecycle, database, done, damage);
+      if (corruption !== undefined) return this.#reportCorruption(lifecycle, database, done, corruption);
       done(what === "keys" ? expiries : withChanges(database, expiries, from, untilMs, keysMax));
     });
   }
@@ -89,7 +89,7 @@ export class ExpiryIndex {
     done: (expiries: readonly Expiry[]) => void,
     where?: string,
   ): void {
-    const what = `The expiry index of group ${group} (keyspace ${prefix}) cannot be read`;
+    const what = `The expiry index of group ${group} (key prefix ${prefix}) cannot be read`;
     lifecycle.reportCorruption(this.#env, corruptionError(what, where));
     if (lifecycle.state === "live") done([]);
   }

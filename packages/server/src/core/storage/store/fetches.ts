@@ -343,12 +343,12 @@ export class Fetches {
     const read: EngineRead = { flushNumber: this.#rows.arena.beginEngineRead() };
     this.#reads.push(read);
     const keys = engineKeysOf(requests);
-    const take = (values: readonly (Uint8Array | null | undefined)[], damage?: string): void => {
+    const take = (values: readonly (Uint8Array | null | undefined)[], corruption?: string): void => {
       const complete: Fetch[] = [];
       this.misses += values.length;
       if (values.length < requests.length) this.#requeue(requests.slice(values.length));
       for (let i = 0; i < values.length; i += 1) {
-        this.#load(requests[i] as RowRequest, keys[i] as Uint8Array, values[i], damage);
+        this.#load(requests[i] as RowRequest, keys[i] as Uint8Array, values[i], corruption);
         this.#complete(requests[i] as RowRequest, complete);
       }
       this.#reads = this.#reads.filter((other) => other !== read);
@@ -382,16 +382,21 @@ export class Fetches {
     }
   }
 
-  #load(request: RowRequest, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
+  #load(
+    request: RowRequest,
+    key: Uint8Array,
+    value: Uint8Array | null | undefined,
+    corruption: string | undefined,
+  ): void {
     const { keyIndex, slot, database, withValue } = request;
     if (keyIndex.dropped) return;
     for (const { budget } of request.fetches) if (budget !== undefined) budget.bytesLeft -= value?.length ?? 0;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.prefix})`;
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (key prefix ${database.prefix})`;
       // All fetches that wait for one row belong to the same keyspace.
       const { lifecycle } = request.fetches[0] as Fetch;
-      return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));
+      return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? corruption : undefined));
     }
     this.#rows.currentKey.setText(request.key);
     // If the row changed during the read, the row in memory is newer than the engine's.

@@ -87,7 +87,7 @@ export class FlushJob implements WriteJob {
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
-      this.#codec.buildExpiryKey(keyIndex.prefixId, slot, key, expiresAtMs);
+      this.#codec.buildExpiryKey(keyIndex.prefix, slot, key, expiresAtMs);
       batch.delete(this.#codec.key);
     }
     for (; this.#nextBlock < blocks.length; this.#nextBlock += 1) {
@@ -114,13 +114,8 @@ export class FlushJob implements WriteJob {
     if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
     const expiresAtMs = expiryAt(words, at);
-    if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.indexed) !== 0) return;
-    codec.buildExpiry(
-      keyIndex.prefixId,
-      slotIn(words[at + Word.flags] as number) as Slot,
-      keyAt(block, at),
-      expiresAtMs,
-    );
+    if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0) return;
+    codec.buildExpiry(keyIndex.prefix, slotIn(words[at + Word.flags] as number) as Slot, keyAt(block, at), expiresAtMs);
     batch.put(codec.key, codec.value);
   }
 

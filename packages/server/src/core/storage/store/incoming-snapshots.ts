@@ -147,7 +147,7 @@ export class IncomingSnapshots {
     progress: SnapshotProgress,
   ): void {
     const keyspace = this.#dependencies.foundKeyspace(first);
-    keyspace.lifecycle.state = "staged";
+    keyspace.lifecycle.state = "incoming";
     for (const { database, prefix: id } of parts) if (database > 0) keyspace.databases.add(database, id, "some");
     for (const [name, bytes] of rows) keyspace.systemRows.load(name, bytes);
     if (applied !== undefined) keyspace.flushState.load(applied);

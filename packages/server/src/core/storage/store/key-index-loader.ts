@@ -90,14 +90,14 @@ export class KeyIndexLoader {
     keyIndex.isLoading = true;
     keyIndex.hasOmittedKeys = false;
     this.#scan = { keyIndex, snapshot: this.#engine.snapshot() };
-    const from = slotlessStart(keyIndex.prefixId, RowClass.expiry);
+    const from = slotlessStart(keyIndex.prefix, RowClass.expiry);
     this.#nextRead = () => this.#readExpiries(from);
   }
 
   #readExpiries(from: Uint8Array): void {
     const scan = this.#scan as Scan;
     const { keyIndex } = scan;
-    const to = slotlessStart(keyIndex.prefixId, RowClass.expiry + 1);
+    const to = slotlessStart(keyIndex.prefix, RowClass.expiry + 1);
     this.#read(scan, from, to, ({ rows, complete }) => {
       for (const [key] of rows) {
         const expiry = readExpiry(key);
@@ -106,7 +106,7 @@ export class KeyIndexLoader {
         this.#rows.addCold(keyIndex, expiry.slot, true);
       }
       const last = rows.at(-1);
-      const primary = rowKey(keyIndex.prefixId, 0 as Slot, RowClass.primary, "");
+      const primary = rowKey(keyIndex.prefix, 0 as Slot, RowClass.primary, "");
       this.#nextRead = () =>
         complete || last === undefined ? this.#readKeys(primary) : this.#readExpiries(successor(last[0]));
     });
@@ -115,7 +115,7 @@ export class KeyIndexLoader {
   #readKeys(from: Uint8Array): void {
     const scan = this.#scan as Scan;
     const { keyIndex } = scan;
-    const to = rowKey(keyIndex.prefixId, (SLOT_COUNT - 1) as Slot, (RowClass.primary + 1) as RowClass, "");
+    const to = rowKey(keyIndex.prefix, (SLOT_COUNT - 1) as Slot, (RowClass.primary + 1) as RowClass, "");
     this.#read(scan, from, to, ({ rows, complete }) => {
       let slot = 0;
       for (const [key] of rows) {
@@ -137,7 +137,7 @@ export class KeyIndexLoader {
     scan.snapshot.range({ from, to, ...limits }, (result) => {
       if (this.#scan !== scan) return;
       // Corruption only stops the scan. The first fetch of an affected row reports it.
-      if (!scan.keyIndex.isLoading || result.damage !== undefined) this.#finish(scan, 0);
+      if (!scan.keyIndex.isLoading || result.corruption !== undefined) this.#finish(scan, 0);
       else take(result);
       this.#env.requestIteration();
     });

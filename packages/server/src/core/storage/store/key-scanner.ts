@@ -142,7 +142,7 @@ export class KeyScanner {
   /** Returns the merged keys, or undefined after reporting corruption. */
   #mergeWithUnflushed(
     request: ScanRequest,
-    { rows, complete, damage }: RangeResult,
+    { rows, complete, corruption }: RangeResult,
     { rows: newer }: Unflushed,
     withExpiries: boolean,
   ): ScannedKey[] | undefined {
@@ -163,7 +163,7 @@ export class KeyScanner {
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
       keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0));
     }
-    if (damage !== undefined) return this.#reportCorruption(request, "A key range", damage);
+    if (corruption !== undefined) return this.#reportCorruption(request, "A key range", corruption);
     if (complete) takeUpTo(undefined);
     return keys;
   }
@@ -172,7 +172,7 @@ export class KeyScanner {
     const { group, prefix } = database;
     lifecycle.reportCorruption(
       this.#env,
-      corruptionError(`${what} of group ${group} (keyspace ${prefix}) cannot be used`, where),
+      corruptionError(`${what} of group ${group} (key prefix ${prefix}) cannot be used`, where),
     );
     return undefined;
   }

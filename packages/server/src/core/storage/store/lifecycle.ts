@@ -12,7 +12,7 @@ import type { KeyspaceOwner } from "./types.ts";
  * - `corrupt`: the keyspace serves no rows, and its fetches never complete. Its system rows still work.
  * - `dropped`: the keyspace was dropped or replaced, and holds no memory.
  */
-export type LifecycleState = "staged" | "live" | "corrupt" | "dropped";
+export type LifecycleState = "incoming" | "live" | "corrupt" | "dropped";
 
 /** The state of one keyspace, and what happens to the keyspace when the engine returns corrupt data for it. */
 export class Lifecycle {

@@ -99,10 +99,10 @@ export class MemoryEngine implements Engine {
     const row = rows[random32() % Math.max(1, rows.length)];
     if (row === undefined) return false;
     const [key, value] = row;
-    const damaged = value.slice();
-    const at = random32() % damaged.length;
-    damaged[at] = (damaged[at] as number) ^ (1 << (random32() % 8));
-    this.#rows.set(key, damaged);
+    const flipped = value.slice();
+    const at = random32() % flipped.length;
+    flipped[at] = (flipped[at] as number) ^ (1 << (random32() % 8));
+    this.#rows.set(key, flipped);
     return true;
   }
 
@@ -118,32 +118,32 @@ export class MemoryEngine implements Engine {
     const keyspace = first.slice(0, PREFIX_BYTES);
     const from = names.indexOf(first);
     const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(keyspace));
-    this.damage(first, `${lost.at(-1)}\0`);
+    this.corruptRange(first, `${lost.at(-1)}\0`);
     return true;
   }
 
   /** Makes all rows in the range [from, to) unreadable. */
-  damage(from: string, to: string): void {
-    this.#tables.damage(from, to);
+  corruptRange(from: string, to: string): void {
+    this.#tables.corruptRange(from, to);
     this.#compact();
   }
 
   /** Starts a compaction, which pauses on the unreadable ranges until the watcher resumes it. */
   #compact(): void {
-    const { damages } = this.#tables;
+    const { corruptions } = this.#tables;
     const watcher = this.#watcher;
-    if (damages.length === 0 || watcher === undefined || this.#compacting) return;
+    if (corruptions.length === 0 || watcher === undefined || this.#compacting) return;
     this.#compacting = true;
     this.#schedule(() => {
-      if (!this.#dead) watcher.onCorruption(damages, () => this.#leaveOut(damages.length));
+      if (!this.#dead) watcher.onCorruption(corruptions, () => this.#skipUnreadable(corruptions.length));
     });
   }
 
-  #leaveOut(known: number): void {
+  #skipUnreadable(known: number): void {
     this.#compacting = false;
     // More ranges have become unreadable, and the watcher does not know about them yet.
-    if (this.#tables.damages.length > known) return this.#compact();
-    for (const [name, value] of this.#tables.leaveOut()) {
+    if (this.#tables.corruptions.length > known) return this.#compact();
+    for (const [name, value] of this.#tables.skipUnreadable()) {
       if (value === undefined) this.#rows.delete(name);
       else {
         if (!this.#rows.has(name)) this.#added.push(name);
@@ -154,7 +154,7 @@ export class MemoryEngine implements Engine {
 
   getMany(
     keys: readonly Uint8Array[],
-    done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    done: (values: (Uint8Array | null | undefined)[], corruption?: string) => void,
     bytesMax: number = Number.POSITIVE_INFINITY,
   ): void {
     const names = keys.map(latin1);
@@ -326,21 +326,21 @@ const copyBounds = (options: RangeOptions): Bounds => ({
 });
 
 function readRange(sorted: readonly string[], rows: Rows, tables: MemoryTables, bounds: Bounds): RangeResult {
-  const damage = tables.lostWithin(bounds.from, bounds.to);
+  const corruption = tables.lostWithin(bounds.from, bounds.to);
   const found: [Uint8Array, Uint8Array][] = [];
   let bytes = 0;
   for (let at = lowerBound(sorted, bounds.from); at < sorted.length; at += 1) {
     const name = sorted[at] as string;
     if (name >= bounds.to) break;
     const value = rows.get(name);
-    if (value === undefined || (damage !== undefined && tables.lost(name) !== undefined)) continue;
+    if (value === undefined || (corruption !== undefined && tables.lost(name) !== undefined)) continue;
     if (found.length >= bounds.rowsMax || bytes >= bounds.bytesMax) {
-      return { rows: found, complete: false, damage };
+      return { rows: found, complete: false, corruption };
     }
     found.push([latin1Bytes(name), bounds.values ? value.slice() : new Uint8Array(0)]);
     bytes += name.length + (bounds.values ? value.length : 0);
   }
-  return { rows: found, complete: true, damage };
+  return { rows: found, complete: true, corruption };
 }
 
 function lowerBound(sorted: readonly string[], key: string): number {

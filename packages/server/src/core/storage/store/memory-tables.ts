@@ -24,12 +24,12 @@ export class MemoryTables {
     if (this.#unreadable.length > 0) this.#rewritten.add(name);
   }
 
-  get damages(): readonly Corruption[] {
+  get corruptions(): readonly Corruption[] {
     return this.#unreadable.map(({ from, to }) => ({ from: latin1Bytes(from), to: latin1Bytes(to), where: WHERE }));
   }
 
   /** Makes the rows in the range [from, to) unreadable. */
-  damage(from: string, to: string): void {
+  corruptRange(from: string, to: string): void {
     this.#unreadable = [...this.#unreadable, { from, to }];
     for (const name of this.#rewritten) if (name >= from && name < to) this.#rewritten.delete(name);
   }
@@ -46,7 +46,7 @@ export class MemoryTables {
   }
 
   /** Simulates a compaction that skips the unreadable ranges. Returns the old versions that reappear. */
-  leaveOut(): readonly (readonly [name: string, value: Uint8Array | undefined])[] {
+  skipUnreadable(): readonly (readonly [name: string, value: Uint8Array | undefined])[] {
     const older = [...this.#before].filter(([name]) => this.lost(name) !== undefined);
     this.#unreadable = [];
     this.#rewritten.clear();

@@ -75,8 +75,8 @@ export function readStoreMetadata(
 /** Checks that an engine without a format row is empty. */
 function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreMetadata) => void): void {
   const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: prefixStart(0xffff_ffff), rowsMax: 1 };
-  engine.range(everything, ({ rows, damage }) => {
-    if (rows.length > 0 || damage !== undefined || ownRows > 0) {
+  engine.range(everything, ({ rows, corruption }) => {
+    if (rows.length > 0 || corruption !== undefined || ownRows > 0) {
       env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store has rows, but its format row is missing."));
     }
     done({ used: false, records: [], nextPrefix: prefixId(1), lastMarker: 0 });
@@ -98,7 +98,7 @@ function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
 export interface LoadedSystemRows {
   readonly rows: ReadonlyMap<string, Uint8Array>;
   readonly applied: Index;
-  readonly damage: SherdError | undefined;
+  readonly corruption: SherdError | undefined;
 }
 
 export function readSystemRows(
@@ -109,9 +109,9 @@ export function readSystemRows(
 ): void {
   readSystem(engine, codec, prefix, ({ rows, applied, unusable }) => {
     const reason = unusable ?? (applied === undefined ? "the applied index is missing" : undefined);
-    if (reason === undefined) return done({ rows, applied: applied as Index, damage: undefined });
-    const detail = `The system rows of group ${group} (keyspace ${prefix}) cannot be used: ${reason}.`;
-    done({ rows: new Map(), applied: index(0), damage: new SherdError("SHERD_STORE_DAMAGED", detail) });
+    if (reason === undefined) return done({ rows, applied: applied as Index, corruption: undefined });
+    const detail = `The system rows of group ${group} (key prefix ${prefix}) cannot be used: ${reason}.`;
+    done({ rows: new Map(), applied: index(0), corruption: new SherdError("SHERD_STORE_DAMAGED", detail) });
   });
 }
 
@@ -162,8 +162,8 @@ function eachRow(
   done: (unreadable: string | undefined) => void,
 ): void {
   const reader = new RangeReader(engine, { ...READ_LIMITS, from, to });
-  const onRange = ({ rows, complete, damage }: RangeResult): void => {
-    if (damage !== undefined) return done(damage);
+  const onRange = ({ rows, complete, corruption }: RangeResult): void => {
+    if (corruption !== undefined) return done(corruption);
     for (const [key, value] of rows) take(key, value);
     if (complete) done(undefined);
     else reader.next(onRange);

@@ -6,7 +6,7 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
 /** A compaction that has met corrupt SSTable data. `resume` lets it continue and skip the unreadable ranges. */
 export interface PausedCompaction {
-  readonly damages: readonly Corruption[];
+  readonly corruptions: readonly Corruption[];
   readonly resume: () => void;
 }
 
@@ -18,8 +18,8 @@ const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemoryKeyspace):
   owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
 /** Returns the unreadable range that overlaps the rows under this id, if there is one. */
-const corruptionIn = ({ damages }: PausedCompaction, prefix: PrefixId): Corruption | undefined =>
-  damages.find(({ from, to }) => isBefore(from, prefixStart(prefix + 1)) && isBefore(prefixStart(prefix), to));
+const corruptionIn = ({ corruptions }: PausedCompaction, prefix: PrefixId): Corruption | undefined =>
+  corruptions.find(({ from, to }) => isBefore(from, prefixStart(prefix + 1)) && isBefore(prefixStart(prefix), to));
 
 const isAffected = (compaction: PausedCompaction, { databases }: MemoryKeyspace): boolean =>
   databases.all.some(
@@ -70,11 +70,11 @@ export class PausedCompactions {
   #discardAffected(compaction: PausedCompaction, affected: readonly MemoryKeyspace[]): void {
     for (const { group, databases, lifecycle } of affected) {
       for (const { prefix } of databases.all) {
-        const damage = corruptionIn(compaction, prefix);
-        if (damage === undefined) continue;
-        const error = corruptionError(`Rows of group ${group} (keyspace ${prefix}) cannot be read`, damage.where);
+        const corruption = corruptionIn(compaction, prefix);
+        if (corruption === undefined) continue;
+        const error = corruptionError(`Rows of group ${group} (key prefix ${prefix}) cannot be read`, corruption.where);
         if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
-        else if (lifecycle.state === "staged") lifecycle.discardRows(error);
+        else if (lifecycle.state === "incoming") lifecycle.discardRows(error);
         // The rows are already discarded. Move the system rows to a new id, so that old versions cannot return.
         else lifecycle.clearAllDatabases();
       }

@@ -136,14 +136,17 @@ export class PinnedRowsReader implements PinnedRows {
   #read(range: Pick<RangeOptions, "from" | "to" | "rowsMax">, done: (result: RangeResult | undefined) => void): void {
     if (this.#isLost) return done(undefined);
     this.#snapshot.range({ ...range, bytesMax: READ_BYTES_MAX, values: true }, (result) => {
-      if (!this.#isLost && result.damage !== undefined) this.#reportCorruption("A key range", result.damage);
+      if (!this.#isLost && result.corruption !== undefined) this.#reportCorruption("A key range", result.corruption);
       done(this.#isLost ? undefined : result);
     });
   }
 
   #reportCorruption(what: string, where?: string): void {
     const { group, prefix, lifecycle } = this.#keyspace;
-    const error = corruptionError(`${what} cannot be read for an export of group ${group} (keyspace ${prefix})`, where);
+    const error = corruptionError(
+      `${what} cannot be read for an export of group ${group} (key prefix ${prefix})`,
+      where,
+    );
     lifecycle.reportCorruption(this.#env, error);
   }
 }

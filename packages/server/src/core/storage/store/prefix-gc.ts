@@ -53,18 +53,18 @@ export class PrefixGc {
   }
 
   tick(): void {
-    const keyspace = this.#prefixes[0];
-    if (this.#busy || this.#stopped || keyspace === undefined) return;
+    const prefix = this.#prefixes[0];
+    if (this.#busy || this.#stopped || prefix === undefined) return;
     this.#busy = true;
     // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
     this.#reader ??= new RangeReader(this.#engine, {
-      from: prefixStart(keyspace),
-      to: prefixStart(keyspace + 1),
+      from: prefixStart(prefix),
+      to: prefixStart(prefix + 1),
       rowsMax: GC_ROWS_PER_READ,
       bytesMax: Number.MAX_SAFE_INTEGER,
       values: false,
     });
-    this.#readKeys(keyspace, this.#reader, [], this.#env.monotonicMs());
+    this.#readKeys(prefix, this.#reader, [], this.#env.monotonicMs());
   }
 
   /** Reads keys until they fill a batch or the range ends. */

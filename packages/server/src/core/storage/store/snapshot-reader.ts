@@ -133,13 +133,13 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       body.bytes(key.subarray(PREFIX_BYTES));
       body.bytes(value);
     }
-    return result.damage === undefined || this.#reportCorruption("A key range", result.damage);
+    return result.corruption === undefined || this.#reportCorruption("A key range", result.corruption);
   }
 
   #reportCorruption(what: string, where?: string): false {
     const { group, prefix } = this.#keyspace;
     const error = corruptionError(
-      `${what} cannot be read for a snapshot of group ${group} (keyspace ${prefix})`,
+      `${what} cannot be read for a snapshot of group ${group} (key prefix ${prefix})`,
       where,
     );
     this.#keyspace.lifecycle.reportCorruption(this.#env, error);

@@ -82,7 +82,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
 
   /** True if all acknowledged chunks are still intact. */
   get canResume(): boolean {
-    return (this.#state === "open" || this.#state === "whole") && this.keyspace.lifecycle.state === "staged";
+    return (this.#state === "open" || this.#state === "whole") && this.keyspace.lifecycle.state === "incoming";
   }
 
   /** Calls `then` in a later event, when every added chunk is durable or rejected. */
@@ -239,7 +239,7 @@ class ChunkJob implements WriteJob {
     while (this.#rows.remaining > 0) {
       if (batch.full) return false;
       // Stop if earlier chunks have turned out to be corrupt.
-      this.#valid = this.#keyspace.lifecycle.state === "staged" && this.#putNextRow(batch);
+      this.#valid = this.#keyspace.lifecycle.state === "incoming" && this.#putNextRow(batch);
       if (!this.#valid) return true;
       this.#count += 1;
     }

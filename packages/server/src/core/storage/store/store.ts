@@ -151,7 +151,7 @@ class NodeStore implements Store {
       engine,
       codec,
       writes: this.#writes,
-      newKeyspace: ({ group, replica }) => this.#newKeyspace(group, replica, "staged"),
+      newKeyspace: ({ group, replica }) => this.#newKeyspace(group, replica, "incoming"),
       foundKeyspace: ({ prefix, group, replica }) => this.#memoryKeyspace(prefix, "some", group, replica),
       putNewDatabase: (batch, database, status) => this.#putNewDatabase(batch, database, status),
       putGeneration: (batch, frozen) => this.#putGeneration(batch, frozen),
@@ -166,12 +166,12 @@ class NodeStore implements Store {
           if (applied !== undefined) lifecycle.owner?.onFlushedToTables(applied);
         }
       },
-      onCorruption: (damages, resume) => {
-        const locations = damages.map(({ where }) => where);
+      onCorruption: (corruptions, resume) => {
+        const locations = corruptions.map(({ where }) => where);
         this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", {
           places: locations,
         });
-        this.#compactions.add({ damages, resume });
+        this.#compactions.add({ corruptions, resume });
       },
     });
   }
@@ -233,10 +233,11 @@ class NodeStore implements Store {
         return this.#stages.load(staging, keyspaces, (abandoned) => this.#recordOpening(found, abandoned, ready));
       }
       const keyspace = this.#memoryKeyspace(record.prefix, "some", record.group, record.replica);
-      readSystemRows(this.#engine, this.#codec, record, ({ rows, applied, damage }) => {
+      readSystemRows(this.#engine, this.#codec, record, ({ rows, applied, corruption }) => {
         for (const [name, bytes] of rows) keyspace.systemRows.load(name, bytes);
         keyspace.flushState.load(applied);
-        if (damage !== undefined || record.status === PrefixStatus.corrupt) keyspace.lifecycle.openAsCorrupt(damage);
+        if (corruption !== undefined || record.status === PrefixStatus.corrupt)
+          keyspace.lifecycle.openAsCorrupt(corruption);
         keyspaces.push(keyspace);
         this.#keyIndexScan.add(keyspace, keyspace.databases.zero);
         next(at + 1);
@@ -252,7 +253,7 @@ class NodeStore implements Store {
   #addDatabase({ prefix, group, replica, database }: PrefixRecord, primaries: readonly MemoryKeyspace[]): void {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
     if (primary !== undefined) return this.#keyIndexScan.add(primary, primary.databases.add(database, prefix, "some"));
-    const detail = `Database ${database} of group ${group} (keyspace ${prefix}) exists, but database 0 is missing.`;
+    const detail = `Database ${database} of group ${group} (key prefix ${prefix}) exists, but database 0 is missing.`;
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
@@ -363,7 +364,7 @@ class NodeStore implements Store {
 
   #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
     coverageProbe("store: keyspace replaced by a snapshot");
-    if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
+    if (next.lifecycle.state === "incoming") next.lifecycle.state = "live";
     // The in-memory key index lacks the keys of snapshot chunks that arrived before a restart, so load them.
     for (const database of next.databases.all) {
       if (database.keyIndex.completeBelowSlot < SLOT_COUNT && !database.keyIndex.hasOmittedKeys)
@@ -439,7 +440,7 @@ class NodeStore implements Store {
   }
 
   /** Creates a keyspace with a new id. The caller must write the keyspace's `PrefixRecord` before any rows. */
-  #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemoryKeyspace {
+  #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "incoming"): MemoryKeyspace {
     const keyspace = this.#memoryKeyspace(this.#newId(), "none", group, replica);
     keyspace.lifecycle.state = state;
     return keyspace;
@@ -459,7 +460,7 @@ class NodeStore implements Store {
 
   #putGeneration(batch: BatchWriter, { database, prefix, oldPrefix, status }: FrozenDatabase): void {
     const record = recordOf(database);
-    putPrefixRecord(this.#codec, batch, { ...record, prefix: prefix, status });
+    putPrefixRecord(this.#codec, batch, { ...record, prefix, status });
     if (oldPrefix !== undefined) {
       putPrefixRecord(this.#codec, batch, { ...record, prefix: oldPrefix, status: PrefixStatus.garbage });
     }

@@ -71,7 +71,7 @@ export class StoredRows {
     const isKeys = what === "keys";
     const start = rowKey(prefix, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
     const to = rowKey(prefix, isKeys ? FIRST_PAGE_SLOT : NO_SLOT, 0 as RowClass, "");
-    this.#engine.range({ from: from ?? start, to, ...PART, values: isKeys }, ({ rows, complete, damage }) => {
+    this.#engine.range({ from: from ?? start, to, ...PART, values: isKeys }, ({ rows, complete, corruption }) => {
       const last = rows.at(-1);
       done({
         rows: rows.map(([key, value]) => ({
@@ -80,21 +80,21 @@ export class StoredRows {
           row: isKeys ? this.#codec.readRow(key, value) : undefined,
         })),
         next: complete || last === undefined ? undefined : successor(last[0]),
-        corruption: damage,
+        corruption,
       });
     });
   }
 
   /** Reads B+tree pages. A missing or corrupt page is undefined. */
   pages(
-    prefixId: PrefixId,
+    prefix: PrefixId,
     slot: Slot,
     names: readonly string[],
     done: (pages: readonly (Uint8Array | undefined)[]) => void,
   ): void {
     const keys = names.map((name) => {
       const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
-      fillStoredKey(key, 0, { prefixId, hasPages: true }, slot, name);
+      fillStoredKey(key, 0, { prefix, hasPages: true }, slot, name);
       return key;
     });
     const pages: (Uint8Array | undefined)[] = [];

@@ -36,7 +36,7 @@ export interface RowToFetch extends RowKey {
 export type FetchPriority = "now" | "ahead" | "background";
 
 /** Selects an expiry index: that of keys, or that of hash fields. The latter has the earliest expiry of each hash. */
-export type ExpiryKind = "keys" | "members";
+export type ExpiryKind = "keys" | "fields";
 
 /** A key, and the log time at which the key or one of its fields expires. */
 export interface Expiry extends RowKey {

@@ -15,7 +15,7 @@ export class EntryIndex {
   #base = 0;
   #first = 0;
   #end = 0;
-  #runs: { first: number; readonly sequence: number }[] = [];
+  #runs: { first: number; readonly segmentNumber: number }[] = [];
 
   /** Forgets all entries. The next entry will have this index. */
   clear(index: number): void {
@@ -26,21 +26,21 @@ export class EntryIndex {
     this.#end = index;
   }
 
-  push(sequence: number, offset: number, bytes: number): void {
-    const slot = this.#end - this.#base;
-    const chunkNumber = Math.floor(slot / CHUNK_ENTRIES);
+  push(segmentNumber: number, offset: number, bytes: number): void {
+    const element = this.#end - this.#base;
+    const chunkNumber = Math.floor(element / CHUNK_ENTRIES);
     let chunk = this.#chunks[chunkNumber];
     if (chunk === undefined) {
       chunk = new Uint32Array(CHUNK_ENTRIES * FIELDS);
       this.#chunks.push(chunk);
     }
-    const field = (slot % CHUNK_ENTRIES) * FIELDS;
+    const field = (element % CHUNK_ENTRIES) * FIELDS;
     chunk[field] = offset;
     chunk[field + 1] = bytes;
     const run = this.#runs.at(-1);
-    if (run === undefined || run.sequence !== sequence) {
-      assert(run === undefined || run.sequence < sequence, "a group's entries lie in ascending segments");
-      this.#runs.push({ first: this.#end, sequence });
+    if (run === undefined || run.segmentNumber !== segmentNumber) {
+      assert(run === undefined || run.segmentNumber < segmentNumber, "a group's entries lie in ascending segments");
+      this.#runs.push({ first: this.#end, segmentNumber });
     }
     this.#end += 1;
   }
@@ -76,25 +76,25 @@ export class EntryIndex {
     return this.#field(index, 1);
   }
 
-  sequence(index: number): number {
+  segmentNumber(index: number): number {
     assert(index >= this.#first && index < this.#end, "the location of a retained entry is known");
     for (let i = this.#runs.length - 1; i >= 0; i -= 1) {
       const run = this.#runs[i];
-      if (run !== undefined && run.first <= index) return run.sequence;
+      if (run !== undefined && run.first <= index) return run.segmentNumber;
     }
     return 0;
   }
 
   /** Returns the index of the first entry in this or a later segment, or the next index if there is no such entry. */
-  firstIn(sequence: number): number {
-    for (const run of this.#runs) if (run.sequence >= sequence) return run.first;
+  firstIn(segmentNumber: number): number {
+    for (const run of this.#runs) if (run.segmentNumber >= segmentNumber) return run.first;
     return this.#end;
   }
 
   #field(index: number, field: number): number {
     assert(index >= this.#first && index < this.#end, "the location of a retained entry is known");
-    const slot = index - this.#base;
-    const chunk = this.#chunks[Math.floor(slot / CHUNK_ENTRIES)];
-    return chunk?.[(slot % CHUNK_ENTRIES) * FIELDS + field] ?? 0;
+    const element = index - this.#base;
+    const chunk = this.#chunks[Math.floor(element / CHUNK_ENTRIES)];
+    return chunk?.[(element % CHUNK_ENTRIES) * FIELDS + field] ?? 0;
   }
 }

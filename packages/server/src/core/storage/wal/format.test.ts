@@ -29,7 +29,7 @@ import { hardState } from "./testing/world.ts";
 
 const ENV = { checksum: crc32 };
 const SEGMENT: SegmentHeader = {
-  sequence: 7,
+  segmentNumber: 7,
   epochLow: 0x11223344,
   epochHigh: 0x55667788,
   bytes: 65_536,
@@ -129,7 +129,7 @@ test("blank headers, corrupt headers and other versions are told apart", () => {
   for (let at = 0; at < 64; at += 1) {
     const bytes = header.slice();
     bytes[at] = (bytes[at] as number) ^ 1;
-    expect(decodeSegmentHeader(bytes)).toBe("damaged");
+    expect(decodeSegmentHeader(bytes)).toBe("corrupt");
   }
   const other = header.slice();
   const view = new DataView(other.buffer);

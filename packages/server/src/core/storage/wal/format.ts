@@ -71,7 +71,7 @@ export const entryBytes = (entry: Entry): number => ENTRY_HEADER_BYTES + entry.d
 
 export interface SegmentHeader {
   /** The segment's position in the WAL. Sequence numbers start at 1 and have no gaps. */
-  readonly sequence: number;
+  readonly segmentNumber: number;
   /**
    * The epoch: 64 random bits, never 0, chosen for this use of the file. Every frame of the segment repeats it, which
    * distinguishes the frame from leftovers of an earlier use.
@@ -88,7 +88,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const view = new DataView(bytes.buffer);
   bytes.set(SEGMENT_MAGIC);
   view.setUint32(8, LOG_FORMAT_VERSION, true);
-  view.setUint32(12, header.sequence, true);
+  view.setUint32(12, header.segmentNumber, true);
   view.setUint32(16, header.epochLow, true);
   view.setUint32(20, header.epochHigh, true);
   view.setUint32(24, header.bytes, true);
@@ -98,19 +98,19 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 }
 
 /**
- * Returns the header, "blank" for a file that was never used, "damaged" for a corrupt header, or the version number if
+ * Returns the header, "blank" for a file that was never used, "corrupt", or the version number if
  * the file has another format.
  */
-export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | "blank" | "damaged" | number {
+export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | "blank" | "corrupt" | number {
   const fields = bytes.subarray(0, SEGMENT_FIELDS_BYTES);
   if (fields.every((byte) => byte === 0)) return "blank";
-  if (fields.length < SEGMENT_FIELDS_BYTES || SEGMENT_MAGIC.some((byte, i) => fields[i] !== byte)) return "damaged";
+  if (fields.length < SEGMENT_FIELDS_BYTES || SEGMENT_MAGIC.some((byte, i) => fields[i] !== byte)) return "corrupt";
   const view = new DataView(fields.buffer, fields.byteOffset, fields.byteLength);
-  if (view.getUint32(SEGMENT_CRC_AT, true) !== crc32(fields.subarray(0, SEGMENT_CRC_AT))) return "damaged";
+  if (view.getUint32(SEGMENT_CRC_AT, true) !== crc32(fields.subarray(0, SEGMENT_CRC_AT))) return "corrupt";
   const version = view.getUint32(8, true);
   if (version !== LOG_FORMAT_VERSION) return version;
   return {
-    sequence: view.getUint32(12, true),
+    segmentNumber: view.getUint32(12, true),
     epochLow: view.getUint32(16, true),
     epochHigh: view.getUint32(20, true),
     bytes: view.getUint32(24, true),

@@ -8,8 +8,8 @@ const LOG_FRAME_BUFFER_BYTES_KEPT = 4 * MIB;
 
 /** The location of a frame in the WAL. */
 export interface FrameLocation {
-  readonly sequence: number;
-  readonly position: number;
+  readonly segmentNumber: number;
+  readonly start: number;
   /** Frames are numbered from 1, across all segments. */
   readonly number: number;
 }
@@ -18,8 +18,8 @@ export interface FrameLocation {
 export class Frame {
   readonly writer: ZeroCopyWriter;
   readonly done: (() => void)[] = [];
-  sequence = 0;
-  position = 0;
+  segmentNumber = 0;
+  start = 0;
   number = 0;
   kind: FrameKind = FrameKind.records;
   /** Once the frame is durable, the segments before this one are no longer needed. */
@@ -33,8 +33,8 @@ export class Frame {
     this.writer.reset();
     this.writer.skip(FRAME_HEADER_BYTES);
     this.done.length = 0;
-    this.sequence = location.sequence;
-    this.position = location.position;
+    this.segmentNumber = location.segmentNumber;
+    this.start = location.start;
     this.number = location.number;
     this.kind = FrameKind.records;
     this.firstLive = 0;
@@ -45,12 +45,12 @@ export class Frame {
   }
 
   /** The offset in the segment of the next byte to be added. */
-  get offset(): number {
-    return this.position + this.writer.length;
+  get nextOffset(): number {
+    return this.start + this.writer.length;
   }
 
   get end(): number {
-    return this.position + alignFrame(this.writer.length);
+    return this.start + alignFrame(this.writer.length);
   }
 }
 
@@ -62,9 +62,9 @@ export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
  * Returns the number of zeros that pad a write to the end of a page that the frame is the first to touch. For a partial
  * write to an uncached page, as in a recycled file, the kernel would first read the page from the disk.
  */
-export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
+export function zerosAfter({ start, end }: Pick<Frame, "start" | "end">, segmentBytes: number): number {
   const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
-  return pageEnd - PAGE_BYTES < position ? 0 : Math.min(pageEnd, segmentBytes) - end;
+  return pageEnd - PAGE_BYTES < start ? 0 : Math.min(pageEnd, segmentBytes) - end;
 }
 
 /**
@@ -75,7 +75,7 @@ export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, s
  */
 export class FrameQueue {
   /** Returns a segment's size. A recovered segment may have another size than new ones. */
-  readonly #bytesOf: (sequence: number) => number;
+  readonly #bytesOf: (segmentNumber: number) => number;
   readonly #segmentBytes: number;
   readonly #frameBytesMax: number;
   readonly #zeroCopyBytesMin: number | undefined;
@@ -94,7 +94,7 @@ export class FrameQueue {
     readonly segmentBytes: number;
     readonly frameBytesMax: number;
     readonly zeroCopyBytesMin: number | undefined;
-    readonly bytesOf: (sequence: number) => number;
+    readonly bytesOf: (segmentNumber: number) => number;
   }) {
     assert(options.segmentBytes >= 2 * SEGMENT_HEADER_BYTES, "a segment has room for frames");
     assert(options.segmentBytes % FRAME_ALIGN === 0, "a segment ends where a frame may end");
@@ -109,13 +109,13 @@ export class FrameQueue {
   }
 
   /** The segment that is being filled. Its file may not be prepared yet. */
-  get sequence(): number {
-    return this.#open.sequence;
+  get segmentNumber(): number {
+    return this.#open.segmentNumber;
   }
 
   /** The number of bytes used in the segment that is being filled. */
-  get position(): number {
-    return this.#open.isEmpty ? this.#open.position : this.#open.end;
+  get usedBytes(): number {
+    return this.#open.isEmpty ? this.#open.start : this.#open.end;
   }
 
   get isEmpty(): boolean {
@@ -137,7 +137,7 @@ export class FrameQueue {
         `A record has ${bytes} bytes, but the limit is ${this.recordBytesMax}.`,
       );
     }
-    while (this.left < bytes) {
+    while (this.bytesLeft < bytes) {
       if (this.#open.isEmpty) this.#nextSegment();
       else this.#close();
     }
@@ -145,9 +145,9 @@ export class FrameQueue {
   }
 
   /** The number of bytes that still fit in the open frame. */
-  get left(): number {
+  get bytesLeft(): number {
     const frame = this.#open;
-    const untilEnd = this.#bytesOf(frame.sequence) - FRAME_HEADER_BYTES - frame.position;
+    const untilEnd = this.#bytesOf(frame.segmentNumber) - FRAME_HEADER_BYTES - frame.start;
     return Math.min(this.#frameBytesMax, untilEnd) - frame.writer.length;
   }
 
@@ -159,7 +159,7 @@ export class FrameQueue {
   /** Queues a sync marker after all records so far. `done` is called when the sync marker is durable. */
   writeSyncMarker(done?: () => void): void {
     if (!this.#open.isEmpty) this.#close();
-    if (this.left < 0) this.#nextSegment();
+    if (this.bytesLeft < 0) this.#nextSegment();
     if (done !== undefined) this.#open.done.push(done);
     this.#open.kind = FrameKind.syncMarker;
     this.#close();
@@ -181,7 +181,7 @@ export class FrameQueue {
     const frame = this.#open;
     frame.firstLive = this.firstLive;
     this.#closed.push(frame);
-    this.#begin({ sequence: frame.sequence, position: frame.end, number: frame.number + 1 });
+    this.#begin({ segmentNumber: frame.segmentNumber, start: frame.end, number: frame.number + 1 });
   }
 
   #nextSegment(): void {
@@ -190,7 +190,7 @@ export class FrameQueue {
     frame.kind = FrameKind.end;
     frame.firstLive = this.firstLive;
     this.#closed.push(frame);
-    this.#begin({ sequence: frame.sequence + 1, position: SEGMENT_HEADER_BYTES, number: frame.number + 1 });
+    this.#begin({ segmentNumber: frame.segmentNumber + 1, start: SEGMENT_HEADER_BYTES, number: frame.number + 1 });
   }
 
   #begin(location: FrameLocation): void {

@@ -20,13 +20,13 @@ export class GroupState {
    * The segment of the group's newest record. That record has the hard state and the log position, so its segment is
    * needed even if the group has no entries.
    */
-  newestSequence = 0;
+  newestRecordSegment = 0;
   /** The applied index that the store has in SSTables. No later entry is ever dropped. */
-  durable = 0;
+  inTables = 0;
   /** The first index that followers still need. */
-  wanted = 0;
+  wantedFrom = 0;
   /** The first index that a snapshot in transfer will need, or infinity if there is no such snapshot. */
-  pinned: number = Number.POSITIVE_INFINITY;
+  pinnedFrom: number = Number.POSITIVE_INFINITY;
 
   constructor(id: GroupId, start: Position) {
     this.id = id;
@@ -46,9 +46,9 @@ export class GroupState {
   }
 
   /** Records the location of the next entry. */
-  push(entryIndex: number, entryTerm: number, sequence: number, offset: number, bytes: number): void {
+  push(entryIndex: number, entryTerm: number, segmentNumber: number, offset: number, bytes: number): void {
     assert(entryIndex === this.last + 1, "entries of a group follow each other without gaps");
-    this.locations.push(sequence, offset, bytes);
+    this.locations.push(segmentNumber, offset, bytes);
     const run = this.#termRuns.at(-1);
     if (run === undefined || run.term !== entryTerm) this.#termRuns.push({ first: entryIndex, term: entryTerm });
     this.last = entryIndex;
@@ -92,7 +92,7 @@ export class GroupState {
   /** Returns the first segment that the group needs after dropping its entries up to `drop`. */
   firstNeeded(drop: number): number {
     const first = Math.max(drop, this.truncatedIndex) + 1;
-    return first <= this.last ? this.locations.sequence(first) : this.newestSequence;
+    return first <= this.last ? this.locations.segmentNumber(first) : this.newestRecordSegment;
   }
 
   /** Returns the size of the entries after index `after`, with their headers. Counting stops beyond `bytesMax`. */

@@ -58,7 +58,7 @@ const LOG_PINNED_BYTES_MAX = 1024 * MIB;
  * The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's other
  * replicas keep their disk space.
  */
-const LOG_KEPT_BYTES_MAX = 1024 * MIB;
+const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;
 /**
  * After this long without a write, the WAL writes a sync marker. That is an empty frame which proves that the frame
  * before it was synced, so that recovery does not mistake corruption in that frame for a torn write.
@@ -158,10 +158,10 @@ class WriteAheadLog implements Log {
       segmentBytes,
       frameBytesMax: options.frameBytesMax ?? LOG_FRAME_BYTES_MAX,
       zeroCopyBytesMin: options.zeroCopyBytesMin,
-      bytesOf: (sequence) => this.#segments.bytesOf(sequence),
+      bytesOf: (segmentNumber) => this.#segments.bytesOf(segmentNumber),
     });
     this.#reader = new EntryReader(env, disk, this.#segments, (state) => this.#groups.get(state.id) === state);
-    this.#reader.advance(recovery.location.sequence, recovery.location.position);
+    this.#reader.advance(recovery.location.segmentNumber, recovery.location.start);
     this.#retention = new Retention({
       groups: this.#groups,
       frames: this.#frames,
@@ -171,7 +171,7 @@ class WriteAheadLog implements Log {
       writeImage: (state, keepAfter, entries) => this.#writeImage(state, keepAfter, entries),
       retainedBytesMax: options.retainedBytesMax ?? LOG_RETAINED_BYTES_MAX,
       pinnedBytesMax: options.pinnedBytesMax ?? LOG_PINNED_BYTES_MAX,
-      keptBytesMax: options.keptBytesMax ?? LOG_KEPT_BYTES_MAX,
+      voteOnlyBytesMax: options.voteOnlyBytesMax ?? LOG_VOTE_ONLY_BYTES_MAX,
       rewriteBytesMax: options.rewriteBytesMax ?? LOG_REWRITE_BYTES_MAX,
     });
     this.#lastTickMs = env.monotonicMs();
@@ -183,7 +183,7 @@ class WriteAheadLog implements Log {
     // last recovered frame from being mistaken for a torn write later.
     this.#frames.writeSyncMarker(ready);
     this.#endsWithSyncMarker = true;
-    this.#segments.prepare(this.#frames.sequence + 1);
+    this.#segments.prepare(this.#frames.segmentNumber + 1);
     this.#startWrite();
   }
 
@@ -238,12 +238,12 @@ class WriteAheadLog implements Log {
     if (hardState !== undefined) state.hardState = hardState;
     const first = entries[0];
     if (first !== undefined) {
-      assert(first.index > state.durable, "an entry that was applied is never replaced");
+      assert(first.index > state.inTables, "an entry that was applied is never replaced");
       if (first.index <= state.last) coverageProbe("log: conflicting suffix replaced");
       state.truncateAfter(first.index - 1);
     }
     let from = 0;
-    do from = this.#appendSome(state, entries, from);
+    do from = this.#appendRecord(state, entries, from);
     while (from < entries.length);
     this.#appended(done);
   }
@@ -254,7 +254,7 @@ class WriteAheadLog implements Log {
     state.hardState = hardState;
     state.restart({ index: at, term: atTerm });
     writeRecordHeader(frame.writer, RecordKind.image, group, hardState, { index: at, term: atTerm }, 0);
-    state.newestSequence = frame.sequence;
+    state.newestRecordSegment = frame.segmentNumber;
     this.#appended(done);
   }
 
@@ -268,13 +268,13 @@ class WriteAheadLog implements Log {
   release(group: GroupId, durable: Index, wanted: Index): void {
     const state = this.#groups.get(group);
     if (state === undefined) return;
-    state.durable = Math.max(state.durable, durable);
-    state.wanted = wanted;
+    state.inTables = Math.max(state.inTables, durable);
+    state.wantedFrom = wanted;
   }
 
   pin(group: GroupId, from: Index | undefined): void {
     const state = this.#groups.get(group);
-    if (state !== undefined) state.pinned = from ?? Number.POSITIVE_INFINITY;
+    if (state !== undefined) state.pinnedFrom = from ?? Number.POSITIVE_INFINITY;
   }
 
   #group(group: GroupId): GroupState {
@@ -289,11 +289,11 @@ class WriteAheadLog implements Log {
   /**
    * Writes one record with as many of `entries[from...]` as fit in one frame. Returns the position of the next entry.
    */
-  #appendSome(state: GroupState, entries: readonly Entry[], from: number): number {
+  #appendRecord(state: GroupState, entries: readonly Entry[], from: number): number {
     const first = entries[from];
     let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
     const frame = this.#reserve(bytes);
-    const left = this.#frames.left;
+    const left = this.#frames.bytesLeft;
     let to = first === undefined ? from : from + 1;
     for (let entry = entries[to]; entry !== undefined; entry = entries[to]) {
       bytes += entryBytes(entry);
@@ -321,10 +321,16 @@ class WriteAheadLog implements Log {
   #writeEntries(state: GroupState, frame: Frame, entries: readonly Entry[], from: number, to: number): void {
     for (let i = from; i < to; i += 1) {
       const entry = entries[i] as Entry;
-      state.push(entry.index, entry.term, frame.sequence, frame.offset, ENTRY_HEADER_BYTES + entry.data.length);
+      state.push(
+        entry.index,
+        entry.term,
+        frame.segmentNumber,
+        frame.nextOffset,
+        ENTRY_HEADER_BYTES + entry.data.length,
+      );
       writeEntry(frame.writer, entry, this.#env);
     }
-    state.newestSequence = frame.sequence;
+    state.newestRecordSegment = frame.segmentNumber;
     this.#stats.entries += to - from;
   }
 
@@ -356,24 +362,25 @@ class WriteAheadLog implements Log {
       this.#writing = frame;
       this.#writeStarted = false;
       this.#writingSinceMs = this.#env.monotonicMs();
-      this.#watch.begin(frame.end - frame.position);
+      this.#watch.begin(frame.end - frame.start);
     }
     if (this.#writeStarted) return;
     const frame = this.#writing;
-    const segment = this.#segments.get(frame.sequence);
+    const segment = this.#segments.get(frame.segmentNumber);
     // An `end` frame closes a segment and tells recovery that the next segment exists. The frame must therefore wait
     // until that segment has been prepared.
-    const missing = segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.sequence + 1));
-    this.#segments.prepare(missing ? frame.sequence + 1 : this.#frames.sequence + 1);
+    const missing =
+      segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.segmentNumber + 1));
+    this.#segments.prepare(missing ? frame.segmentNumber + 1 : this.#frames.segmentNumber + 1);
     if (missing) return;
     this.#writeStarted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
     const zeros = zerosAfter(frame, segment.bytes);
     if (zeros > 0) parts.push(PAGE_OF_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
-    this.#stats.writtenBytes += frame.end - frame.position;
+    this.#stats.writtenBytes += frame.end - frame.start;
     this.#syncingSinceMs = this.#env.monotonicMs();
-    segment.file.write(frame.position, parts, () => this.#written(frame));
+    segment.file.write(frame.start, parts, () => this.#written(frame));
   }
 
   #written(frame: Frame): void {
@@ -381,7 +388,7 @@ class WriteAheadLog implements Log {
     this.#writing = undefined;
     this.#idleMs = 0;
     this.#segments.release(frame.firstLive);
-    this.#reader.advance(frame.sequence, frame.end);
+    this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.
     this.#startWrite();
     for (const done of frame.done) done();
@@ -392,7 +399,7 @@ class WriteAheadLog implements Log {
   #onPrepared(): void {
     this.#stats.segments += 1;
     this.#startWrite();
-    this.#segments.prepare(this.#frames.sequence + 1);
+    this.#segments.prepare(this.#frames.segmentNumber + 1);
     this.#closeWhenIdle();
   }
 
@@ -444,7 +451,7 @@ class WriteAheadLog implements Log {
     const { runningMs } = this.#watch;
     if (verdict === "hangs") {
       coverageProbe("log: write hangs");
-      const path = this.#segments.get(this.#writing.sequence)?.path ?? "a new segment";
+      const path = this.#segments.get(this.#writing.segmentNumber)?.path ?? "a new segment";
       this.#env.fatal(
         new SherdError("SHERD_DISK_HANGS", `A write to ${path} has been running for ${Math.round(runningMs)} ms.`),
       );

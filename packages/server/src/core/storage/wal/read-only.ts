@@ -15,11 +15,11 @@ export type ReadOnlyLog = Pick<Log, "recovered" | "last" | "term" | "readNow">;
 export function readLog(env: Env, disk: Disk, directory: string): ReadOnlyLog {
   const { files, recovered } = scan(env, disk, directory);
   const { groups } = recovered;
-  const paths = new Map(files.segments.map(({ sequence, path }) => [sequence, path]));
+  const paths = new Map(files.segments.map(({ segmentNumber, path }) => [segmentNumber, path]));
   const entryAt = (group: GroupId, at: Index): Entry => {
     const state = groups.get(group);
     assert(state !== undefined && at > state.truncatedIndex && at <= state.last, "the log has the requested entries");
-    const [path, offset] = [paths.get(state.locations.sequence(at)) as string, state.locations.offset(at)];
+    const [path, offset] = [paths.get(state.locations.segmentNumber(at)) as string, state.locations.offset(at)];
     const bytes = new Uint8Array(state.locations.bytes(at));
     const length = disk.readInto(path, offset, bytes);
     const entry = readEntry(bytes.subarray(0, length), 0, { index: at, term: state.termAt(at) as Term }, env);

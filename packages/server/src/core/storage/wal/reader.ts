@@ -17,7 +17,7 @@ const LOG_READ_SPAN_BYTES = 1 * MIB;
 
 /** Entries of one group that are close enough together for one disk read. */
 interface Span {
-  readonly sequence: number;
+  readonly segmentNumber: number;
   readonly offset: number;
   bytes: number;
   readonly first: number;
@@ -46,7 +46,7 @@ export class EntryReader {
   readonly #segments: Segments;
   readonly #isCurrent: (state: GroupState) => boolean;
   /** Everything before this segment and offset is durable and can be read. */
-  #durableSequence = 0;
+  #durableSegment = 0;
   #durableOffset = 0;
   #waiting: PendingRead[] = [];
   #empty: ((entries: Entry[]) => void)[] = [];
@@ -66,8 +66,8 @@ export class EntryReader {
   }
 
   /** Records that the WAL is durable up to this location, and starts the reads that waited for it. */
-  advance(sequence: number, offset: number): void {
-    this.#durableSequence = sequence;
+  advance(segmentNumber: number, offset: number): void {
+    this.#durableSegment = segmentNumber;
     this.#durableOffset = offset;
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
@@ -112,7 +112,7 @@ export class EntryReader {
     const entries: Entry[] = [];
     for (const span of this.#plan(state, from, to, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)) {
       const bytes = new Uint8Array(span.bytes);
-      const segment = this.#segment(span.sequence);
+      const segment = this.#segment(span.segmentNumber);
       const length = this.#disk.readInto(segment.path, span.offset, bytes);
       if (!this.#decode(state, span, bytes.subarray(0, length), entries)) throw corruptionError(segment, span.offset);
     }
@@ -121,10 +121,10 @@ export class EntryReader {
 
   /** Returns true if the entry at index `at` is durable, so that it can be read without waiting. */
   isReadable(state: GroupState, at: number): boolean {
-    const sequence = state.locations.sequence(at);
+    const segmentNumber = state.locations.segmentNumber(at);
     return (
-      sequence < this.#durableSequence ||
-      (sequence === this.#durableSequence && state.locations.offset(at) < this.#durableOffset)
+      segmentNumber < this.#durableSegment ||
+      (segmentNumber === this.#durableSegment && state.locations.offset(at) < this.#durableOffset)
     );
   }
 
@@ -137,14 +137,14 @@ export class EntryReader {
     let span: Span | undefined;
     let total = 0;
     for (let at = from; at < to && this.isReadable(state, at); at += 1) {
-      const sequence = state.locations.sequence(at);
+      const segmentNumber = state.locations.segmentNumber(at);
       const offset = state.locations.offset(at);
       const bytes = state.locations.bytes(at);
       if (total > 0 && total + bytes > bytesMax) break;
       total += bytes;
       const near =
         span !== undefined &&
-        span.sequence === sequence &&
+        span.segmentNumber === segmentNumber &&
         offset - (span.offset + span.bytes) <= LOG_READ_GAP_BYTES &&
         offset + bytes - span.offset <= LOG_READ_SPAN_BYTES;
       if (span !== undefined && near) {
@@ -152,7 +152,7 @@ export class EntryReader {
         span.last = at;
       } else {
         if (spans.length === spansMax) break;
-        span = { sequence, offset, bytes, first: at, last: at };
+        span = { segmentNumber, offset, bytes, first: at, last: at };
         spans.push(span);
       }
     }
@@ -166,7 +166,7 @@ export class EntryReader {
       read.done(read.entries);
       return;
     }
-    const segment = this.#segment(span.sequence);
+    const segment = this.#segment(span.segmentNumber);
     this.#readsInFlight += 1;
     segment.file.read(span.offset, span.bytes, (bytes) => {
       this.#readsInFlight -= 1;
@@ -184,9 +184,9 @@ export class EntryReader {
     return (
       this.#holds(state, span.first) &&
       this.#holds(state, span.last) &&
-      state.locations.sequence(span.first) === span.sequence &&
+      state.locations.segmentNumber(span.first) === span.segmentNumber &&
       state.locations.offset(span.first) === span.offset &&
-      state.locations.sequence(span.last) === span.sequence &&
+      state.locations.segmentNumber(span.last) === span.segmentNumber &&
       state.locations.offset(span.last) + state.locations.bytes(span.last) === span.offset + span.bytes
     );
   }
@@ -201,10 +201,10 @@ export class EntryReader {
     return true;
   }
 
-  #segment(sequence: number): Segment {
-    const segment = this.#segments.get(sequence);
+  #segment(segmentNumber: number): Segment {
+    const segment = this.#segments.get(segmentNumber);
     if (segment === undefined)
-      throw new SherdError("SHERD_LOG_DAMAGED", `Segment ${sequence} of the write-ahead log is missing.`);
+      throw new SherdError("SHERD_LOG_DAMAGED", `Segment ${segmentNumber} of the write-ahead log is missing.`);
     return segment;
   }
 }

@@ -60,10 +60,10 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
       file: files.corruptPath,
     });
   }
-  const retired = files.segments.filter((segment) => segment.sequence < recovered.firstLive);
+  const retired = files.segments.filter((segment) => segment.segmentNumber < recovered.firstLive);
   const live: FoundSegment[] = [];
   for (const segment of files.segments.slice(retired.length)) {
-    if (segment.sequence === recovered.firstLive + live.length) live.push(segment);
+    if (segment.segmentNumber === recovered.firstLive + live.length) live.push(segment);
     // This segment was prepared but never written, and its predecessor is missing. Its number will be reused.
     else disk.removeFile(segment.path);
   }
@@ -92,7 +92,7 @@ function emptyLog(files: SegmentFiles): Scanned {
   return {
     groups: new Map(),
     firstLive: 1,
-    location: { sequence: 1, position: SEGMENT_HEADER_BYTES, number: 1 },
+    location: { segmentNumber: 1, start: SEGMENT_HEADER_BYTES, number: 1 },
     created: true,
   };
 }
@@ -132,12 +132,12 @@ class SegmentFiles {
       this.nextFile = Math.max(this.nextFile, number + 1);
       this.#classify(path, disk.size(path), header.subarray(0, disk.readInto(path, 0, header)));
     }
-    this.segments.sort((left, right) => left.sequence - right.sequence);
+    this.segments.sort((left, right) => left.segmentNumber - right.segmentNumber);
     this.segments.forEach((segment, i) => {
-      if (segment.sequence === this.segments[i - 1]?.sequence) {
+      if (segment.segmentNumber === this.segments[i - 1]?.segmentNumber) {
         throw new SherdError(
           "SHERD_LOG_DAMAGED",
-          `${segment.path} and ${this.segments[i - 1]?.path} both say that they are segment ${segment.sequence}.`,
+          `${segment.path} and ${this.segments[i - 1]?.path} both say that they are segment ${segment.segmentNumber}.`,
         );
       }
     });
@@ -152,7 +152,7 @@ class SegmentFiles {
       );
     }
     if (typeof decoded === "string") {
-      if (decoded === "damaged") this.corruptPath = path;
+      if (decoded === "corrupt") this.corruptPath = path;
       this.unused.push({ path, bytes });
       return;
     }
@@ -182,16 +182,16 @@ class Replay {
   constructor(env: Env, disk: Disk, segments: readonly FoundSegment[]) {
     this.#env = env;
     this.#disk = disk;
-    this.#segments = new Map(segments.map((segment) => [segment.sequence, segment]));
+    this.#segments = new Map(segments.map((segment) => [segment.segmentNumber, segment]));
     this.#newest = Math.max(...this.#segments.keys());
     this.#buffer = new Uint8Array(Math.max(...segments.map((segment) => segment.bytes)));
   }
 
   run(): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
     const firstLive = this.#findFirstLive();
-    for (let sequence = firstLive; ; sequence += 1) {
-      const segment = this.#segments.get(sequence);
-      if (segment === undefined) throw this.#missing(sequence);
+    for (let segmentNumber = firstLive; ; segmentNumber += 1) {
+      const segment = this.#segments.get(segmentNumber);
+      if (segment === undefined) throw this.#missing(segmentNumber);
       const frames = this.#read(segment);
       const { at, ended } = this.#replaySegment(segment, frames);
       if (ended) continue;
@@ -200,7 +200,7 @@ class Replay {
       return {
         groups: this.#groups,
         firstLive,
-        location: { sequence, position: at, number: this.#number ?? 1 },
+        location: { segmentNumber, start: at, number: this.#number ?? 1 },
         created: false,
       };
     }
@@ -213,8 +213,8 @@ class Replay {
   #findFirstLive(): number {
     let firstLive = 1;
     let newestSegment: FoundSegment | undefined;
-    for (let sequence = this.#newest; newestSegment === undefined; sequence -= 1) {
-      const segment = this.#segments.get(sequence);
+    for (let segmentNumber = this.#newest; newestSegment === undefined; segmentNumber -= 1) {
+      const segment = this.#segments.get(segmentNumber);
       if (segment === undefined) break;
       if (!this.#startsWithFrame(segment)) continue;
       const frames = this.#read(segment);
@@ -256,7 +256,7 @@ class Replay {
     const records = frames.records(at);
     try {
       while (records.next()) {
-        if (!this.#apply(records, segment.sequence)) {
+        if (!this.#apply(records, segment.segmentNumber)) {
           throw corruptionError(
             segment,
             at,
@@ -271,7 +271,7 @@ class Replay {
   }
 
   /** Applies a record by the same steps as `WriteAheadLog` does at run time. Returns false if it is inconsistent. */
-  #apply(record: RecordReader, sequence: number): boolean {
+  #apply(record: RecordReader, segmentNumber: number): boolean {
     const id = groupId(record.group);
     if (record.kind === RecordKind.remove) {
       this.#groups.delete(id);
@@ -294,10 +294,10 @@ class Replay {
       state.truncateAfter(previous.index);
     }
     state.hardState = { term: term(record.term), vote: replicaId(record.vote), commit: index(record.commit) };
-    state.newestSequence = sequence;
+    state.newestRecordSegment = segmentNumber;
     while (record.nextEntry()) {
       if (record.entryIndex !== state.last + 1) return false;
-      state.push(record.entryIndex, record.entryTerm, sequence, record.entryAt, record.entryBytes);
+      state.push(record.entryIndex, record.entryTerm, segmentNumber, record.entryAt, record.entryBytes);
     }
     return true;
   }
@@ -317,11 +317,11 @@ class Replay {
     }
     // The reads below overwrite the buffer of `frames`, which must not be used from here on.
     for (const next of this.#segments.values()) {
-      if (next.sequence > segment.sequence && this.#startsWithFrame(next)) {
+      if (next.segmentNumber > segment.segmentNumber && this.#startsWithFrame(next)) {
         throw corruptionError(
           segment,
           at,
-          `a frame cannot be read, but segment ${next.sequence} (${next.path}) contains later frames.`,
+          `a frame cannot be read, but segment ${next.segmentNumber} (${next.path}) contains later frames.`,
         );
       }
     }
@@ -349,11 +349,11 @@ class Replay {
     assert(length === bytes, "a segment file does not shrink while it is read");
   }
 
-  #missing(sequence: number): SherdError {
-    const before = this.#segments.get(sequence - 1)?.path ?? "the newest frame";
+  #missing(segmentNumber: number): SherdError {
+    const before = this.#segments.get(segmentNumber - 1)?.path ?? "the newest frame";
     return new SherdError(
       "SHERD_LOG_DAMAGED",
-      `Segment ${sequence} of the log is missing, or its header cannot be read; ${before} says that it is needed.`,
+      `Segment ${segmentNumber} of the log is missing, or its header cannot be read; ${before} says that it is needed.`,
     );
   }
 }

@@ -8,25 +8,26 @@ import type { Segments } from "./segments.ts";
 import type { LogHandler } from "./types.ts";
 
 /** The interval at which a flush is requested again for a group that holds old segments. */
-const LOG_PRESSURE_REPEAT_MS = 1_000;
+const FLUSH_REQUEST_REPEAT_MS = 1_000;
 /** The same interval for a WAL within its limit. It is longer because each such flush creates an SSTable. */
-const LOG_QUIET_PRESSURE_REPEAT_MS = 30_000;
+const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
 
 /** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
 /** A flush that was requested for a group: its durable index at that time, and when the request may be repeated. */
 interface FlushRequest {
-  durable: number;
+  inTables: number;
   untilMs: number;
 }
 
 /** The last index that can be dropped if the entries that followers and snapshots need are kept. */
-const droppableUnlessWanted = (state: GroupState): number => Math.min(droppableUnlessPinned(state), state.wanted - 1);
+const droppableUnlessWanted = (state: GroupState): number =>
+  Math.min(droppableUnlessPinned(state), state.wantedFrom - 1);
 /** The last index that can be dropped if only the entries that snapshots need are kept. */
-const droppableUnlessPinned = (state: GroupState): number => Math.min(state.durable, state.pinned - 1);
+const droppableUnlessPinned = (state: GroupState): number => Math.min(state.inTables, state.pinnedFrom - 1);
 /** The last index that can be dropped at all, because the store has flushed it. */
-const droppableIfFlushed = (state: GroupState): number => state.durable;
+const droppableIfFlushed = (state: GroupState): number => state.inTables;
 
 /**
  * Decides which segments are still needed. Entries are dropped in whole segments, oldest first. An unneeded entry costs
@@ -48,7 +49,7 @@ export class Retention {
   readonly #writeImage: WriteImage;
   readonly #retainedBytesMax: number;
   readonly #pinnedBytesMax: number;
-  readonly #keptBytesMax: number;
+  readonly #voteOnlyBytesMax: number;
   readonly #rewriteBytesMax: number;
   readonly #flushRequests = new Map<GroupId, FlushRequest>();
   #rewriting = false;
@@ -68,7 +69,7 @@ export class Retention {
     readonly writeImage: WriteImage;
     readonly retainedBytesMax: number;
     readonly pinnedBytesMax: number;
-    readonly keptBytesMax: number;
+    readonly voteOnlyBytesMax: number;
     readonly rewriteBytesMax: number;
   }) {
     this.#groups = options.groups;
@@ -79,13 +80,13 @@ export class Retention {
     this.#writeImage = options.writeImage;
     this.#retainedBytesMax = options.retainedBytesMax;
     this.#pinnedBytesMax = options.pinnedBytesMax;
-    this.#keptBytesMax = options.keptBytesMax;
+    this.#voteOnlyBytesMax = options.voteOnlyBytesMax;
     this.#rewriteBytesMax = options.rewriteBytesMax;
   }
 
   get retainedBytes(): number {
-    let bytes = this.#frames.position;
-    for (let at = this.#frames.firstLive; at < this.#frames.sequence; at += 1) bytes += this.#segments.bytesOf(at);
+    let bytes = this.#frames.usedBytes;
+    for (let at = this.#frames.firstLive; at < this.#frames.segmentNumber; at += 1) bytes += this.#segments.bytesOf(at);
     return bytes;
   }
 
@@ -96,13 +97,13 @@ export class Retention {
 
   /** See `Log.exceedsRetention`. Unflushed entries are never dropped, and a corrupt replica never flushes them. */
   exceedsRetention(state: GroupState): boolean {
-    const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#keptBytesMax);
-    return this.retainedBytes > limit && state.firstNeeded(state.durable) <= this.#frames.firstLive;
+    const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#voteOnlyBytesMax);
+    return this.retainedBytes > limit && state.firstNeeded(state.inTables) <= this.#frames.firstLive;
   }
 
   tick(nowMs: number): void {
     // There is nothing to release while only one segment is in use.
-    if (this.#frames.firstLive === this.#frames.sequence) return;
+    if (this.#frames.firstLive === this.#frames.segmentNumber) return;
     this.#dropBefore(this.#firstNeeded(droppableUnlessWanted));
     if (this.retainedBytes <= this.#retainedBytesMax) {
       this.#flushRequests.clear();
@@ -120,16 +121,16 @@ export class Retention {
    */
   freeOldSegments(nowMs: number): void {
     const oldest = this.#frames.firstLive;
-    if (oldest === this.#frames.sequence) return;
+    if (oldest === this.#frames.segmentNumber) return;
     const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, droppableUnlessWanted(state));
     const holders = [...this.#groups.values()].filter(
       (state) => state.firstNeeded(droppableUnlessWanted(state)) <= oldest,
     );
     // A flush would not help while followers still need flushed entries in that segment.
-    if (holders.some((state) => droppable(state) < Math.min(state.durable, state.last))) return;
-    const unflushed = holders.filter((state) => state.last > state.durable);
+    if (holders.some((state) => droppable(state) < Math.min(state.inTables, state.last))) return;
+    const unflushed = holders.filter((state) => state.last > state.inTables);
     if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
-      this.#nextQuietFlushMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
+      this.#nextQuietFlushMs = nowMs + QUIET_FLUSH_REQUEST_REPEAT_MS;
       this.#handler.onFlushNeeded(unflushed.map(({ id }) => id));
     }
     for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
@@ -137,7 +138,7 @@ export class Retention {
 
   /** Returns the first segment that is still needed if each group drops its entries up to `drop(state)`. */
   #firstNeeded(drop: (state: GroupState) => number): number {
-    let first = this.#frames.sequence;
+    let first = this.#frames.segmentNumber;
     for (const state of this.#groups.values()) first = Math.min(first, state.firstNeeded(drop(state)));
     return first;
   }
@@ -150,20 +151,20 @@ export class Retention {
   #firstWithin(bytesMax: number): number {
     let bytes = this.retainedBytes;
     let first = this.#frames.firstLive;
-    while (bytes > bytesMax && first < this.#frames.sequence) {
+    while (bytes > bytesMax && first < this.#frames.segmentNumber) {
       bytes -= this.#segments.bytesOf(first);
       first += 1;
     }
     return first;
   }
 
-  #dropBefore(sequence: number): void {
-    if (sequence <= this.#frames.firstLive) return;
-    this.#frames.firstLive = sequence;
+  #dropBefore(segmentNumber: number): void {
+    if (segmentNumber <= this.#frames.firstLive) return;
+    this.#frames.firstLive = segmentNumber;
     for (const state of this.#groups.values()) {
-      const drop = state.locations.firstIn(sequence) - 1;
+      const drop = state.locations.firstIn(segmentNumber) - 1;
       if (drop <= state.truncatedIndex) continue;
-      assert(drop <= state.durable, "only entries that the store has durably flushed are dropped");
+      assert(drop <= state.inTables, "only entries that the store has durably flushed are dropped");
       state.dropThrough(drop);
       this.#handler.onTruncated(state.id, index(drop));
     }
@@ -174,8 +175,8 @@ export class Retention {
     const oldest = this.#frames.firstLive;
     const ask: GroupId[] = [];
     for (const state of this.#groups.values()) {
-      if (state.firstNeeded(state.durable) > oldest) continue;
-      if ((state.last <= state.durable || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
+      if (state.firstNeeded(state.inTables) > oldest) continue;
+      if ((state.last <= state.inTables || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
       if (this.#shouldRequestFlush(state, nowMs)) ask.push(state.id);
     }
     if (ask.length > 0) this.#handler.onFlushNeeded(ask);
@@ -187,14 +188,14 @@ export class Retention {
    */
   #flushWasTried(state: GroupState, nowMs: number): boolean {
     const request = this.#flushRequests.get(state.id);
-    return request !== undefined && (state.durable > request.durable || nowMs >= request.untilMs);
+    return request !== undefined && (state.inTables > request.inTables || nowMs >= request.untilMs);
   }
 
   #shouldRequestFlush(state: GroupState, nowMs: number): boolean {
-    if (state.last <= state.durable) return false;
+    if (state.last <= state.inTables) return false;
     const request = this.#flushRequests.get(state.id);
     if (request !== undefined && nowMs < request.untilMs) return false;
-    this.#flushRequests.set(state.id, { durable: state.durable, untilMs: nowMs + LOG_PRESSURE_REPEAT_MS });
+    this.#flushRequests.set(state.id, { inTables: state.inTables, untilMs: nowMs + FLUSH_REQUEST_REPEAT_MS });
     return true;
   }
 

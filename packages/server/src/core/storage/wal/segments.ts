@@ -40,7 +40,7 @@ export class Segments {
   readonly #files = new Map<string, DiskFile>();
   readonly #onPrepared: () => void;
   #nextFile: number;
-  #nextSequence: number;
+  #nextSegmentNumber: number;
   #firstLive: number;
   #preparing = false;
   /** Cancels the file creation in flight. */
@@ -66,20 +66,20 @@ export class Segments {
     this.#nextFile = options.nextFile;
     this.#firstLive = options.firstLive;
     this.#onPrepared = options.onPrepared;
-    this.#nextSequence = options.firstLive;
+    this.#nextSegmentNumber = options.firstLive;
     for (const segment of options.live) {
-      this.#live.set(segment.sequence, { ...segment, file: this.#open(segment.path) });
-      this.#nextSequence = Math.max(this.#nextSequence, segment.sequence + 1);
+      this.#live.set(segment.segmentNumber, { ...segment, file: this.#open(segment.path) });
+      this.#nextSegmentNumber = Math.max(this.#nextSegmentNumber, segment.segmentNumber + 1);
     }
   }
 
-  get(sequence: number): Segment | undefined {
-    return this.#live.get(sequence);
+  get(segmentNumber: number): Segment | undefined {
+    return this.#live.get(segmentNumber);
   }
 
   /** Returns the size of a segment, or the size that it will have once it is prepared. */
-  bytesOf(sequence: number): number {
-    return this.#live.get(sequence)?.bytes ?? this.#bytes;
+  bytesOf(segmentNumber: number): number {
+    return this.#live.get(segmentNumber)?.bytes ?? this.#bytes;
   }
 
   /** True while a file is being created or its header is being written. */
@@ -87,11 +87,11 @@ export class Segments {
     return this.#preparing;
   }
 
-  /** Prepares the next segment in the background, unless all segments up to `sequence` exist. */
-  prepare(sequence: number): void {
-    if (this.#preparing || this.#stopped || this.#nextSequence > sequence) return;
+  /** Prepares the next segment in the background, unless all segments up to `segmentNumber` exist. */
+  prepare(segmentNumber: number): void {
+    if (this.#preparing || this.#stopped || this.#nextSegmentNumber > segmentNumber) return;
     this.#preparing = true;
-    const next = (path: string): void => this.#begin(this.#nextSequence, path);
+    const next = (path: string): void => this.#begin(this.#nextSegmentNumber, path);
     const free = this.#free.pop();
     if (free !== undefined) {
       coverageProbe("log: segment file recycled");
@@ -122,7 +122,7 @@ export class Segments {
     for (; this.#firstLive < firstLive; this.#firstLive += 1) {
       const segment = this.#live.get(this.#firstLive);
       assert(segment !== undefined, "segments are released once each, in order");
-      this.#live.delete(segment.sequence);
+      this.#live.delete(segment.segmentNumber);
       (segment.bytes === this.#bytes ? this.#free : this.#unusable).push({ path: segment.path, bytes: segment.bytes });
     }
   }
@@ -149,9 +149,9 @@ export class Segments {
   /**
    * Writes the segment header. The segment is used only once the header is durable, so no frame precedes its header.
    */
-  #begin(sequence: number, path: string): void {
+  #begin(segmentNumber: number, path: string): void {
     const header: SegmentHeader = {
-      sequence,
+      segmentNumber,
       epochLow: (this.#env.random32() | 1) >>> 0,
       epochHigh: this.#env.random32() >>> 0,
       bytes: this.#bytes,
@@ -159,8 +159,8 @@ export class Segments {
     };
     const file = this.#open(path);
     file.write(0, [encodeSegmentHeader(header)], () => {
-      this.#live.set(sequence, { ...header, path, file });
-      this.#nextSequence = sequence + 1;
+      this.#live.set(segmentNumber, { ...header, path, file });
+      this.#nextSegmentNumber = segmentNumber + 1;
       this.#preparing = false;
       this.#onPrepared();
     });

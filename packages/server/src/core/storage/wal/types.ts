@@ -33,7 +33,7 @@ export interface LogOptions {
   readonly zeroCopyBytesMin?: number;
   readonly retainedBytesMax?: number;
   readonly pinnedBytesMax?: number;
-  readonly keptBytesMax?: number;
+  readonly voteOnlyBytesMax?: number;
   readonly rewriteBytesMax?: number;
   /** After this long with almost no writes, the WAL frees the disk space that it does not need. */
   readonly quietMs?: number;
@@ -95,7 +95,7 @@ export interface Log {
    */
   pin(group: GroupId, from: Index | undefined): void;
   /**
-   * Returns true if the WAL exceeds its normal limit by more than LOG_KEPT_BYTES_MAX and this group holds its oldest
+   * Returns true if the WAL exceeds its normal limit by more than LOG_VOTE_ONLY_BYTES_MAX and this group holds its oldest
    * segment. A replica whose rows were discarded never flushes, so it must stop appending then.
    */
   exceedsRetention(group: GroupId): boolean;

@@ -61,7 +61,7 @@ export class Rows {
   /** null: cannot be read. */
   get(...keys: readonly string[]): {
     readonly values: (Uint8Array | null | undefined)[];
-    readonly damage: string | undefined;
+    readonly corruption: string | undefined;
   } {
     const asked = encodeKeys(keys.map((key) => Buffer.from(key)));
     return decodeValues(this.database.getMany(keys.length, asked, Number.POSITIVE_INFINITY), keys.length);

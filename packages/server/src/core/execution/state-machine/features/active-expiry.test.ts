@@ -218,7 +218,7 @@ test("a former leader's proposal keeps its rows pinned until it is answered", ()
 });
 
 test("expired fields are deleted in batches, with their pages in memory, until none is left", () => {
-  const members = new World(undefined, "members");
+  const members = new World(undefined, "fields");
   members.add(["a", 1], ["b", 2], ["c", 3]);
   members.pages.push("leaf");
   expect(members.tick(EXPIRY_SWEEP_MS)).toEqual(["a", "b", "c"]);
@@ -293,7 +293,7 @@ test("while clients wait to hear of expired keys, sweeps are frequent, and go ba
   expect([world.asked, world.flushesAsked]).toEqual([[0, world.clockMs, 500], 3]);
 });
 
-test.each(["keys", "members"] as const)("client caches are invalidated while expired %s wait for too long", (what) => {
+test.each(["keys", "fields"] as const)("client caches are invalidated while expired %s wait for too long", (what) => {
   const late = new World(undefined, what);
   let flushes = 0;
   late.notifier.observer = { changed: () => {}, allChanged: () => (flushes += 1) };

@@ -65,7 +65,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
     },
     leaderJobs: (node, replica) => [
       new ActiveExpiry(node, replica, expiryState, "keys"),
-      new ActiveExpiry(node, replica, expiryState, "members"),
+      new ActiveExpiry(node, replica, expiryState, "fields"),
     ],
   };
 }

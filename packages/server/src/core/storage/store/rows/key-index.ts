@@ -12,7 +12,7 @@ export class KeyIndex {
   /** Each row in memory refers to its index by this number. */
   readonly number: number;
   /** The id under which the engine stores the rows. */
-  readonly prefixId: PrefixId;
+  readonly prefix: PrefixId;
   /** True if the rows are B+tree pages rather than keys. */
   readonly hasPages: boolean;
   readonly table: KeyTable;
@@ -26,12 +26,12 @@ export class KeyIndex {
   droppedInFlush: number = NOT_DROPPED;
 
   /** Pass `known` if the engine has no rows under this id, which makes the empty index complete. */
-  constructor(number: number, prefixId: PrefixId, memory: TableMemory, known: boolean, hasPages: boolean) {
+  constructor(number: number, prefix: PrefixId, memory: TableMemory, isComplete: boolean, hasPages: boolean) {
     this.number = number;
-    this.prefixId = prefixId;
+    this.prefix = prefix;
     this.hasPages = hasPages;
     this.table = new KeyTable(memory);
-    this.completeBelowSlot = known ? SLOT_COUNT : 0;
+    this.completeBelowSlot = isComplete ? SLOT_COUNT : 0;
   }
 
   get dropped(): boolean {

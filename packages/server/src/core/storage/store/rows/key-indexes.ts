@@ -14,9 +14,9 @@ export class KeyIndexes {
     this.#tables = tables;
   }
 
-  add(prefixId: PrefixId, known: boolean, hasPages: boolean): KeyIndex {
+  add(prefix: PrefixId, isComplete: boolean, hasPages: boolean): KeyIndex {
     this.#made += 1;
-    const keyIndex = new KeyIndex(this.#made, prefixId, this.#tables, known, hasPages);
+    const keyIndex = new KeyIndex(this.#made, prefix, this.#tables, isComplete, hasPages);
     this.#byNumber.set(keyIndex.number, keyIndex);
     return keyIndex;
   }

@@ -400,7 +400,7 @@ test("an expiry is written to the index once, and deleted from it with its row",
         row < block.top;
         row = rows.nextFrozen(block, row + sizeAt(block.words, row))
       ) {
-        const indexed = ((block.words[row + Word.flags] as number) & Flag.indexed) !== 0;
+        const indexed = ((block.words[row + Word.flags] as number) & Flag.expiryIndexed) !== 0;
         if (expiryAt(block.words, row) !== 0 && !indexed)
           said.push(`+${keyAt(block, row)}@${expiryAt(block.words, row)}`);
       }

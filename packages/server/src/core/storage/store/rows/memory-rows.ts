@@ -130,8 +130,8 @@ export class MemoryRows {
   }
 
   /** Creates a key index. Pass `known` if the engine has no rows under this id. */
-  addKeyIndex(prefixId: PrefixId, known: boolean, hasPages = false): KeyIndex {
-    return this.#keyIndexes.add(prefixId, known, hasPages);
+  addKeyIndex(prefix: PrefixId, isComplete: boolean, hasPages = false): KeyIndex {
+    return this.#keyIndexes.add(prefix, isComplete, hasPages);
   }
 
   /** Drops a key index, which makes its rows garbage. A flush in flight still writes the rows that it has frozen. */
@@ -363,12 +363,12 @@ export class MemoryRows {
     const indexed = row !== null && indexedMs !== 0 && row.expiresAtMs === indexedMs;
     if (indexedMs !== 0 && !indexed) this.#addStaleExpiry(keyIndex, before, indexedMs);
     const address = this.arena.write(
-      "changes",
+      "memtable",
       this.currentKey,
       keyIndex.number,
       slot,
       row ?? DELETED_ROW,
-      indexed ? Flag.indexed : 0,
+      indexed ? Flag.expiryIndexed : 0,
       capacityBytes,
     );
     let entry = this.#lastEntry;
@@ -396,7 +396,7 @@ export class MemoryRows {
     // The cold entry may belong to another key with the same hash, so an absence gets its own entry.
     const entry = this.#lastEntry < 0 || (before === COLD && row === null) ? -1 : this.#lastEntry;
     const address = this.arena.write(
-      "clean",
+      "cache",
       this.currentKey,
       keyIndex.number,
       slot,

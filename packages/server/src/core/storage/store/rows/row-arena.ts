@@ -13,7 +13,7 @@ const CLEAN = 0;
 const EXTERNAL_SHARE = 5 / 32;
 
 /** Selects the kind of block for a row: unflushed changes, or cached rows that the engine also has. */
-export type Target = "changes" | "clean";
+export type Target = "memtable" | "cache";
 
 /**
  * Writes and moves rows in arena blocks, and accounts for their memory.
@@ -33,7 +33,7 @@ export class RowArena {
    */
   #unevictableFrom = Number.POSITIVE_INFINITY;
   /** The block that is being filled for each target, or -1 if the next row starts a new block. */
-  readonly #openBlocks: Record<Target, number> = { changes: -1, clean: -1 };
+  readonly #openBlocks: Record<Target, number> = { memtable: -1, cache: -1 };
   /** The size of all external payloads, and of those in active and in frozen blocks. */
   #externalBytes = 0;
   #activeExternalBytes = 0;
@@ -77,8 +77,8 @@ export class RowArena {
 
   /** The size of all flushed blocks and of their external payloads. */
   get cacheBytes(): number {
-    const pages = this.#blocks.count - this.#activeBlocks - this.#frozenBlocks;
-    return pages * this.blockWords * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
+    const blocks = this.#blocks.count - this.#activeBlocks - this.#frozenBlocks;
+    return blocks * this.blockWords * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
   }
 
   /** The size of a block in words. */
@@ -143,7 +143,7 @@ export class RowArena {
       words[body] = block.external.push(canRetainWithoutCopy(payload) ? payload : payload.slice()) - 1;
       this.#externalBytes += payload.length;
     } else if (!metadataOnly) block.bytes.set(payload, body * 4);
-    if (target === "changes") {
+    if (target === "memtable") {
       this.#countActive(size, external ? payload.length : 0);
       this.activeWrites += 1;
     }
@@ -155,10 +155,10 @@ export class RowArena {
     let number = this.#openBlocks[target];
     let block = number < 0 ? undefined : this.#blocks.blockByNumber(number);
     if (block === undefined || block.top + size > this.blockWords) {
-      number = this.#blocks.add(target === "changes" ? this.activeFlush : CLEAN);
+      number = this.#blocks.add(target === "memtable" ? this.activeFlush : CLEAN);
       block = this.#blocks.blockByNumber(number) as Block;
       this.#openBlocks[target] = number;
-      if (target === "changes") this.#activeBlocks += 1;
+      if (target === "memtable") this.#activeBlocks += 1;
       else this.cacheBytesPeak = Math.max(this.cacheBytesPeak, this.cacheBytes);
     }
     const at = block.top;
@@ -184,7 +184,7 @@ export class RowArena {
     const { words } = from;
     const size = sizeAt(words, at);
     const changed = from.flushNumber === this.activeFlush;
-    const address = this.#allocate(changed ? "changes" : "clean", size);
+    const address = this.#allocate(changed ? "memtable" : "cache", size);
     const block = this.#blocks.blockAt(address);
     const to = wordOf(address);
     block.words.set(words.subarray(at, at + size), to);
@@ -204,7 +204,7 @@ export class RowArena {
   copyMetadata(from: Block, at: number): number {
     const { words } = from;
     const size = (payloadAt(words, at) - at + 1) & ~1;
-    const address = this.#allocate("clean", size);
+    const address = this.#allocate("cache", size);
     const block = this.#blocks.blockAt(address);
     const to = wordOf(address);
     block.words.set(words.subarray(at, at + size), to);
@@ -216,7 +216,7 @@ export class RowArena {
   indexedExpiry(address: number): number {
     const { words, flushNumber } = this.#blocks.blockAt(address);
     const at = wordOf(address);
-    const known = flushNumber !== this.activeFlush || ((words[at + Word.flags] as number) & Flag.indexed) !== 0;
+    const known = flushNumber !== this.activeFlush || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0;
     return known ? expiryAt(words, at) : 0;
   }
 
@@ -258,7 +258,7 @@ export class RowArena {
       if (block?.flushNumber === this.activeFlush) blocks.push(block);
     }
     this.activeFlush += 1;
-    this.#openBlocks.changes = -1;
+    this.#openBlocks.memtable = -1;
     this.#frozenBytes = this.#activeBytes;
     this.#frozenExternalBytes = this.#activeExternalBytes;
     this.#frozenBlocks = this.#activeBlocks;
@@ -310,8 +310,8 @@ export class RowArena {
     if (
       block === undefined ||
       block.pins > 0 ||
-      number === this.#openBlocks.changes ||
-      number === this.#openBlocks.clean
+      number === this.#openBlocks.memtable ||
+      number === this.#openBlocks.cache
     ) {
       return undefined;
     }
@@ -325,9 +325,9 @@ export class RowArena {
    * pinned.
    */
   closeCacheBlock(): boolean {
-    const { clean } = this.#openBlocks;
-    if (clean < 0 || (this.#blocks.blockByNumber(clean) as Block).pins > 0) return false;
-    this.#openBlocks.clean = -1;
+    const { cache } = this.#openBlocks;
+    if (cache < 0 || (this.#blocks.blockByNumber(cache) as Block).pins > 0) return false;
+    this.#openBlocks.cache = -1;
     return true;
   }
 

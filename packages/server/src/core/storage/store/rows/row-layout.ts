@@ -40,7 +40,7 @@ export const Word = {
 
 /** The flags of a row in memory. They are not stored in the engine. */
 export const Flag: Readonly<
-  Record<"dead" | "superseded" | "external" | "metadataOnly" | "indexed" | "shared", number>
+  Record<"dead" | "superseded" | "external" | "metadataOnly" | "expiryIndexed" | "shared", number>
 > = {
   /** The row was overwritten before a flush froze it, so no flush writes it. */
   dead: 1 << 22,
@@ -51,7 +51,7 @@ export const Flag: Readonly<
   /** The payload is only in the engine, but its length is known. */
   metadataOnly: 1 << 25,
   /** The expiry index already has this row's expiry, or will have it after the flush in flight. */
-  indexed: 1 << 26,
+  expiryIndexed: 1 << 26,
   /** A reply may reference the payload, so it must not be edited in place. */
   shared: 1 << 27,
 };

@@ -39,7 +39,7 @@ const rangeText = async (
 ): Promise<TextRange> => {
   const options = { from: bytes(from), to: bytes(to), rowsMax: 1000, bytesMax: 1 << 20, values: true, ...limits };
   const result = await answer<RangeResult>((done) => source.range(options, done));
-  expect(result.damage).toBeUndefined();
+  expect(result.corruption).toBeUndefined();
   return { rows: result.rows.map(([k, v]) => `${latin1(k)}=${latin1(v)}`), complete: result.complete };
 };
 
@@ -221,9 +221,9 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
   check("it settles what was asked for before it closes", async ({ engine }) => {
     await write(engine, { a: "1" });
     const told: string[] = [];
-    engine.writeMemtable(() => told.push("settled"));
+    engine.writeMemtable(() => told.push("written"));
     await answer<void>((done) => engine.close(done));
-    expect(told).toEqual(["settled"]);
+    expect(told).toEqual(["written"]);
   });
 
   check("it estimates the size of key ranges, before and after a flush", async ({ engine }) => {

@@ -71,8 +71,8 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     const table = twoVersions()[0] as string;
     harm(table);
     const rows = new Rows(files, SMALL);
-    const { damage } = rows.get(...NUMBERS.map((number) => `aaaa${number}`));
-    expect(damage).toContain(table);
+    const { corruption } = rows.get(...NUMBERS.map((number) => `aaaa${number}`));
+    expect(corruption).toContain(table);
     const counts = Object.values(survey(rows, "new")).map((text) => text.match(/\d+/g)?.map(Number) as number[]);
     for (const [whole, unreadable] of counts) expect((whole as number) + (unreadable as number)).toBe(NUMBERS.length);
     expect(counts.some(([, unreadable]) => (unreadable as number) > 0)).toBe(true);
@@ -87,9 +87,9 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
       rows.settle();
     };
     more();
-    const damages = rows.database.unreadable();
-    expect(damages.length).toBeGreaterThan(0);
-    for (const { from, to, where } of damages) {
+    const corruptions = rows.database.unreadable();
+    expect(corruptions.length).toBeGreaterThan(0);
+    for (const { from, to, where } of corruptions) {
       expect(where).toContain(table);
       // All that was harmed lies among the first rows.
       expect(Buffer.from(from).toString() >= "aaaa").toBe(true);
@@ -145,7 +145,7 @@ test("a corrupt block affects only one keyspace", () => {
 
 describe("the log", () => {
   const batches = 50;
-  /** LevelDB finds the next whole batch behind a damage only in the next 32 KiB. */
+  /** LevelDB finds the next whole batch behind a corruption only in the next 32 KiB. */
   const value = (n: number): string => `${n}`.padEnd(2_000, ".");
 
   /** Batch n writes row n, and row `last`. */
