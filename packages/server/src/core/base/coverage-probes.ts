@@ -142,7 +142,7 @@ export const COVERAGE_PROBES = [
   "store: partial snapshot resumed",
   "store: row changed while it was fetched",
   "store: search for pinned pages goes on",
-  "store: stage dropped",
+  "store: incoming snapshot dropped",
   "restore: value with pages",
   "strings: converted to pages",
   "strings: written as pages",

@@ -3,7 +3,7 @@ import { FLUSH_EXPIRED_AGE_MS, index, latin1, latin1Bytes, SCAN_STEP_KEYS_MAX, s
 import type { IncomingSnapshot, KeyCursor, KeyRange, Keyspace, ScannedKeys, SnapshotReader } from "./index.ts";
 import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./prefix-gc.ts";
-import { EVICT_STEPS_PER_ITERATION } from "./store.ts";
+import { EVICT_ROWS_PER_ITERATION } from "./store.ts";
 import {
   chunksOf,
   databaseZero,
@@ -147,7 +147,7 @@ test("the memory of cleared rows is freed incrementally, whether they were chang
   for (const state of ["changed", "frozen", "clean"]) {
     const world = new World();
     const keyspace = makeKeyspace(world);
-    const keys = Array.from({ length: 3 * EVICT_STEPS_PER_ITERATION }, (_, n) => `k${n}`);
+    const keys = Array.from({ length: 3 * EVICT_ROWS_PER_ITERATION }, (_, n) => `k${n}`);
     put(keyspace, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
     if (state === "frozen") {
       world.store?.flush(() => undefined);

@@ -1,5 +1,5 @@
 import { databaseOf, type PrefixId, SLOT_COUNT, type Slot } from "../../base/index.ts";
-import { type DatabaseDependencies, MemoryDatabase, type StoredState } from "./memory-database.ts";
+import { type DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
 
 /**
  * The databases of one keyspace. Database 0 always exists, and its id is the id of the keyspace. The others are created
@@ -10,9 +10,9 @@ export class Databases {
   readonly #others: Map<number, MemoryDatabase> = new Map();
   readonly #dependencies: DatabaseDependencies;
 
-  constructor(dependencies: DatabaseDependencies, prefix: PrefixId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, storedPrefix?: PrefixId) {
     this.#dependencies = dependencies;
-    this.zero = new MemoryDatabase(dependencies, 0, prefix, stored);
+    this.zero = new MemoryDatabase(dependencies, 0, storedPrefix);
   }
 
   /** Database 0, then the others in the order of their creation. */
@@ -20,12 +20,17 @@ export class Databases {
     return [this.zero, ...this.#others.values()];
   }
 
+  /** The databases that have a prefix record. The others have no rows in the engine yet. */
+  get inEngine(): readonly MemoryDatabase[] {
+    return this.all.filter(({ hasPrefixRecord }) => hasPrefixRecord);
+  }
+
   get(number: number): MemoryDatabase | undefined {
     return number === 0 ? this.zero : this.#others.get(number);
   }
 
   getOrCreate(number: number): MemoryDatabase {
-    return this.get(number) ?? this.add(number, this.#dependencies.newPrefix(), "none");
+    return this.get(number) ?? this.add(number);
   }
 
   /** Returns the database that the upper bits of `slot` name, or undefined if that database was never written. */
@@ -38,8 +43,8 @@ export class Databases {
     return slot < SLOT_COUNT ? this.zero : this.getOrCreate(databaseOf(slot));
   }
 
-  add(number: number, prefix: PrefixId, stored: StoredState): MemoryDatabase {
-    const database = new MemoryDatabase(this.#dependencies, number, prefix, stored);
+  add(number: number, storedPrefix?: PrefixId): MemoryDatabase {
+    const database = new MemoryDatabase(this.#dependencies, number, storedPrefix);
     this.#others.set(number, database);
     return database;
   }

@@ -6,9 +6,9 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 /** Decides when changes are old enough to be flushed. `flush-size.ts` decides when they are large enough. */
 export class FlushSchedule {
   /** The time spent applying entries since the last flush began. */
-  appliedMs = 0;
+  applyTimeMs = 0;
   /** Clients wait to hear of expired keys. Each tick resets this. */
-  isExpiryAwaited = false;
+  hasExpirySubscribers = false;
   readonly #env: Pick<Env, "monotonicMs" | "wallMs">;
   readonly #ageMsMax: number;
   /** The first tick that saw unflushed changes. */
@@ -21,8 +21,8 @@ export class FlushSchedule {
 
   /** Returns true if the caller must start a flush. */
   tick(keyspaces: readonly MemoryKeyspace[]): boolean {
-    const expiredAgeMs = this.isExpiryAwaited ? FLUSH_EXPIRY_EVENTS_AGE_MS : FLUSH_EXPIRED_AGE_MS;
-    this.isExpiryAwaited = false;
+    const expiredAgeMs = this.hasExpirySubscribers ? FLUSH_EXPIRY_EVENTS_AGE_MS : FLUSH_EXPIRED_AGE_MS;
+    this.hasExpirySubscribers = false;
     if (!keyspaces.some(needsFlush)) {
       this.#changedSinceMs = undefined;
       return false;
@@ -32,7 +32,7 @@ export class FlushSchedule {
     const ageMs = nowMs - this.#changedSinceMs;
     const isDue =
       ageMs >= this.#ageMsMax ||
-      this.appliedMs >= FLUSH_APPLIED_MS ||
+      this.applyTimeMs >= FLUSH_APPLIED_MS ||
       (ageMs >= expiredAgeMs && this.#hasExpiredKeys(keyspaces)) ||
       (ageMs >= FLUSH_EXPIRED_AGE_MS && keyspaces.some(wasCleared));
     if (isDue) this.#changedSinceMs = undefined;

@@ -1,46 +1,44 @@
-import { ByteWriter, type PrefixId, type Slot } from "../../base/index.ts";
-import { NO_SLOT, RowClass, type RowCodec } from "./engine-format.ts";
+import type { Slot } from "../../base/index.ts";
+import { RowClass, type RowCodec } from "./engine-format.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
-import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { Keyspaces } from "./keyspaces.ts";
+import type { Prefixes } from "./prefixes.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/memory-rows.ts";
 import { DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn, Word } from "./rows/row-layout.ts";
+import { putAppliedRow, putSystemRow } from "./system-row-format.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
-/**
- * Clearing a database, as FLUSHDB does, starts a new *generation* of it, whose rows are stored under a new id. When a
- * flush writes a new generation, this interface updates the keyspace records, which say whether an id's rows are live
- * or garbage.
- */
-export interface Generations {
-  /** Writes the record of the new id, and marks the previous id as garbage. */
-  put(batch: BatchWriter, frozen: FrozenDatabase): void;
-  /** Called when the record that marks this id as garbage is durable. */
-  replaced(prefix: PrefixId): void;
+export interface FlushDependencies {
+  readonly codec: RowCodec;
+  readonly rows: MemoryRows;
+  readonly keyspaces: Keyspaces;
+  readonly prefixes: Prefixes;
 }
 
 /**
- * Flushes the memtable: writes the changes of all keyspaces to the storage engine as one atomic batch. A keyspace holds
- * the rows (records) of one replica, and its system rows hold the replica's metadata. `begin` freezes the rows, system
- * rows and applied indexes at one point between two commands.
+ * One flush: it writes the changes of all keyspaces to the engine as one atomic write batch.
+ *
+ * 1. `begin` freezes the memtable, the system rows and the applied indexes, at one point between two commands.
+ * 2. `fill` encodes the frozen rows over several event-loop iterations. Commands meanwhile write to a new memtable.
+ * 3. `written` turns the frozen rows into cached rows, and tells each replica which applied index is durable.
  *
  * Everything that was frozen is written, even if its keyspace is dropped meanwhile: until the drop is durable, a
  * restart still finds that keyspace.
  */
 export class FlushJob implements WriteJob {
   readonly #codec: RowCodec;
-  readonly #memory: MemoryRows;
-  readonly #keyspaces: () => Iterable<MemoryKeyspace>;
-  readonly #generations: Generations;
+  readonly #rows: MemoryRows;
+  readonly #keyspaces: Keyspaces;
+  readonly #prefixes: Prefixes;
   /** True after the freeze. Later changes belong to the next flush. */
   started = false;
   /** These are called when everything that was applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
   #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
   #databases: FrozenDatabase[] = [];
-  /** The number of rows written so far. */
-  rows = 0;
+  rowsWritten = 0;
   /** The position at which `fill` resumes in the next event-loop iteration. */
   #nextStaleExpiry = 0;
   #nextBlock = 0;
@@ -50,21 +48,16 @@ export class FlushJob implements WriteJob {
   /** Iterates over the field expiries of the current database, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
-  constructor(
-    codec: RowCodec,
-    memory: MemoryRows,
-    keyspaces: () => Iterable<MemoryKeyspace>,
-    generations: Generations,
-  ) {
+  constructor({ codec, rows, keyspaces, prefixes }: FlushDependencies) {
     this.#codec = codec;
-    this.#memory = memory;
+    this.#rows = rows;
     this.#keyspaces = keyspaces;
-    this.#generations = generations;
+    this.#prefixes = prefixes;
   }
 
   begin(): boolean {
     this.started = true;
-    for (const keyspace of this.#keyspaces()) {
+    for (const keyspace of this.#keyspaces.all) {
       if (!needsFlush(keyspace)) continue;
       keyspace.lifecycle.owner?.onFreeze();
       this.#databases.push(...freeze(keyspace, "changed"));
@@ -73,7 +66,7 @@ export class FlushJob implements WriteJob {
       this.#notifyWaiters();
       return false;
     }
-    this.#frozenRows = this.#memory.freeze();
+    this.#frozenRows = this.#rows.freeze();
     return true;
   }
 
@@ -93,7 +86,7 @@ export class FlushJob implements WriteJob {
     for (; this.#nextBlock < blocks.length; this.#nextBlock += 1) {
       const block = blocks[this.#nextBlock] as Block;
       for (;;) {
-        const at = this.#memory.nextFrozen(block, this.#nextWord);
+        const at = this.#rows.nextFrozen(block, this.#nextWord);
         if (at >= block.top) break;
         if (batch.full) return false;
         this.#putRow(batch, block, at);
@@ -108,8 +101,8 @@ export class FlushJob implements WriteJob {
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
     const { words } = block;
-    const keyIndex = this.#memory.keyIndexOf(block, at);
-    this.rows += 1;
+    const keyIndex = this.#rows.keyIndexOf(block, at);
+    this.rowsWritten += 1;
     codec.buildFromArena(keyIndex, block, at);
     if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
@@ -129,7 +122,7 @@ export class FlushJob implements WriteJob {
       }
       if (!this.#fillFieldExpiries(batch, frozen)) return false;
       putAppliedRow(this.#codec, batch, frozen);
-      if (frozen.oldPrefix !== undefined || frozen.isNew) this.#generations.put(batch, frozen);
+      if (frozen.oldPrefix !== undefined || frozen.isNew) this.#prefixes.putFrozen(batch, frozen);
       this.#nextSystemRow = 0;
     }
     return true;
@@ -158,12 +151,10 @@ export class FlushJob implements WriteJob {
   }
 
   written(log: number): void {
-    this.#memory.flushed();
-    for (const { keyspace, database, prefix, oldPrefix, applied } of this.#databases) {
-      if (oldPrefix !== undefined) {
-        database.durablePrefix = prefix;
-        this.#generations.replaced(oldPrefix);
-      }
+    this.#rows.flushed();
+    for (const frozen of this.#databases) {
+      this.#prefixes.onFrozenDurable(frozen);
+      const { keyspace, applied } = frozen;
       if (applied === undefined || keyspace.lifecycle.state === "dropped") continue;
       keyspace.flushState.written(applied, log);
       keyspace.lifecycle.owner?.onDurable(applied);
@@ -174,34 +165,4 @@ export class FlushJob implements WriteJob {
   #notifyWaiters(): void {
     for (const waiter of this.waiters) waiter();
   }
-}
-
-/** Writes all system rows and the applied index at once. Use this only where the system rows are few. */
-export function putFrozenSystem(codec: RowCodec, batch: BatchWriter, frozen: FrozenDatabase): void {
-  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, batch, frozen.prefix, name, bytes);
-  putAppliedRow(codec, batch, frozen);
-}
-
-function putSystemRow(
-  codec: RowCodec,
-  batch: BatchWriter,
-  prefix: PrefixId,
-  name: string,
-  bytes: Uint8Array | undefined,
-): void {
-  if (bytes === undefined) {
-    codec.buildKey(prefix, NO_SLOT, RowClass.system, name);
-    batch.delete(codec.key);
-  } else {
-    codec.buildSlotless(prefix, RowClass.system, name, bytes);
-    batch.put(codec.key, codec.value);
-  }
-}
-
-function putAppliedRow(codec: RowCodec, batch: BatchWriter, { prefix, applied }: FrozenDatabase): void {
-  if (applied === undefined) return;
-  const bytes = new ByteWriter(8);
-  bytes.u64(applied);
-  codec.buildSlotless(prefix, RowClass.applied, "", bytes.view());
-  batch.put(codec.key, codec.value);
 }

@@ -57,7 +57,7 @@ export class KeyScanner {
     this.#rows = memory;
   }
 
-  read(request: ScanRequest): void {
+  scan(request: ScanRequest): void {
     if (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) return this.#start(request);
     coverageProbe("store: key page read queued");
     this.#waiting.push(request);

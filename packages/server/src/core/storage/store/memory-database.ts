@@ -13,9 +13,6 @@ export interface DatabaseDependencies {
   readonly newPrefix: () => PrefixId;
 }
 
-/** Whether the engine may already hold rows under an id. */
-export type StoredState = "none" | "some";
-
 /** The generation of a database that a flush writes, captured when the flush begins. */
 export interface FrozenPrefix {
   readonly database: MemoryDatabase;
@@ -55,24 +52,25 @@ export class MemoryDatabase implements Database {
   /** True once a write batch, durable or in flight, contains the record of this database. */
   hasPrefixRecord: boolean;
 
-  constructor(
-    { group, replica, rows, newPrefix }: DatabaseDependencies,
-    number: number,
-    prefix: PrefixId,
-    stored: StoredState,
-  ) {
+  /**
+   * `storedPrefix` is the key prefix under which the engine already has the database. Without it, the database is empty
+   * and gets a new prefix.
+   */
+  constructor({ group, replica, rows, newPrefix }: DatabaseDependencies, number: number, storedPrefix?: PrefixId) {
+    const isNew = storedPrefix === undefined;
+    const prefix = storedPrefix ?? newPrefix();
     this.number = number;
     this.group = group;
     this.replica = replica;
     this.#rows = rows;
     this.#newPrefix = newPrefix;
-    this.#keyIndex = rows.addKeyIndex(prefix, stored === "none");
-    this.#pageIndex = rows.addKeyIndex(prefix, stored === "none", true);
+    this.#keyIndex = rows.addKeyIndex(prefix, isNew);
+    this.#pageIndex = rows.addKeyIndex(prefix, isNew, true);
     this.#prefix = prefix;
     this.#frozenPrefix = prefix;
     this.durablePrefix = prefix;
     // The record of database 0 is written when the keyspace is created, the others with their first rows.
-    this.hasPrefixRecord = number === 0 || stored === "some";
+    this.hasPrefixRecord = number === 0 || !isNew;
   }
 
   get prefix(): PrefixId {

@@ -15,7 +15,7 @@ import { Databases } from "./databases.ts";
 import type { Fetches } from "./fetches.ts";
 import { FlushState } from "./flush-state.ts";
 import { Lifecycle } from "./lifecycle.ts";
-import type { DatabaseDependencies, MemoryDatabase, StoredState } from "./memory-database.ts";
+import type { DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
 import { SystemRows } from "./system-rows.ts";
@@ -50,10 +50,10 @@ export class MemoryKeyspace implements Keyspace {
   readonly #fetches: Fetches;
   #blockingReads: BlockingReadPolicy | undefined;
 
-  constructor(dependencies: DatabaseDependencies, fetches: Fetches, prefix: PrefixId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, fetches: Fetches, storedPrefix?: PrefixId) {
     this.group = dependencies.group;
     this.replica = dependencies.replica;
-    this.databases = new Databases(dependencies, prefix, stored);
+    this.databases = new Databases(dependencies, storedPrefix);
     this.lifecycle = new Lifecycle(this.databases, this.systemRows, this.flushState);
     this.#rows = dependencies.rows;
     this.#fetches = fetches;

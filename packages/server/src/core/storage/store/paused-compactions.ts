@@ -42,11 +42,13 @@ export class PausedCompactions {
     this.#flushToTables = flushToTables;
   }
 
-  get waiting(): boolean {
-    return this.#paused.length > 0;
+  get isEmpty(): boolean {
+    return this.#paused.length === 0;
   }
 
   add(compaction: PausedCompaction): void {
+    const places = compaction.corruptions.map(({ where }) => where);
+    this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", { places });
     this.#paused.push(compaction);
   }
 

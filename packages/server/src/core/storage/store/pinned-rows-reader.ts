@@ -31,7 +31,7 @@ export class PinnedRowsReader implements PinnedRows {
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
-  readonly #ids: ReadonlyMap<number, PrefixId>;
+  readonly #prefixes: ReadonlyMap<number, PrefixId>;
   readonly #corruptionCount: number;
   #isClosed = false;
 
@@ -42,8 +42,7 @@ export class PinnedRowsReader implements PinnedRows {
     this.#keyspace = keyspace;
     this.#snapshot = snapshot;
     this.#corruptionCount = corruptionCount;
-    const recorded = keyspace.databases.all.filter(({ hasPrefixRecord }) => hasPrefixRecord);
-    this.#ids = new Map(recorded.map(({ number, durablePrefix }) => [number, durablePrefix]));
+    this.#prefixes = new Map(keyspace.databases.inEngine.map(({ number, durablePrefix }) => [number, durablePrefix]));
   }
 
   get #isLost(): boolean {
@@ -57,11 +56,11 @@ export class PinnedRowsReader implements PinnedRows {
     after: Uint8Array | undefined,
     done: (found: KeyedRows | undefined) => void,
   ): void {
-    const id = this.#ids.get(database);
-    if (id === undefined) return done(this.#isLost ? undefined : { rows: [], complete: true });
-    const start = rowKey(id, slots.from as Slot, RowClass.primary, after === undefined ? "" : latin1(after));
+    const prefix = this.#prefixes.get(database);
+    if (prefix === undefined) return done(this.#isLost ? undefined : { rows: [], complete: true });
+    const start = rowKey(prefix, slots.from as Slot, RowClass.primary, after === undefined ? "" : latin1(after));
     const from = after === undefined ? start : successor(start);
-    const to = rowKey(id, (slots.to + 1) as Slot, 0 as RowClass, "");
+    const to = rowKey(prefix, (slots.to + 1) as Slot, 0 as RowClass, "");
     this.#read({ from, to, rowsMax: READ_ROWS_MAX }, (result) => {
       const rows = result && this.#decode(result.rows);
       done(rows && { rows, complete: result?.complete === true });
@@ -74,10 +73,10 @@ export class PinnedRowsReader implements PinnedRows {
     names: readonly PageName[],
     done: (pages: readonly (Uint8Array | null)[] | undefined) => void,
   ): void {
-    const id = this.#ids.get(database);
-    if (id === undefined || names.length === 0) return done(this.#isLost ? undefined : names.map(() => null));
+    const prefix = this.#prefixes.get(database);
+    if (prefix === undefined || names.length === 0) return done(this.#isLost ? undefined : names.map(() => null));
     const keys = names.map(({ slot, name }) =>
-      rowKey(id, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, latin1(name)),
+      rowKey(prefix, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, latin1(name)),
     );
     const to = successor(keys.at(-1) as Uint8Array);
     const pages: (Uint8Array | null)[] = [];

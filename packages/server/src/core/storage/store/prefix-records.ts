@@ -1,7 +1,5 @@
 import { ByteReader, ByteWriter, type GroupId, type PrefixId, type ReplicaId } from "../../base/index.ts";
-import type { Databases } from "./databases.ts";
 import { NO_SLOT, RowClass, type RowCodec, STORE_PREFIX } from "./engine-format.ts";
-import type { MemoryDatabase } from "./memory-database.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
 /** The status in a keyspace record. These numbers are stored on disk: never change or reuse one. */
@@ -26,17 +24,6 @@ export interface PrefixRecord {
   readonly database: number;
 }
 
-/** The only store format that this release reads and writes. */
-export const STORE_FORMAT = 1;
-
-/** Returns the record of a database under the id that is durable in the engine. */
-export const recordOf = ({ durablePrefix, group, replica, number }: MemoryDatabase): Omit<PrefixRecord, "status"> => ({
-  prefix: durablePrefix,
-  group,
-  replica,
-  database: number,
-});
-
 export function putPrefixRecord(codec: RowCodec, batch: BatchWriter, record: PrefixRecord): void {
   const bytes = new ByteWriter(16);
   bytes.u8(record.status);
@@ -45,14 +32,6 @@ export function putPrefixRecord(codec: RowCodec, batch: BatchWriter, record: Pre
   if (record.database > 0) bytes.u8(record.database);
   codec.buildSlotless(STORE_PREFIX, RowClass.prefixRecord, recordName(record.prefix), bytes.view());
   batch.put(codec.key, codec.value);
-}
-
-/** Marks all databases of a keyspace as garbage. A database without a record has no rows in the engine. */
-export function putDropped(codec: RowCodec, batch: BatchWriter, dropped: Databases): void {
-  for (const database of dropped.all) {
-    if (database.hasPrefixRecord)
-      putPrefixRecord(codec, batch, { ...recordOf(database), status: PrefixStatus.garbage });
-  }
 }
 
 export function deletePrefixRecord(codec: RowCodec, batch: BatchWriter, prefix: PrefixId): void {
@@ -71,19 +50,11 @@ export function readPrefixRecord(name: Uint8Array, bytes: Uint8Array): PrefixRec
   };
 }
 
-/** Writes the next free id. Every batch that records a new id does this, so that no id is ever reused. */
+/** Writes the next unused prefix. Every write batch that records a new prefix does this, so that none is reused. */
 export function putNextPrefix(codec: RowCodec, batch: BatchWriter, next: PrefixId): void {
-  putNumber(codec, batch, RowClass.nextPrefix, next);
-}
-
-export function putFormat(codec: RowCodec, batch: BatchWriter): void {
-  putNumber(codec, batch, RowClass.format, STORE_FORMAT);
-}
-
-function putNumber(codec: RowCodec, batch: BatchWriter, rowClass: RowClass, value: number): void {
   const bytes = new ByteWriter(4);
-  bytes.u32(value);
-  codec.buildSlotless(STORE_PREFIX, rowClass, "", bytes.view());
+  bytes.u32(next);
+  codec.buildSlotless(STORE_PREFIX, RowClass.nextPrefix, "", bytes.view());
   batch.put(codec.key, codec.value);
 }
 

@@ -1,20 +1,12 @@
-import type { Engine, EngineSnapshot, RangeResult } from "../../env/index.ts";
-
-export interface RangeReaderOptions {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-  readonly rowsMax: number;
-  readonly bytesMax: number;
-  readonly values: boolean;
-}
+import type { Engine, EngineSnapshot, KeyBounds, RangeOptions, RangeResult } from "../../env/index.ts";
 
 /** Reads a key range of the engine in bounded steps. Each `next` continues after the last key of the previous one. */
 export class RangeReader {
   readonly #source: Pick<Engine | EngineSnapshot, "range">;
-  readonly #options: RangeReaderOptions;
+  readonly #options: RangeOptions;
   #from: Uint8Array;
 
-  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: RangeReaderOptions) {
+  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: RangeOptions) {
     this.#source = source;
     this.#options = options;
     this.#from = options.from;
@@ -27,6 +19,26 @@ export class RangeReader {
       done(result);
     });
   }
+}
+
+/** The limits of one engine read of `forEachRow`. */
+export const READ_LIMITS = { rowsMax: 1_000, bytesMax: 1_048_576, values: true } as const;
+
+/** Calls `visit` for each row of a range. `done` gets the file and offset if the engine cannot read the range. */
+export function forEachRow(
+  engine: Engine,
+  range: KeyBounds,
+  visit: (key: Uint8Array, value: Uint8Array) => void,
+  done: (corruption: string | undefined) => void,
+): void {
+  const reader = new RangeReader(engine, { ...READ_LIMITS, ...range });
+  const onRange = ({ rows, complete, corruption }: RangeResult): void => {
+    if (corruption !== undefined) return done(corruption);
+    for (const [key, value] of rows) visit(key, value);
+    if (complete) done(undefined);
+    else reader.next(onRange);
+  };
+  reader.next(onRange);
 }
 
 /** Returns the smallest key that is greater than `key`. */

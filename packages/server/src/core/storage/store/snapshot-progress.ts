@@ -10,7 +10,7 @@ export const PROGRESS_ROW = "arriving";
 /** The durable progress of an incoming snapshot. */
 export interface SnapshotProgress {
   /** Identifies the snapshot, so that chunks of two snapshots never mix. */
-  readonly snapshot: string;
+  readonly snapshotId: string;
   readonly chunks: number;
   readonly rows: number;
   /** The running digest, to compare with the one in the final chunk. */
@@ -23,7 +23,7 @@ export function putProgress(codec: RowCodec, batch: BatchWriter, prefix: PrefixI
   out.u32(progress.chunks);
   out.u64(progress.rows);
   out.u32(progress.digest);
-  out.block(latin1Bytes(progress.snapshot));
+  out.block(latin1Bytes(progress.snapshotId));
   codec.buildSlotless(prefix, RowClass.system, PROGRESS_ROW, out.view());
   batch.put(codec.key, codec.value);
 }
@@ -32,7 +32,7 @@ export function readProgress(bytes: Uint8Array | undefined): SnapshotProgress | 
   if (bytes === undefined) return undefined;
   const input = new ByteReader(bytes);
   const [chunks, rows, digest] = [input.u32(), input.u64(), input.u32()];
-  return { snapshot: latin1(input.block()), chunks, rows, digest };
+  return { snapshotId: latin1(input.block()), chunks, rows, digest };
 }
 
 export function deleteProgress(codec: RowCodec, batch: BatchWriter, prefix: PrefixId): void {

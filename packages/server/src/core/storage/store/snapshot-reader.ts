@@ -36,7 +36,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly #sections: readonly Section[];
   readonly #corruptionCount: number;
   /** Defers a callback to a later event, because a completion is never delivered inside the call. */
-  readonly #later: (run: () => void) => void;
+  readonly #defer: (run: () => void) => void;
   /** The start of every chunk produced so far, and of the next one. */
   readonly #starts: ChunkStart[];
   /** The number of the final chunk, once it is known. */
@@ -51,18 +51,17 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     keyspace: MemoryKeyspace,
     snapshot: EngineSnapshot,
     chunkBytes: number,
-    later: (run: () => void) => void,
+    defer: (run: () => void) => void,
   ) {
     this.#env = env;
-    this.#later = later;
+    this.#defer = defer;
     this.#codec = codec;
     this.#keyspace = keyspace;
     this.#snapshot = snapshot;
     this.#chunkBytes = chunkBytes;
     this.applied = keyspace.flushState.durableApplied;
     this.#corruptionCount = keyspace.lifecycle.corruptionCount;
-    this.#sections = keyspace.databases.all
-      .filter(({ hasPrefixRecord }) => hasPrefixRecord)
+    this.#sections = keyspace.databases.inEngine
       .map(({ number, durablePrefix }) => ({ database: number, prefix: durablePrefix }))
       // Sort by number, because the order of creation does not survive a restart.
       .sort((left, right) => left.database - right.database);
@@ -90,9 +89,9 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       const { rows, digest } = start;
       const body = encodeTotals({ rows, digest, applied: this.applied });
       const chunk = encodeChunk(this.#env, { ...FINAL, sequence: this.#next, body });
-      this.#later(() => this.#deliver(chunk, done));
+      this.#defer(() => this.#deliver(chunk, done));
     } else {
-      this.#later(() => this.#deliver(undefined, done));
+      this.#defer(() => this.#deliver(undefined, done));
     }
   }
 

@@ -9,14 +9,15 @@ import {
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { fillPrefixId, KEY_HEADER_BYTES, keyClass, PREFIX_BYTES, RowClass, type RowCodec } from "./engine-format.ts";
-import { putFrozenSystem } from "./flush.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import { putDropped } from "./prefix-records.ts";
+import { PrefixStatus } from "./prefix-records.ts";
+import type { Prefixes } from "./prefixes.ts";
 import { addToDigest, type Chunk, decodeChunk, decodeTotals } from "./snapshot-format.ts";
 import { deleteProgress, putProgress, type SnapshotProgress } from "./snapshot-progress.ts";
+import { putFrozenSystemRows } from "./system-row-format.ts";
 import type { IncomingSnapshot } from "./types.ts";
 import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
@@ -25,55 +26,67 @@ interface QueuedChunk {
   readonly done: (valid: boolean) => void;
 }
 
-/** The store's callbacks for one stage. */
-export interface StageHandler {
-  /** Writes the record of a database that receives its first rows. */
-  begin(batch: BatchWriter, database: MemoryDatabase): void;
-  /** Writes the record that makes a frozen database live. */
-  put(batch: BatchWriter, frozen: FrozenDatabase): void;
-  /** Called when the staged keyspace has durably replaced the old one. */
-  onCommitted(frozen: readonly FrozenDatabase[]): void;
-  /** Called when the staged keyspace is durably marked as garbage. */
-  onDropped(): void;
-  /** Called when the transfer was interrupted and may be resumed. */
-  onKept(): void;
+export interface SnapshotWriterDependencies {
+  readonly env: Env;
+  readonly codec: RowCodec;
+  readonly writes: WriteQueue;
+  readonly prefixes: Prefixes;
 }
 
-/** Writes the chunks of a snapshot into a new keyspace. Each chunk is durable before it is acknowledged. */
+/** Learns how a transfer ends. */
+export interface SnapshotWriterHandler {
+  /** Called when the new keyspace has durably replaced the old one. */
+  onCommitted(): void;
+  /** Called when the new keyspace is durably marked as garbage. */
+  onDropped(): void;
+  /** Called when the transfer was interrupted and may be resumed. */
+  onInterrupted(): void;
+}
+
+/**
+ * Writes the chunks of an incoming snapshot into a new keyspace, one write batch per chunk. The rows go straight to the
+ * engine, without passing through the memtable. Each chunk is durable before it is acknowledged.
+ */
 export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   readonly keyspace: MemoryKeyspace;
   readonly #env: Env;
   readonly #codec: RowCodec;
   readonly #writes: WriteQueue;
+  readonly #prefixes: Prefixes;
+  /** The keyspace that `commit` replaces. */
   readonly #old: MemoryKeyspace;
-  readonly #handler: StageHandler;
+  readonly #handler: SnapshotWriterHandler;
   readonly #waiting: QueuedChunk[] = [];
   #busy = false;
   #whenIdle: (() => void) | undefined;
-  /** The state is `open` while chunks are accepted, and `whole` once the final chunk's totals have been verified. */
-  #state: "open" | "whole" | "failed" | "ended" = "open";
+  /**
+   * - `open`: further chunks are expected.
+   * - `complete`: the totals in the final chunk have been verified.
+   * - `failed`: a chunk was rejected.
+   * - `ended`: `commit` or `drop` has been called.
+   */
+  #state: "open" | "complete" | "failed" | "ended" = "open";
   #progress: SnapshotProgress;
 
   constructor(
-    env: Env,
-    codec: RowCodec,
-    writes: WriteQueue,
+    { env, codec, writes, prefixes }: SnapshotWriterDependencies,
     keyspace: MemoryKeyspace,
     old: MemoryKeyspace,
-    handler: StageHandler,
     progress: SnapshotProgress,
+    handler: SnapshotWriterHandler,
   ) {
     this.#env = env;
     this.#codec = codec;
     this.#writes = writes;
+    this.#prefixes = prefixes;
     this.keyspace = keyspace;
     this.#old = old;
     this.#handler = handler;
     this.#progress = progress;
   }
 
-  get snapshot(): string {
-    return this.#progress.snapshot;
+  get snapshotId(): string {
+    return this.#progress.snapshotId;
   }
 
   get chunks(): number {
@@ -82,7 +95,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
 
   /** True if all acknowledged chunks are still intact. */
   get canResume(): boolean {
-    return (this.#state === "open" || this.#state === "whole") && this.keyspace.lifecycle.state === "incoming";
+    return (this.#state === "open" || this.#state === "complete") && this.keyspace.lifecycle.state === "incoming";
   }
 
   /** Calls `then` in a later event, when every added chunk is durable or rejected. */
@@ -92,48 +105,52 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   }
 
   add(chunk: Uint8Array, done: (valid: boolean) => void): void {
-    assert(this.#state !== "ended", "a stage takes no chunk after its end");
+    assert(this.#state !== "ended", "an incoming snapshot takes no chunk after its end");
     assert(this.#waiting.length < SNAPSHOT_WINDOW_CHUNKS, "a sender keeps to the window");
     this.#waiting.push({ bytes: chunk, done });
     if (!this.#busy) this.#nextChunk();
   }
 
   commit(done: () => void): void {
-    assert(this.#state === "whole" && !this.#busy, "only a complete snapshot is committed");
+    assert(this.#state === "complete" && !this.#busy, "only a complete snapshot is committed");
     this.#state = "ended";
-    let frozen: readonly FrozenDatabase[] = [];
-    this.#writes.addSmall(
-      (batch) => {
-        if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, batch, this.#old.databases);
+    let databases: readonly FrozenDatabase[] = [];
+    this.#writes.addSmall({
+      needsTable: true,
+      fill: (batch) => {
+        if (this.#old.lifecycle.state !== "dropped") this.#prefixes.putGarbage(batch, this.#old);
         deleteProgress(this.#codec, batch, this.keyspace.prefix);
-        frozen = freeze(this.keyspace, "all");
-        for (const part of frozen) {
-          this.#handler.put(batch, part);
-          putFrozenSystem(this.#codec, batch, part);
+        databases = freeze(this.keyspace, "all");
+        for (const frozen of databases) {
+          this.#prefixes.putFrozen(batch, frozen);
+          putFrozenSystemRows(this.#codec, batch, frozen);
         }
       },
-      () => {
-        this.#handler.onCommitted(frozen);
+      written: () => {
+        for (const frozen of databases) this.#prefixes.onFrozenDurable(frozen);
+        this.#handler.onCommitted();
         done();
       },
-      true,
-    );
+    });
   }
 
   keep(): void {
-    if (this.canResume) this.#handler.onKept();
+    if (this.canResume) this.#handler.onInterrupted();
     else this.drop();
   }
 
   drop(): void {
     if (this.#state === "ended") return;
     this.#state = "ended";
-    coverageProbe("store: stage dropped");
+    coverageProbe("store: incoming snapshot dropped");
     this.keyspace.lifecycle.drop();
-    this.#writes.addSmall(
-      (batch) => putDropped(this.#codec, batch, this.keyspace.databases),
-      () => this.#handler.onDropped(),
-    );
+    this.#writes.addSmall({
+      fill: (batch) => this.#prefixes.putGarbage(batch, this.keyspace),
+      written: () => {
+        this.#prefixes.onGarbageDurable(this.keyspace);
+        this.#handler.onDropped();
+      },
+    });
   }
 
   #nextChunk(): void {
@@ -146,22 +163,22 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
       coverageProbe("store: duplicate chunk");
       return this.#finishChunkLater(true);
     }
-    if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "whole")
+    if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "complete")
       return this.#finishChunkLater(false);
     if (chunk.final) return this.#finishChunkLater(this.#checkTotals(chunk));
     this.#env.inflate(chunk.body, SNAPSHOT_CHUNK_BYTES_MAX, (plain) => {
       if (plain === undefined || plain.length !== chunk.plainBytes) return this.#finishChunk(false);
       if (this.#state === "ended") return this.#finishChunk(false);
-      const { snapshot, chunks, rows, digest } = this.#progress;
+      const { snapshotId, chunks, rows, digest } = this.#progress;
       const progress = {
-        snapshot,
+        snapshotId,
         chunks: chunks + 1,
         rows: rows + chunk.rows,
         digest: addToDigest(this.#env, digest, waiting.bytes),
       };
       const database = this.keyspace.databases.getOrCreate(chunk.database);
       this.#writes.add(
-        new ChunkJob(this.#codec, this.keyspace, database, this.#handler, plain, chunk.rows, progress, (valid) => {
+        new ChunkJob(this.#codec, this.keyspace, database, this.#prefixes, plain, chunk.rows, progress, (valid) => {
           if (valid) this.#progress = progress;
           this.#finishChunk(valid);
         }),
@@ -173,7 +190,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     const totals = decodeTotals(chunk.body);
     if (totals.rows !== this.#progress.rows || totals.digest !== this.#progress.digest) return false;
     if (totals.applied !== this.keyspace.appliedIndex) return false;
-    this.#state = "whole";
+    this.#state = "complete";
     // This progress is not stored, so the sender repeats the final chunk after a restart.
     this.#progress = { ...this.#progress, chunks: this.chunks + 1 };
     return true;
@@ -201,31 +218,31 @@ class ChunkJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
   readonly #database: MemoryDatabase;
-  readonly #handler: StageHandler;
+  readonly #prefixes: Prefixes;
   readonly #rows: ByteReader;
-  readonly #expected: number;
+  readonly #expectedRows: number;
   /** The progress including this chunk. */
   readonly #progress: SnapshotProgress;
   readonly #done: (valid: boolean) => void;
-  #count = 0;
+  #writtenRows = 0;
   #valid = true;
 
   constructor(
     codec: RowCodec,
     keyspace: MemoryKeyspace,
     database: MemoryDatabase,
-    handler: StageHandler,
+    prefixes: Prefixes,
     plain: Uint8Array,
-    expected: number,
+    expectedRows: number,
     progress: SnapshotProgress,
     done: (valid: boolean) => void,
   ) {
     this.#codec = codec;
     this.#keyspace = keyspace;
     this.#database = database;
-    this.#handler = handler;
+    this.#prefixes = prefixes;
     this.#rows = new ByteReader(plain);
-    this.#expected = expected;
+    this.#expectedRows = expectedRows;
     this.#progress = progress;
     this.#done = done;
   }
@@ -235,15 +252,15 @@ class ChunkJob implements WriteJob {
   }
 
   fill(batch: BatchWriter): boolean {
-    if (!this.#database.hasPrefixRecord) this.#handler.begin(batch, this.#database);
+    if (!this.#database.hasPrefixRecord) this.#prefixes.putNew(batch, this.#database, PrefixStatus.incoming);
     while (this.#rows.remaining > 0) {
       if (batch.full) return false;
       // Stop if earlier chunks have turned out to be corrupt.
       this.#valid = this.#keyspace.lifecycle.state === "incoming" && this.#putNextRow(batch);
       if (!this.#valid) return true;
-      this.#count += 1;
+      this.#writtenRows += 1;
     }
-    this.#valid = this.#count === this.#expected;
+    this.#valid = this.#writtenRows === this.#expectedRows;
     if (this.#valid) putProgress(this.#codec, batch, this.#keyspace.prefix, this.#progress);
     return true;
   }

@@ -2,9 +2,9 @@ import { type GroupId, type PrefixId, SLOT_COUNT, type Slot } from "../../base/i
 import type { Engine, Env } from "../../env/index.ts";
 import { fillStoredKey, KEY_HEADER_BYTES, NO_SLOT, RowClass, RowCodec, rowKey } from "./engine-format.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
-import { readStoreMetadata } from "./opening.ts";
 import { PrefixStatus } from "./prefix-records.ts";
 import { successor } from "./range-reader.ts";
+import { readStoreMetadata } from "./store-metadata.ts";
 import type { Row } from "./types.ts";
 
 /** One database of a replica. */

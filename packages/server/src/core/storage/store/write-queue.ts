@@ -24,6 +24,13 @@ export interface WriteJob {
   readonly needsTable?: boolean;
 }
 
+/** A `WriteJob` whose `fill` adds all rows at once. */
+interface SmallWrite {
+  readonly fill: (batch: BatchWriter) => void;
+  readonly written: () => void;
+  readonly needsTable?: boolean;
+}
+
 /** Adds rows to a write batch, and tracks the budget of one event-loop iteration. */
 export class BatchWriter {
   readonly #batch: EngineBatch;
@@ -79,13 +86,13 @@ export class WriteQueue {
   readonly durations: DurationHistogram = new DurationHistogram();
   /** The size of the keys and values in all batches. */
   writtenBytes = 0;
-  #lastMarker: number;
+  #lastBatchNumber: number;
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, lastMarker: number) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, lastBatchNumber: number) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
-    this.#lastMarker = lastMarker;
+    this.#lastBatchNumber = lastBatchNumber;
   }
 
   add(job: WriteJob): void {
@@ -93,13 +100,13 @@ export class WriteQueue {
     this.#env.requestIteration();
   }
 
-  /** Queues a batch that is small enough to fill in one step. */
-  addSmall(fill: (writer: BatchWriter) => void, written: () => void, needsTable = false): void {
+  /** Queues a write batch that is small enough to fill in one step. */
+  addSmall({ fill, written, needsTable = false }: SmallWrite): void {
     this.add({
       needsTable,
       begin: () => true,
-      fill: (writer) => {
-        fill(writer);
+      fill: (batch) => {
+        fill(batch);
         return true;
       },
       written,
@@ -150,10 +157,10 @@ export class WriteQueue {
   }
 
   #putMarker(batch: EngineBatch): void {
-    this.#lastMarker += 1;
+    this.#lastBatchNumber += 1;
     const number = new ByteWriter(8);
-    number.u64(this.#lastMarker);
-    this.#codec.buildSlotless(STORE_PREFIX, RowClass.marker, markerName(this.#lastMarker), number.view());
+    number.u64(this.#lastBatchNumber);
+    this.#codec.buildSlotless(STORE_PREFIX, RowClass.marker, markerName(this.#lastBatchNumber), number.view());
     batch.put(this.#codec.key, this.#codec.value);
   }
 }

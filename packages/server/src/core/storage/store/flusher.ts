@@ -1,0 +1,75 @@
+import { FLUSH_AGE_MS, FLUSH_BYTES } from "../../base/index.ts";
+import type { Engine, Env } from "../../env/index.ts";
+import { type FlushDependencies, FlushJob } from "./flush.ts";
+import { FlushSchedule } from "./flush-schedule.ts";
+import { isFlushSize } from "./flush-size.ts";
+import type { StoreOptions } from "./types.ts";
+import type { WriteQueue } from "./write-queue.ts";
+
+export interface FlusherDependencies extends FlushDependencies {
+  readonly env: Env;
+  readonly engine: Engine;
+  readonly writes: WriteQueue;
+}
+
+/**
+ * Starts flushes: when a caller asks for one, when the memtable is large, and when its changes are old. A flush writes
+ * the memtable to the engine, and `FlushJob` does that work.
+ */
+export class Flusher {
+  readonly schedule: FlushSchedule;
+  /** The number of flushes that wrote at least one row. */
+  flushes = 0;
+  flushedRows = 0;
+  readonly #dependencies: FlusherDependencies;
+  readonly #flushBytes: number;
+  /** The most recently queued flush. Further requests share it until it has frozen the memtable. */
+  #latest: FlushJob | undefined;
+
+  constructor(dependencies: FlusherDependencies, options: Pick<StoreOptions, "flushBytes" | "flushAgeMs">) {
+    this.#dependencies = dependencies;
+    this.#flushBytes = options.flushBytes ?? FLUSH_BYTES;
+    this.schedule = new FlushSchedule(dependencies.env, options.flushAgeMs ?? FLUSH_AGE_MS);
+  }
+
+  /** See `Store.flush`. */
+  flush(done: () => void): void {
+    this.#queueFlush().waiters.push(done);
+  }
+
+  /** See `Store.flushToTables`. */
+  flushToTables(done: () => void): void {
+    this.flush(() => this.#dependencies.engine.writeMemtable(done));
+  }
+
+  /** Call this in every event-loop iteration. */
+  flushIfLarge(): void {
+    if (isFlushSize(this.#dependencies.rows.arena, this.#flushBytes)) this.#queueFlush();
+  }
+
+  /** Call this on every tick. */
+  flushIfOld(): void {
+    if (this.schedule.tick(this.#dependencies.keyspaces.all)) this.#queueFlush();
+  }
+
+  /** Tells each replica which applied index is in SSTables, now that the engine's log files up to `log` are. */
+  onFlushedToTables(log: number): void {
+    for (const { flushState, lifecycle } of this.#dependencies.keyspaces.all) {
+      const applied = flushState.movedToTables(log);
+      if (applied !== undefined) lifecycle.owner?.onFlushedToTables(applied);
+    }
+  }
+
+  #queueFlush(): FlushJob {
+    if (this.#latest !== undefined && !this.#latest.started) return this.#latest;
+    this.schedule.applyTimeMs = 0;
+    const job = new FlushJob(this.#dependencies);
+    job.waiters.push(() => {
+      this.flushes += job.rowsWritten > 0 ? 1 : 0;
+      this.flushedRows += job.rowsWritten;
+    });
+    this.#latest = job;
+    this.#dependencies.writes.add(job);
+    return job;
+  }
+}

@@ -1,0 +1,105 @@
+import { FETCHED_BYTES_MAX, FLUSH_BYTES, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
+import type { Engine, Env } from "../../env/index.ts";
+import type { RowCodec } from "./engine-format.ts";
+import { ExpiryIndex } from "./expiry-index.ts";
+import { Fetches } from "./fetches.ts";
+import { Flusher } from "./flusher.ts";
+import { IncomingSnapshots } from "./incoming-snapshots.ts";
+import { KeyIndexLoader } from "./key-index-loader.ts";
+import { KeyScanner } from "./key-scanner.ts";
+import { Keyspaces } from "./keyspaces.ts";
+import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX } from "./limits.ts";
+import { PausedCompactions } from "./paused-compactions.ts";
+import { PrefixGc } from "./prefix-gc.ts";
+import { Prefixes } from "./prefixes.ts";
+import { MemoryRows } from "./rows/memory-rows.ts";
+import { SlotSizes } from "./slot-sizes.ts";
+import type { StoreMetadata } from "./store-metadata.ts";
+import type { StoreOptions } from "./types.ts";
+import { WriteQueue } from "./write-queue.ts";
+
+/** The parts of the store. A node has one of each, which all of its replicas share. */
+export interface StoreParts {
+  readonly env: Env;
+  readonly engine: Engine;
+  /** Encodes rows for the engine, and decodes them. */
+  readonly codec: RowCodec;
+  /** The memtable, the row cache, and the hash tables that find a key's row in them. */
+  readonly rows: MemoryRows;
+  /** The list of keyspaces, one per replica. */
+  readonly keyspaces: Keyspaces;
+
+  // --- reading from the engine
+  /** Reads rows into the cache after a cache miss. */
+  readonly fetches: Fetches;
+  /** Loads the set of existing keys after a start. */
+  readonly keyIndexLoader: KeyIndexLoader;
+  /** Lists keys in order, for commands such as SCAN. */
+  readonly keyScanner: KeyScanner;
+  /** Finds expired keys. */
+  readonly expiryIndex: ExpiryIndex;
+  /** Estimates the bytes in ranges of slots. */
+  readonly sizes: SlotSizes;
+
+  // --- writing to the engine
+  /** Runs the write batches of all other parts, one at a time. */
+  readonly writes: WriteQueue;
+  /** Writes the memtable to the engine. */
+  readonly flusher: Flusher;
+  /** Deletes the rows of cleared databases and dropped keyspaces. */
+  readonly gc: PrefixGc;
+  /** Writes the snapshots that this node's replicas receive from their leaders. */
+  readonly incomingSnapshots: IncomingSnapshots;
+  /** Handles the engine's compactions that have met corrupt data. */
+  readonly pausedCompactions: PausedCompactions;
+}
+
+/** Creates the parts and connects them to each other and to the engine. The list of keyspaces is still empty. */
+export function createParts(
+  env: Env,
+  engine: Engine,
+  codec: RowCodec,
+  options: StoreOptions,
+  metadata: StoreMetadata,
+): StoreParts {
+  const rows = new MemoryRows({
+    seeds: [env.random32(), env.random32()],
+    smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
+    keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
+    spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
+    ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
+  });
+  const fetches = new Fetches(env, engine, codec, rows, {
+    cacheBytesMax: options.cacheBytesMax,
+    bytesOverMax: options.fetchedBytesMax ?? FETCHED_BYTES_MAX,
+    readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
+  });
+  const keyIndexLoader = new KeyIndexLoader(env, engine, rows, options.keyIndexLoadAfterMs ?? 0);
+  const writes = new WriteQueue(env, engine, codec, metadata.lastBatchNumber);
+  const gc = new PrefixGc(env, engine, codec, writes);
+  const prefixes = new Prefixes(codec, gc, metadata.nextPrefix);
+  const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes });
+  const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces }, options);
+  const pausedCompactions = new PausedCompactions(env, (done) => flusher.flushToTables(() => writes.addCallback(done)));
+  engine.watch({
+    onFlushedToTables: (log) => flusher.onFlushedToTables(log),
+    onCorruption: (corruptions, resume) => pausedCompactions.add({ corruptions, resume }),
+  });
+  return {
+    env,
+    engine,
+    codec,
+    rows,
+    keyspaces,
+    fetches,
+    keyIndexLoader,
+    keyScanner: new KeyScanner(env, engine, codec, rows),
+    expiryIndex: new ExpiryIndex(env, engine, codec),
+    sizes: new SlotSizes(engine, rows, () => keyspaces.all),
+    writes,
+    flusher,
+    gc,
+    incomingSnapshots: new IncomingSnapshots({ env, engine, codec, writes, prefixes, keyspaces }),
+    pausedCompactions,
+  };
+}

@@ -1,0 +1,74 @@
+import { assert, type PrefixId, prefixId } from "../../base/index.ts";
+import type { RowCodec } from "./engine-format.ts";
+import type { FrozenDatabase } from "./freeze.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { PrefixGc } from "./prefix-gc.ts";
+import { PrefixStatus, putNextPrefix, putPrefixRecord } from "./prefix-records.ts";
+import type { BatchWriter } from "./write-queue.ts";
+
+/** The highest u32 is reserved as the upper bound of the last prefix's key range. */
+const PREFIX_ID_MAX = 0xffff_fffe;
+
+/**
+ * Manages key prefixes. The engine stores each database of each replica under its own 4-byte key prefix. A *prefix
+ * record* in the engine says whose rows a prefix holds, and whether they are live or garbage (`prefix-records.ts`).
+ *
+ * One write batch can therefore replace or delete a whole database atomically, by changing only prefix records. FLUSHDB,
+ * installing a snapshot and removing a replica all work this way. `PrefixGc` deletes the old rows afterwards.
+ *
+ * The `put` methods add records to the caller's write batch. The `on` methods must be called when that batch is durable.
+ */
+export class Prefixes {
+  readonly #codec: RowCodec;
+  readonly #gc: PrefixGc;
+  #next: PrefixId;
+
+  constructor(codec: RowCodec, gc: PrefixGc, next: PrefixId) {
+    this.#codec = codec;
+    this.#gc = gc;
+    this.#next = next;
+  }
+
+  /** Returns an unused prefix. Its record must be written no later than its first row. */
+  allocate(): PrefixId {
+    const prefix = this.#next;
+    assert(prefix < PREFIX_ID_MAX, "key prefixes do not run out");
+    this.#next = prefixId(prefix + 1);
+    return prefix;
+  }
+
+  /** Writes the first record of a database. */
+  putNew(batch: BatchWriter, database: MemoryDatabase, status: PrefixStatus): void {
+    database.hasPrefixRecord = true;
+    this.#putRecord(batch, database, database.durablePrefix, status);
+    putNextPrefix(this.#codec, batch, this.#next);
+  }
+
+  /** Writes the record of a frozen database. If the database was cleared, this also marks its old prefix as garbage. */
+  putFrozen(batch: BatchWriter, { database, prefix, oldPrefix, status }: FrozenDatabase): void {
+    this.#putRecord(batch, database, prefix, status);
+    if (oldPrefix !== undefined) this.#putRecord(batch, database, oldPrefix, PrefixStatus.garbage);
+    putNextPrefix(this.#codec, batch, this.#next);
+  }
+
+  onFrozenDurable({ database, prefix, oldPrefix }: FrozenDatabase): void {
+    database.durablePrefix = prefix;
+    if (oldPrefix !== undefined) this.#gc.add(oldPrefix);
+  }
+
+  /** Marks the prefixes of all databases of a keyspace as garbage. */
+  putGarbage(batch: BatchWriter, { databases }: MemoryKeyspace): void {
+    for (const database of databases.inEngine)
+      this.#putRecord(batch, database, database.durablePrefix, PrefixStatus.garbage);
+  }
+
+  onGarbageDurable({ databases }: MemoryKeyspace): void {
+    for (const { durablePrefix } of databases.inEngine) this.#gc.add(durablePrefix);
+  }
+
+  #putRecord(batch: BatchWriter, database: MemoryDatabase, prefix: PrefixId, status: PrefixStatus): void {
+    const { group, replica, number } = database;
+    putPrefixRecord(this.#codec, batch, { prefix, status, group, replica, database: number });
+  }
+}
