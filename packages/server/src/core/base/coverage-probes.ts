@@ -135,7 +135,7 @@ export const COVERAGE_PROBES = [
   "store: engine read reaches its byte limit",
   "store: fetches wait for memory",
   "store: key index scan finished",
-  "store: key page read queued",
+  "store: key scan queued",
   "store: keyspace replaced by a snapshot",
   "store: memtable full",
   "store: partial snapshot discarded",

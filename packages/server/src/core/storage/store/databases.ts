@@ -2,8 +2,8 @@ import { databaseOf, type PrefixId, SLOT_COUNT, type Slot } from "../../base/ind
 import { type DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
 
 /**
- * The databases of one keyspace. Database 0 always exists, and its id is the id of the keyspace. The others are created
- * by their first write. All of them are flushed, discarded and dropped together.
+ * The Redis databases of one keyspace. Database 0 always exists, and the others are created by their first write. All
+ * of them are flushed, discarded and dropped together.
  */
 export class Databases {
   readonly zero: MemoryDatabase;
@@ -43,6 +43,7 @@ export class Databases {
     return slot < SLOT_COUNT ? this.zero : this.getOrCreate(databaseOf(slot));
   }
 
+  /** Adds a database that the engine has under `storedPrefix`, or otherwise an empty one. */
   add(number: number, storedPrefix?: PrefixId): MemoryDatabase {
     const database = new MemoryDatabase(this.#dependencies, number, storedPrefix);
     this.#others.set(number, database);

@@ -1,3 +1,10 @@
+/**
+ * The encoding of rows in the engine (docs/formats/store.md). Every engine key has four fields:
+ *
+ *   key prefix (u32) | slot (u16) | class (u8) | name
+ *
+ * The key prefix identifies one database of one replica. For the row of a Redis key, the name is that key.
+ */
 import { ByteWriter, latin1, type PrefixId, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { newRow } from "./row.ts";
@@ -21,9 +28,9 @@ import type { Row, RowKind } from "./types.ts";
  * reuse one. See docs/formats/store.md.
  */
 export const RowClass = {
-  /** The primary row of a user's key. */
+  /** The row of a Redis key. */
   primary: 0x01,
-  /** A B+tree page of a collection. Pages sort after all keys, at slot + PAGE_SLOT_OFFSET. */
+  /** A page of a large value. Its slot field is the slot plus PAGE_SLOT_OFFSET, so pages sort after all keys. */
   page: 0x02,
   /** A system row, which the keyspace's owner writes: applied position, sessions, key counts. */
   system: 0x40,
@@ -33,9 +40,9 @@ export const RowClass = {
   expiry: 0x42,
   /** Like `expiry`, for the earliest field expiry of a hash. */
   fieldExpiry: 0x43,
-  // --- the store's own rows, in keyspace 0
+  // --- the store's own rows, under key prefix 0
   format: 0x50,
-  /** The next free keyspace id. */
+  /** The next unused key prefix. */
   nextPrefix: 0x51,
   prefixRecord: 0x52,
   marker: 0x53,
@@ -43,15 +50,15 @@ export const RowClass = {
 export type RowClass = (typeof RowClass)[keyof typeof RowClass];
 export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.fieldExpiry;
 
-/** The keyspace id of the store's own rows. */
+/** The key prefix of the store's own rows. */
 export const STORE_PREFIX: PrefixId = 0 as PrefixId;
-/** The slot field of rows that belong to no slot. It sorts after all real slots. */
+/** The slot field of slotless rows, which are all rows other than keys and pages. It sorts after all real slots. */
 export const NO_SLOT: Slot = 0xffff as Slot;
 /** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
 export const PAGE_SLOT_OFFSET: number = SLOT_COUNT;
-/** The keyspace id (u32), the slot (u16) and the class (u8). */
+/** The size of the fields before the name: key prefix, slot and class. */
 export const KEY_HEADER_BYTES = 7;
-/** The keyspace id starts the key. The row's checksum excludes it, because other nodes use other ids. */
+/** The size of the key prefix. */
 export const PREFIX_BYTES = 4;
 
 const CRC_BYTES = 4;
@@ -59,20 +66,20 @@ const FLAG_EXPIRES = 0x01;
 /** The kind (u8), the flags (u8) and the version (u64). */
 const ROW_HEADER_BYTES = 10;
 
-/** Builds an engine key. The prefix is big-endian, so rows sort by keyspace, slot, class and then key. */
+/** Builds an engine key. Its fields are big-endian, so rows sort by key prefix, slot, class and then name. */
 export function rowKey(prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
   const bytes = new Uint8Array(KEY_HEADER_BYTES + key.length);
   fillKey(bytes, 0, prefix, slot, rowClass, key);
   return bytes;
 }
 
-/** Writes the prefix and the key into `bytes` at offset `at`. */
+/** Writes an engine key into `bytes` at offset `at`. */
 function fillKey(bytes: Uint8Array, at: number, prefix: PrefixId, slot: Slot, rowClass: RowClass, key: string): void {
   fillKeyHeader(bytes, at, prefix, slot, rowClass);
   for (let i = 0, to = at + KEY_HEADER_BYTES; i < key.length; i += 1, to += 1) bytes[to] = key.charCodeAt(i);
 }
 
-/** Like `fillKey`, for a row of the given index: a B+tree page or a primary row. */
+/** Like `fillKey`, for the row of a key or of a page, depending on the index that the row belongs to. */
 export function fillStoredKey(
   bytes: Uint8Array,
   at: number,
@@ -98,7 +105,7 @@ export function fillPrefixId(bytes: Uint8Array, at: number, prefix: PrefixId): v
   bytes[at + 3] = prefix;
 }
 
-/** Returns the lower bound of a keyspace's key range. The upper bound is the start of the next id. */
+/** Returns the lower bound of a prefix's key range. The upper bound is the start of the next prefix. */
 export function prefixStart(prefix: number): Uint8Array {
   const bytes = new Uint8Array(PREFIX_BYTES);
   fillPrefixId(bytes, 0, prefix as PrefixId);
@@ -112,11 +119,11 @@ export const slotlessStart = (prefix: PrefixId, rowClass: number): Uint8Array =>
 export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
 
 /**
- * Encodes engine rows into one reused buffer, and verifies and decodes them. A store has one codec.
+ * Encodes engine rows into one reused buffer, and verifies and decodes them. Call a `build` method, and then take the
+ * result from `key` and `value`.
  *
- * The checksum is the value's last field. It covers the key without the keyspace id, and the rest of the value. The
- * covered bytes are therefore contiguous in the buffer, and the checksum stays valid when a snapshot copies the row to
- * another node.
+ * Every value ends with a checksum over the key and the rest of the value, which are contiguous in the buffer. The
+ * checksum leaves out the key prefix, so that it stays valid when a snapshot copies the row to another node.
  */
 export class RowCodec {
   readonly #env: Env;
@@ -211,12 +218,12 @@ export class RowCodec {
     return this.#env.checksum(value.subarray(0, end), seed) === stored;
   }
 
-  /** Returns true if a valid primary row has an expiry. */
+  /** Returns true if the row of a key has an expiry. The row's checksum must have been verified. */
   hasExpiry(value: Uint8Array): boolean {
     return ((value[1] as number) & FLAG_EXPIRES) !== 0;
   }
 
-  /** Decodes a primary row or a page, or returns undefined if it is corrupt. The payload is a view of `value`. */
+  /** Decodes the row of a key or page, or returns undefined if it is corrupt. The payload is a view of `value`. */
   readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
     if (value.length < ROW_HEADER_BYTES + CRC_BYTES || !this.isValid(key, value)) return undefined;
     const expires = this.hasExpiry(value);

@@ -65,7 +65,7 @@ export class ExpiryIndex {
     const { corruptionCount } = lifecycle;
     this.#engine.range({ from: begin, to, ...limits }, ({ rows, corruption }) => {
       if (lifecycle.state !== "live") return;
-      // The generation that was read has been replaced because of corruption. The new one has no keys.
+      // The database was cleared during the read because of corruption, so it has no keys now.
       if (lifecycle.corruptionCount !== corruptionCount) return done([]);
       const expiries: Expiry[] = [];
       for (const [key, value] of rows) {

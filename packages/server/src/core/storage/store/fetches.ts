@@ -59,12 +59,15 @@ class RowRequest {
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
   readonly key: string;
+  /** The request's key in `Fetches.#requests`. */
   readonly name: string;
   /** The fetches that wait for the row. */
   readonly fetches: Fetch[] = [];
-  /** True if a fetch needs the value, and not only the head. */
+  /** True if a fetch needs the value, and not only the metadata. */
   withValue = false;
-  /** The highest urgency among the fetches. The request is in that queue, and may still be in less urgent ones. */
+  /**
+   * The highest priority among the fetches. The request is in that queue, and may still be in those of lower priority.
+   */
   priority: FetchPriority;
   /** True once the request was sent to the engine, or turned out to be unnecessary. */
   started = false;
@@ -136,15 +139,16 @@ interface EngineRead {
 }
 
 /**
- * Reads missing rows from the engine, and batches the requests of one event-loop iteration.
+ * Handles cache misses: reads rows from the engine into the row cache. The requests of one event-loop iteration are
+ * combined into engine reads of many keys.
  *
  * Memory use is bounded, whatever is requested:
- * - A large value is discarded on arrival if only its head is needed.
- * - A caller that needs many values fetches their heads first, and so knows their total size, or gives a budget.
+ * - A large value is discarded on arrival if only its metadata is needed.
+ * - A caller that needs many values either gives a budget, or fetches their metadata first to learn their total size.
  * - An engine read stops after the value with which it reaches `readBytes`.
- * - When the cache exceeds its limit by `bytesOverMax` and eviction can free nothing more, only the oldest fetch with
- *   urgency `now` proceeds, until its command has run and released the pins. Background fetches and prefetches wait. A
- *   prefetch's entry may never commit, and if it does, it fetches its rows again with `now`.
+ * - Pinned rows can push the cache beyond its limit. When it is `bytesOverMax` beyond, and eviction can free nothing
+ *   more, fetches run one at a time: only the oldest one with priority `now` proceeds. Prefetches can safely wait,
+ *   because an entry fetches its rows again with `now` when it is applied.
  */
 export class Fetches {
   readonly #env: Env;
@@ -190,7 +194,7 @@ export class Fetches {
 
   add(
     keyspace: FetchSource,
-    needs: readonly RowToFetch[],
+    rows: readonly RowToFetch[],
     done: (pins: Pins) => void,
     priority: FetchPriority,
     budget?: FetchBudget,
@@ -198,35 +202,35 @@ export class Fetches {
     this.#fetchCount += 1;
     const fetch = new Fetch(this, this.#fetchCount, keyspace.lifecycle, done);
     fetch.budget = budget;
-    for (const need of needs) {
-      const database = keyspace.databases.forRead(need.slot);
+    for (const row of rows) {
+      const database = keyspace.databases.forRead(row.slot);
       // A database that was never written has no keys.
       if (database === undefined) continue;
-      const slot = hashSlotOf(need.slot);
-      const local = slot === need.slot ? need : { ...need, slot };
-      if (!this.#pinIfCached(fetch, keyIndexFor(database, local), local))
-        this.#request(fetch, database, local, priority);
+      const slot = hashSlotOf(row.slot);
+      const plain = slot === row.slot ? row : { ...row, slot };
+      if (!this.#pinIfCached(fetch, keyIndexFor(database, plain), plain))
+        this.#request(fetch, database, plain, priority);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
     this.#env.requestIteration();
   }
 
   /**
-   * Loads one row with a blocking read. Returns false if `wait` has not allowed that or the row is corrupt. The caller
-   * then fetches the row, which reports the corruption between commands. No flush or eviction can happen during the
-   * read.
+   * Loads one row with a blocking read, during which no flush or eviction can happen. Returns false if `policy` has not
+   * allowed the read, or if the row is corrupt. The caller then fetches the row, which reports the corruption between
+   * commands.
    */
   loadBlocking(
     keyIndex: KeyIndex,
     slot: Slot,
     name: Uint8Array,
     withValue: boolean,
-    wait: BlockingReadPolicy,
+    policy: BlockingReadPolicy,
   ): boolean {
-    if (!wait.mayWait()) return false;
+    if (!policy.mayWait()) return false;
     const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
     fillStoredKey(key, 0, keyIndex, slot, latin1(name));
-    const value = this.#engine.getNow(key, () => wait.mayWait());
+    const value = this.#engine.getNow(key, () => policy.mayWait());
     if (value === "unread") return false;
     const row = value === "absent" ? null : this.#codec.readRow(key, value);
     if (row === undefined) return false;
@@ -252,9 +256,9 @@ export class Fetches {
     return true;
   }
 
-  #request(fetch: Fetch, database: MemoryDatabase, need: RowToFetch, priority: FetchPriority): void {
-    const { slot, key, metadataOnly } = need;
-    const keyIndex = keyIndexFor(database, need);
+  #request(fetch: Fetch, database: MemoryDatabase, row: RowToFetch, priority: FetchPriority): void {
+    const { slot, key, metadataOnly } = row;
+    const keyIndex = keyIndexFor(database, row);
     let requests = this.#requests.get(keyIndex);
     if (requests === undefined) {
       requests = new Map();
@@ -262,14 +266,14 @@ export class Fetches {
     }
     const name = String.fromCharCode(slot) + mapKeyOf(key);
     let request = requests.get(name);
-    // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
+    // A request in flight for metadata may discard the value, so a fetch that needs the value makes a new request.
     if (request === undefined || (request.started && metadataOnly !== true && !request.withValue)) {
       this.#requestCount += 1;
       request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, priority);
       requests.set(name, request);
       this.#queues[priority].push(request);
     } else if (isHigherPriority(priority, request.priority)) {
-      // Raise the urgency of a started request too, because it may be put back into the queue.
+      // Raise the priority of a started request too, because it may be put back into the queue.
       request.priority = priority;
       if (!request.started) this.#queues[priority].push(request);
     }
@@ -282,8 +286,8 @@ export class Fetches {
     for (const block of blocks) this.#rows.unpin(block);
     this.pinnedBlocks -= blocks.length;
     const { now, ahead, background } = this.#queues;
-    const wait = now.length + ahead.length + background.length;
-    if (wait > 0 || this.#rows.arena.cacheBytes > this.cacheBytesMax) this.#env.requestIteration();
+    const queued = now.length + ahead.length + background.length;
+    if (queued > 0 || this.#rows.arena.cacheBytes > this.cacheBytesMax) this.#env.requestIteration();
   }
 
   /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
@@ -302,7 +306,7 @@ export class Fetches {
     for (const fetch of ready) completeFetch(fetch);
   }
 
-  /** Takes the requests for the next engine read. With `oneFetch`, it takes only those of the oldest urgent fetch. */
+  /** Takes the requests for the next engine read. With `oneFetch`, they all belong to the oldest `now` fetch. */
   #takeRequests(oneFetch: boolean): RowRequest[] {
     const requests: RowRequest[] = [];
     while (requests.length < FETCH_KEYS_PER_READ_MAX) {

@@ -5,13 +5,13 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
 /** Decides when changes are old enough to be flushed. `flush-size.ts` decides when they are large enough. */
 export class FlushSchedule {
-  /** The time spent applying entries since the last flush began. */
+  /** The time spent applying entries since the last flush was queued. */
   applyTimeMs = 0;
-  /** Clients wait to hear of expired keys. Each tick resets this. */
+  /** True if clients wait for notifications of expired keys. Each tick resets this. */
   hasExpirySubscribers = false;
   readonly #env: Pick<Env, "monotonicMs" | "wallMs">;
   readonly #ageMsMax: number;
-  /** The first tick that saw unflushed changes. */
+  /** The time of the first tick that saw unflushed changes. */
   #changedSinceMs: number | undefined;
 
   constructor(env: Pick<Env, "monotonicMs" | "wallMs">, ageMsMax: number) {
@@ -39,13 +39,13 @@ export class FlushSchedule {
     return isDue;
   }
 
-  /** Active expiry finds a key only after a flush has indexed it. */
+  /** Active expiry finds a key only after a flush has added it to the expiry index. */
   #hasExpiredKeys(keyspaces: readonly MemoryKeyspace[]): boolean {
     const wallMs = this.#env.wallMs();
     return keyspaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
   }
 }
 
-/** The old rows of a cleared database are deleted only after a flush has recorded its new id. */
+/** The old rows of a cleared database are deleted only after a flush has recorded its new key prefix. */
 const wasCleared = ({ databases }: MemoryKeyspace): boolean =>
   databases.all.some(({ prefix, durablePrefix }) => prefix !== durablePrefix);

@@ -6,10 +6,11 @@ import type { RowArena } from "./rows/row-arena.ts";
  */
 export const FLUSH_ROWS = 20_000;
 /**
- * The higher limit for workloads that overwrite the same rows often, where waiting saves the engine most of its work.
+ * A higher limit for workloads that overwrite the same rows often. A row is flushed once however often it was
+ * overwritten, so waiting saves the engine most of its work.
  */
 export const FLUSH_ROWS_REWRITTEN = 128_000;
-/** The higher limit applies while rows are overwritten at least as often as under uniform writes to this many keys. */
+/** Defines "often": at least as often as if the writes were spread evenly over this many keys. */
 const REWRITTEN_KEYS = 200_000;
 
 /** Returns true if the memtable is large enough to flush. */
@@ -18,6 +19,7 @@ export function isFlushSize(
   flushBytes: number,
 ): boolean {
   if (activeBytes >= flushBytes || activeRows >= FLUSH_ROWS_REWRITTEN) return true;
-  // Uniform writes to N keys overwrite about rows² / 2N rows (the birthday estimate).
-  return activeRows >= FLUSH_ROWS && activeWrites - activeRows < (activeRows * activeRows) / (2 * REWRITTEN_KEYS);
+  const overwrites = activeWrites - activeRows;
+  // Evenly spread writes to N keys cause about rows² / 2N overwrites, as in the birthday problem.
+  return activeRows >= FLUSH_ROWS && overwrites < (activeRows * activeRows) / (2 * REWRITTEN_KEYS);
 }

@@ -1,14 +1,16 @@
 import { assert, type Index, index } from "../../base/index.ts";
 
 /**
- * Tracks the applied index of one keyspace on its way to disk: in memory, then durable in the engine's own write-ahead
- * log (WAL), then in an SSTable.
+ * Tracks the applied index of one keyspace on its way to disk. The changes up to an index pass through three states:
+ * 1. They are applied to the rows in memory.
+ * 2. A flush has written them to the engine, which has synced them to its own log.
+ * 3. The engine has written them to an SSTable. Only now may the node's write-ahead log drop their entries.
  */
 export class FlushState {
   #applied: Index = index(0);
   #durableApplied: Index = index(0);
-  /** For each WAL file of the engine that is not in an SSTable yet, the last applied index that was written to it. */
-  readonly #inEngineWal: { readonly log: number; applied: Index }[] = [];
+  /** For each log file of the engine that is not in an SSTable yet, the last applied index that was written to it. */
+  readonly #inEngineLogs: { readonly log: number; applied: Index }[] = [];
   #changed = false;
   #insideCommand = false;
   #earliestExpiryMs: number = Number.POSITIVE_INFINITY;
@@ -66,20 +68,20 @@ export class FlushState {
     return this.#applied;
   }
 
-  /** Records that a flush up to `applied` is durable in the engine's WAL file number `log`. */
+  /** Records that a flush up to `applied` is durable in the engine's log file number `log`. */
   written(applied: Index, log: number): void {
     this.#durableApplied = applied;
-    const last = this.#inEngineWal.at(-1);
+    const last = this.#inEngineLogs.at(-1);
     if (last?.log === log) last.applied = applied;
-    else this.#inEngineWal.push({ log, applied });
+    else this.#inEngineLogs.push({ log, applied });
   }
 
   /**
-   * Records that the engine's WAL files up to number `log` are in SSTables. Returns the applied index that the SSTables
+   * Records that the engine's log files up to number `log` are in SSTables. Returns the applied index that the SSTables
    * now hold, or undefined if those files contained no flush of this keyspace.
    */
   movedToTables(log: number): Index | undefined {
-    const files = this.#inEngineWal;
+    const files = this.#inEngineLogs;
     let applied: Index | undefined;
     while (files[0] !== undefined && files[0].log <= log) applied = files.shift()?.applied;
     return applied;

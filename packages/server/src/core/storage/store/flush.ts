@@ -34,12 +34,12 @@ export class FlushJob implements WriteJob {
   readonly #prefixes: Prefixes;
   /** True after the freeze. Later changes belong to the next flush. */
   started = false;
-  /** These are called when everything that was applied before `begin` is durable. */
+  /** These callbacks run when everything that was applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
   #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
   #databases: FrozenDatabase[] = [];
   rowsWritten = 0;
-  /** The position at which `fill` resumes in the next event-loop iteration. */
+  /** The following fields are the position at which `fill` resumes in the next event-loop iteration. */
   #nextStaleExpiry = 0;
   #nextBlock = 0;
   #nextWord = FIRST_WORD;
@@ -74,6 +74,7 @@ export class FlushJob implements WriteJob {
     return this.#fillRows(batch) && this.#fillDatabases(batch);
   }
 
+  /** Writes the frozen keys and pages. Like the other `fill` methods, it returns false if it has to pause. */
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozenRows;
     // Delete the outdated rows of the expiry index first, because the next loop may write the same index row again.
@@ -97,7 +98,9 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  /** Writes a row and its expiry index row. Both are in one batch, so the index always matches the rows. */
+  /**
+   * Writes a row, and its row in the expiry index. Both are in one write batch, so the index always matches the rows.
+   */
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
     const { words } = block;
@@ -112,6 +115,7 @@ export class FlushJob implements WriteJob {
     batch.put(codec.key, codec.value);
   }
 
+  /** Writes the metadata of each frozen database: system rows, field expiries, applied index and prefix record. */
   #fillDatabases(batch: BatchWriter): boolean {
     for (; this.#nextDatabase < this.#databases.length; this.#nextDatabase += 1) {
       const frozen = this.#databases[this.#nextDatabase] as FrozenDatabase;

@@ -4,22 +4,23 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { PrefixStatus } from "./prefix-records.ts";
 import type { SystemRowChange } from "./system-rows.ts";
 
-/** Everything that a flush writes for one database, except its rows. */
+/** Everything that a flush writes for one database, except its keys and pages. */
 export interface FrozenDatabase extends FrozenPrefix {
   readonly keyspace: MemoryKeyspace;
+  /** The status for the database's prefix record. */
   readonly status: PrefixStatus;
   /** The applied index and the system rows are stored with database 0. Other databases have neither. */
   readonly applied: Index | undefined;
   readonly systemRows: readonly SystemRowChange[];
 }
 
-/** Returns true if the keyspace has changes that no flush has taken. */
+/** Returns true if the keyspace has changes that no flush has frozen yet. */
 export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace): boolean =>
   flushState.changed || flushState.insideCommand || systemRows.changed || databases.zero.changed;
 
 /**
- * Captures the state of a keyspace between two commands, so that one write batch can store it. The result has database
- * 0 first, then either all other databases or only those that changed.
+ * Freezes the metadata of a keyspace between two commands, so that one write batch can store it while later commands
+ * run. The result has database 0 first, then either all other databases or only those that changed.
  */
 export function freeze(keyspace: MemoryKeyspace, which: "all" | "changed"): FrozenDatabase[] {
   const { databases } = keyspace;

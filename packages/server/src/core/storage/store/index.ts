@@ -1,22 +1,31 @@
 /**
- * store: holds the rows of all replicas on a node. State machines read and write rows in memory; the store caches them
- * from the storage engine (LevelDB) and flushes changes back to it. `types.ts` has the interface.
+ * store: holds the rows of all replicas on a node. A row is a key with its value and metadata, or one page of a large
+ * value. The rows of one replica are its `Keyspace`.
+ *
+ * The store is a write-back cache in front of the storage engine (LevelDB). Commands read and write rows in memory.
+ * Changed rows collect in the memtable until a flush writes them to the engine. A row that is not in memory is fetched
+ * from the engine before its command runs.
+ *
+ * Where to start
+ * - `types.ts` has the interface, and `parts.ts` lists the parts behind it.
+ * - A write goes from `memory-keyspace.ts` through `memory-database.ts` to `rows/memory-rows.ts`. Later `flush.ts`
+ *   takes it to the engine.
  *
  * Invariants
- * - Commands run only on rows in memory. `fetch` reads them from the engine. A lookup makes a blocking read from the
- *   engine only if its caller has enabled that with `allowBlockingReads`.
+ * - A lookup never blocks on the engine, unless its caller has enabled that with `allowBlockingReads`.
  * - A fetch never overwrites a newer row. Rows that change during an engine read stay in memory until it completes.
- * - The engine holds each keyspace as it was between two commands: its rows, system rows and applied index are written
- *   in one batch. At format level 1 that is always between two log entries. From level 2 on it can be inside an entry,
- *   and a system row of the state machine has the exact position.
+ * - The engine holds each keyspace as it was between two commands, because one atomic write batch has its rows, its
+ *   metadata and its applied index. At format level 1 that point is always between two log entries. From level 2 on it
+ *   can be inside an entry, and the state machine stores the exact position with its metadata.
  * - Write batches run one at a time, in the order in which they were queued. Each has a sequence number, and the store
  *   refuses to open if one of the last BATCH_MARKERS_KEPT numbers is missing.
- * - A cleared database continues under a new id, so operations in flight never mix rows of two generations.
- * - The key index knows every key, including those whose rows are only in the engine. Looking up a missing key or
- *   overwriting a key without a TTL therefore reads nothing. The exceptions are the time after a start, while the index
- *   is loaded in the background (`key-index-loader.ts`), and an index that has reached its size limit.
- * - Keyspace ids are never reused. Rows are deleted by a command or because their keyspace record marks them as
- *   garbage, never because they look orphaned.
+ * - The engine stores each database under its own 4-byte key prefix (`prefixes.ts`). FLUSHDB switches to a new prefix,
+ *   and prefixes are never reused, so no operation in flight mixes rows from before and after it.
+ * - Rows are deleted by a command, or because their prefix is recorded as garbage. They are never deleted because they
+ *   look orphaned.
+ * - An in-memory key index knows every key, even if its row is only in the engine. Looking up a missing key, or
+ *   overwriting a key without a TTL, therefore reads nothing. There are two exceptions: while the index is still being
+ *   loaded after a start, and when it has reached its size limit.
  * - The time to open the store does not depend on the number of keys.
  *
  * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A

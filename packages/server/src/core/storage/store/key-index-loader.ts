@@ -23,9 +23,10 @@ const RESCAN_CHECK_TICKS = 20;
  * Loads the key indexes from the engine in the background, one database at a time. Once an index is complete, a lookup
  * of a missing key no longer reads the engine.
  *
- * The scan reads the expiry index first, because each entry of the key index must say whether its key has a TTL. It
- * reads from an engine snapshot. A key that was written since then already has a newer entry, and a deleted key keeps a
- * tombstone during the scan (`KeyIndex.scanning`).
+ * The loader scans the expiry index first and then all keys, because each entry of the key index must say whether its
+ * key has a TTL. It scans an engine snapshot while writes continue. A key that was written meanwhile already has a
+ * newer entry, which the loader leaves alone. A key that was deleted meanwhile keeps a tombstone
+ * (`KeyIndex.isLoading`).
  */
 export class KeyIndexLoader {
   readonly #engine: Engine;
@@ -49,7 +50,9 @@ export class KeyIndexLoader {
     this.#waiting.push({ keyspace, database });
   }
 
-  /** Resumes queued scans, and queues the indexes that lost keys to the size limit once half of it is free again. */
+  /**
+   * Resumes queued scans. Also queues the indexes that omitted keys at the size limit, once half of the limit is free.
+   */
   tick(keyspaces: readonly MemoryKeyspace[]): void {
     if (this.#scan !== undefined) return;
     this.#ticks += 1;

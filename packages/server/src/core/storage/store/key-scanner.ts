@@ -15,7 +15,7 @@ const KEY_BYTE_WORK = 16;
 
 /** The first unflushed rows of a range. */
 interface Unflushed {
-  /** The rows in ascending order of their names. A deleted row has no expiry. */
+  /** The rows in ascending order of their names. */
   readonly rows: readonly UnflushedRow[];
   /** The range has further unflushed rows. */
   readonly truncated: boolean;
@@ -23,6 +23,7 @@ interface Unflushed {
 
 interface UnflushedRow {
   readonly name: string;
+  /** Undefined if the row is a tombstone. */
   readonly expiresAtMs: number | undefined;
 }
 
@@ -34,13 +35,14 @@ interface ScanRequest {
 }
 
 /**
- * Implements `Store.keys` by merging an engine snapshot with the unflushed rows. Both are captured in the same event,
- * so the page is consistent whatever is applied, flushed or evicted during the read.
+ * Implements `Store.scanKeys` by merging the keys of an engine snapshot with those in the memtable. Both are captured
+ * in the same event, so the result is consistent whatever is applied, flushed or evicted during the read.
  *
- * Each page costs an uninterrupted scan of the memtable and holds its rows in memory. Concurrent reads are therefore
- * limited; otherwise a few hundred simultaneous SCANs would stall the node.
+ * The memtable is not sorted, so each step of a scan makes an uninterrupted pass over all of it. Concurrent steps are
+ * therefore limited; otherwise a few hundred simultaneous SCANs would stall the node.
  *
- * A row's name is its engine key without the keyspace id, as a latin1 string, so names sort in the engine's order.
+ * In this file, a row's `name` is its engine key without the key prefix, as a latin1 string. Names therefore sort in
+ * the engine's order.
  */
 export class KeyScanner {
   readonly #env: Env;
@@ -59,7 +61,7 @@ export class KeyScanner {
 
   scan(request: ScanRequest): void {
     if (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) return this.#start(request);
-    coverageProbe("store: key page read queued");
+    coverageProbe("store: key scan queued");
     this.#waiting.push(request);
   }
 
@@ -83,7 +85,7 @@ export class KeyScanner {
     const from = after.key === undefined ? start : successor(start);
     const end = rowKey(prefix, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
     const unflushed = this.#findUnflushed(database, range, nameOf(from));
-    // If the unflushed rows were truncated, the page must not extend beyond the last of them.
+    // If the unflushed rows were truncated, the result must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
@@ -96,7 +98,7 @@ export class KeyScanner {
       const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
       const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
       if (keys === undefined) {
-        // If the keyspace is still live, it was rewritten from memory without loss. Retry on the new generation.
+        // If the keyspace is still live, it was rewritten from memory without loss. Retry under its new prefix.
         if (lifecycle.state === "live") this.#waiting.unshift(request);
         return this.#startWaiting();
       }
@@ -114,7 +116,7 @@ export class KeyScanner {
     const { keysMax, toSlot } = range;
     const fromSlot = range.after.slot;
     const rows: UnflushedRow[] = [];
-    /** The name of the last row, once the page is full. */
+    /** The name of the last row, once there are more than `keysMax` rows. */
     let last: string | undefined;
     let endSlot: number = toSlot;
     const shorten = (): void => {
@@ -128,7 +130,7 @@ export class KeyScanner {
       const slot = slotIn(flags);
       if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
       range.meter?.add(KEY_BYTE_WORK * keyBytesAt(block.words, at));
-      // Keys are compared in place, because most of them lie outside the page and they may be long.
+      // Keys are compared in place, because most of them lie outside the result and they may be long.
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
@@ -180,7 +182,7 @@ export class KeyScanner {
 
 const NAME_HEADER_LENGTH = KEY_HEADER_BYTES - PREFIX_BYTES;
 
-/** What the engine's keys add to the slot, and their class. */
+/** Returns the offset that engine keys add to the slot, and their class. */
 const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
   ofPages === true ? [PAGE_SLOT_OFFSET, RowClass.page] : [0, RowClass.primary];
 
@@ -188,7 +190,7 @@ const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCo
 
 const nameOf = (key: Uint8Array): string => latin1(key.subarray(PREFIX_BYTES));
 
-/** Returns the engine key for `name` in the keyspace of the key `like`. */
+/** Returns the engine key for `name`, with the key prefix of the engine key `like`. */
 function keyOf(like: Uint8Array, name: string): Uint8Array {
   const key = new Uint8Array(PREFIX_BYTES + name.length);
   key.set(like.subarray(0, PREFIX_BYTES));

@@ -7,7 +7,7 @@ import type { SystemRows } from "./system-rows.ts";
 import type { KeyspaceOwner } from "./types.ts";
 
 /**
- * - `staged`: the keyspace receives a snapshot and accepts no other writes.
+ * - `incoming`: the keyspace is being filled from a snapshot, and accepts no other writes.
  * - `live`: the keyspace serves reads and writes.
  * - `corrupt`: the keyspace serves no rows, and its fetches never complete. Its system rows still work.
  * - `dropped`: the keyspace was dropped or replaced, and holds no memory.
@@ -43,7 +43,7 @@ export class Lifecycle {
   /**
    * Handles corrupt data of this keyspace in the engine. The node's other keyspaces are not affected.
    *
-   * - A keyspace without keys is entirely in memory, so it is rewritten under a new id and nothing is lost.
+   * - A keyspace without keys is entirely in memory, so it is rewritten under a new key prefix and nothing is lost.
    * - The only copy of a shard stops serving but keeps its rows, so that the next start can serve what is readable.
    * - Any other keyspace discards its rows.
    */
@@ -72,16 +72,17 @@ export class Lifecycle {
     this.owner?.onCorruption(error);
   }
 
-  /** Starts a new generation of every database, without keys but with all system rows. */
+  /** Clears every database, and makes the next flush write the system rows under the new prefix of database 0. */
   clearAllDatabases(): void {
     for (const database of this.#databases.all) database.clear();
     this.#systemRows.rewriteAll();
   }
 
   /**
-   * Marks the keyspace as corrupt while the store opens. `error` says why the system rows cannot be loaded; the owner,
-   * which knows of other replicas, then decides whether to discard the rows. Without `error`, the rows were discarded
-   * before this start and a system row holds the reason.
+   * Marks the keyspace as corrupt while the store opens. There are two cases:
+   * - The system rows cannot be loaded, and `error` says why. The owner, which knows whether there are other replicas,
+   *   then decides whether to discard the rows.
+   * - The rows were discarded before this start. `error` is undefined, and a system row has the reason.
    */
   openAsCorrupt(error: SherdError | undefined): void {
     this.state = "corrupt";

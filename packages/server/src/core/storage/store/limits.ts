@@ -4,17 +4,15 @@ const KIB = 1024;
 const MIB = 1024 * 1024;
 
 /**
- * The number of key pages that a node reads concurrently. Each read holds its rows in memory and starts with a scan of
- * the memtable, which takes 10 ms if the memtable is full.
+ * The number of key scans that a node runs concurrently. Each holds its rows in memory and starts with a pass over the
+ * memtable, which takes 10 ms if the memtable is full.
  */
 export const KEY_SCANS_IN_FLIGHT_MAX = 4;
 /** An engine read for a fetch stops once it has this many bytes, because value sizes are not known in advance. */
 export const ENGINE_READ_BYTES: number = 2 * MIB;
+/** Replicas stop proposing writes while this much is unflushed. */
 export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
-/**
- * The number of most recent batch markers that must be present when the store opens. An engine may lose a suffix of its
- * batches, but a gap means corruption.
- */
+/** The number of most recent write batches whose markers must be present when the store opens (`write-queue.ts`). */
 export const BATCH_MARKERS_KEPT = 4_096;
 /**
  * The size limit of a node's key index. A key that is not in memory takes 13 to 24 bytes, so this is enough for about
@@ -23,7 +21,8 @@ export const BATCH_MARKERS_KEPT = 4_096;
 export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
 export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
 /**
- * The largest possible chunk: one byte short of full, plus the largest row, which is a session with a large last reply.
+ * The largest possible chunk. A chunk that is one byte short of full can still get the largest row, which is a client's
+ * session with a large stored reply.
  */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number =
   SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + REPLY_BYTES_MAX + 64 * KIB;

@@ -9,29 +9,33 @@ export interface DatabaseDependencies {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly rows: MemoryRows;
-  /** Allocates the id of a new generation. */
+  /** Allocates an unused key prefix. */
   readonly newPrefix: () => PrefixId;
 }
 
-/** The generation of a database that a flush writes, captured when the flush begins. */
+/** The key prefix of a database at the moment when a flush freezes it, with the changed field expiries. */
 export interface FrozenPrefix {
   readonly database: MemoryDatabase;
-  /** The id under which the flush writes the rows. The database may have a newer id before the flush completes. */
+  /** The prefix under which the flush writes the rows. A clear can replace it before the flush completes. */
   readonly prefix: PrefixId;
-  /** The id that the previous flush used, if it differs. The rows under that id become garbage. */
+  /** The prefix that the previous flush used, if the database was cleared since then. Its rows become garbage. */
   readonly oldPrefix: PrefixId | undefined;
-  /** True if the engine has no record of this database yet. */
+  /** True if the engine has no prefix record for this database yet. */
   readonly isNew: boolean;
   /** The changes to the index of field expiries, by key (latin1). */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
 }
 
 /**
- * Row access for one of the 16 databases of a keyspace. Slots are plain hash slots here, without a database number.
- * The methods that `Keyspace` also has are documented there.
+ * One of the 16 Redis databases of a keyspace. The methods that `Keyspace` also has are documented there. Slots are
+ * plain hash slots here, without a database number.
  *
- * The rows are stored in the engine under the id of the current generation. Clearing the database starts a new
- * generation with a new id, so it takes constant time and rows of two generations never mix.
+ * The rows themselves are in `MemoryRows`, which all databases of the node share. A database owns only two hash indexes
+ * that point to its rows, one for keys and one for pages.
+ *
+ * In the engine, all keys of a database start with the same 4-byte key prefix. `clear` takes constant time because it
+ * only switches to empty indexes and a new prefix. Until that switch has been flushed, a database therefore has up to
+ * three prefixes: the current one, the one in the flush in flight, and the durable one.
  */
 export class MemoryDatabase implements Database {
   readonly number: number;
@@ -44,12 +48,13 @@ export class MemoryDatabase implements Database {
   /** The field expiries that changed since the last freeze. */
   #fieldExpiries: Map<string, FieldExpiry> = new Map();
   #changed = false;
+  /** The current prefix, under which the next flush will write. */
   #prefix: PrefixId;
-  /** The id that the most recent flush used. That flush may still be in flight. */
+  /** The prefix that the most recent flush used. That flush may still be in flight. */
   #frozenPrefix: PrefixId;
-  /** The id under which the engine durably holds the rows. */
+  /** The prefix under which a restart would find the rows. */
   durablePrefix: PrefixId;
-  /** True once a write batch, durable or in flight, contains the record of this database. */
+  /** True once a write batch, durable or in flight, has told the engine about this database (`prefixes.ts`). */
   hasPrefixRecord: boolean;
 
   /**
@@ -69,7 +74,8 @@ export class MemoryDatabase implements Database {
     this.#prefix = prefix;
     this.#frozenPrefix = prefix;
     this.durablePrefix = prefix;
-    // The record of database 0 is written when the keyspace is created, the others with their first rows.
+    // The prefix record of database 0 is written when the keyspace is created. The others get theirs with their first
+    // rows.
     this.hasPrefixRecord = number === 0 || !isNew;
   }
 
@@ -77,17 +83,15 @@ export class MemoryDatabase implements Database {
     return this.#prefix;
   }
 
-  /** The key index of the current generation. */
   get keyIndex(): KeyIndex {
     return this.#keyIndex;
   }
 
-  /** The index of the current generation's B+tree pages. */
   get pageIndex(): KeyIndex {
     return this.#pageIndex;
   }
 
-  /** True if rows changed, or a new generation began, since the last freeze. */
+  /** True if rows changed, or the database was cleared, since the last freeze. */
   get changed(): boolean {
     return this.#changed;
   }
@@ -114,7 +118,7 @@ export class MemoryDatabase implements Database {
     return this.#rows.metadata(address);
   }
 
-  /** Looks the key up and counts the access. */
+  /** Looks the key up and counts the access. A positive result is the row's address; see `MemoryRows.find`. */
   #find(slot: Slot, key: Uint8Array): number {
     const rows = this.#rows;
     rows.currentKey.set(key);
@@ -176,9 +180,9 @@ export class MemoryDatabase implements Database {
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     const name = latin1(key);
-    const known = this.#fieldExpiries.get(name);
-    if (known === undefined) this.#fieldExpiries.set(name, { slot, writtenMs: beforeMs, expiresAtMs: afterMs });
-    else known.expiresAtMs = afterMs;
+    const change = this.#fieldExpiries.get(name);
+    if (change === undefined) this.#fieldExpiries.set(name, { slot, writtenMs: beforeMs, expiresAtMs: afterMs });
+    else change.expiresAtMs = afterMs;
   }
 
   // --- rows of an incoming snapshot, which go straight to the engine
@@ -189,14 +193,17 @@ export class MemoryDatabase implements Database {
     this.#rows.addCold(this.#keyIndex, slot, hasExpiry);
   }
 
-  /** Notes that the engine has pages that the page index lacks. Pages are never scanned, so a miss reads the engine. */
+  /**
+   * Records that the engine has a page that the page index lacks. Unlike the key index, the page index is never loaded
+   * from the engine, so from now on every page that it lacks is looked up in the engine.
+   */
   addSnapshotPage(): void {
     this.#pageIndex.completeBelowSlot = 0;
   }
 
-  // --- generations
+  // --- flushing and clearing
 
-  /** Captures the generation for a flush. The caller freezes the rows themselves in the same event. */
+  /** Returns what the flush that begins needs to know. The caller freezes the rows themselves in the same event. */
   freeze(): FrozenPrefix {
     const fieldExpiries = this.#fieldExpiries;
     if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();
@@ -208,9 +215,9 @@ export class MemoryDatabase implements Database {
     return { database: this, prefix: this.#prefix, oldPrefix, isNew, fieldExpiries };
   }
 
-  /** Starts a new, empty generation. */
+  /** Removes all keys and pages. */
   clear(): void {
-    // The engine holds nothing under an id that no flush has used, so the new generation can keep such an id.
+    // The engine holds nothing under a prefix that no flush has used, so such a prefix need not be replaced.
     if (this.#prefix === this.#frozenPrefix && this.hasPrefixRecord) this.#prefix = this.#newPrefix();
     this.release();
     this.#changed = true;
@@ -218,7 +225,7 @@ export class MemoryDatabase implements Database {
     this.#pageIndex = this.#rows.addKeyIndex(this.#prefix, true, true);
   }
 
-  /** Frees the memory of the current generation. */
+  /** Frees the memory of the database's rows and indexes. */
   release(): void {
     this.#rows.dropKeyIndex(this.#keyIndex);
     this.#rows.dropKeyIndex(this.#pageIndex);

@@ -36,7 +36,7 @@ export class MemoryEngine implements Engine {
   readonly #batchesPerLog: number;
   readonly #tables: MemoryTables;
   #watcher: EngineWatcher | undefined;
-  /** The number of the current WAL file. Earlier files count as flushed to SSTables. */
+  /** The number of the current log file. Earlier files count as flushed to SSTables. */
   #log = 1;
   readonly #undoLog: Undo[] = [];
   /** The sorted keys, which may include deleted ones. The next range read merges `#added` into them. */
@@ -58,7 +58,7 @@ export class MemoryEngine implements Engine {
 
   /**
    * Simulates a power failure: durable writes remain, and no request in flight completes. The last `lost` batches of
-   * the current WAL file are lost too, as if that file were corrupt.
+   * the current log file are lost too, as if that file were corrupt.
    */
   crash(lost = 0): MemoryImage {
     this.#dead = true;
@@ -107,7 +107,7 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * Makes up to `rowsMax` consecutive rows of one random keyspace unreadable. A compaction meets them soon. Returns
+   * Makes up to `rowsMax` consecutive rows under one random key prefix unreadable. A compaction meets them soon. Returns
    * false if no keyspace has rows.
    */
   loseRows(random32: () => number, rowsMax: number): boolean {
@@ -115,9 +115,9 @@ export class MemoryEngine implements Engine {
     const names = this.#sorted.filter((name) => this.#rows.has(name) && !name.startsWith(STORE_ROWS));
     const first = names[random32() % Math.max(1, names.length)];
     if (first === undefined) return false;
-    const keyspace = first.slice(0, PREFIX_BYTES);
+    const prefix = first.slice(0, PREFIX_BYTES);
     const from = names.indexOf(first);
-    const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(keyspace));
+    const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(prefix));
     this.corruptRange(first, `${lost.at(-1)}\0`);
     return true;
   }

@@ -35,8 +35,13 @@ import {
 } from "./types.ts";
 
 /**
- * Implements `Keyspace`, which holds the rows of one replica, by routing each call to one of four parts: the databases,
- * the system rows, the flush state and the lifecycle. The rest of the store uses these parts directly.
+ * The rows of one replica. `Keyspace` documents the methods. This class only passes each call to the right part:
+ * - `databases` has the keys and pages, in one `MemoryDatabase` per Redis database.
+ * - `systemRows` has the replica's metadata.
+ * - `flushState` tracks the applied index, and how much of it is on disk.
+ * - `lifecycle` says whether the keyspace is in use, and handles corruption.
+ *
+ * The rest of the store uses these parts directly.
  */
 export class MemoryKeyspace implements Keyspace {
   observer: RowObserver | undefined;
@@ -48,8 +53,10 @@ export class MemoryKeyspace implements Keyspace {
   readonly lifecycle: Lifecycle;
   readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
+  /** Set while lookups may read a missing row from the engine with a blocking read. */
   #blockingReads: BlockingReadPolicy | undefined;
 
+  /** See `Keyspaces.construct`. */
   constructor(dependencies: DatabaseDependencies, fetches: Fetches, storedPrefix?: PrefixId) {
     this.group = dependencies.group;
     this.replica = dependencies.replica;
@@ -72,24 +79,24 @@ export class MemoryKeyspace implements Keyspace {
   get(slot: Slot, key: Uint8Array, isShared = true): Row | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const found = database.get(hashSlotOf(slot), key, isShared);
-    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, true)) return found;
+    const row = database.get(hashSlotOf(slot), key, isShared);
+    if (row !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, true)) return row;
     return database.get(hashSlotOf(slot), key, isShared);
   }
 
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const found = database.metadata(hashSlotOf(slot), key);
-    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return found;
+    const metadata = database.metadata(hashSlotOf(slot), key);
+    if (metadata !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return metadata;
     return database.metadata(hashSlotOf(slot), key);
   }
 
   expiryOf(slot: Slot, key: Uint8Array): number | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return NO_ROW;
-    const found = database.expiryOf(hashSlotOf(slot), key);
-    if (found !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return found;
+    const expiry = database.expiryOf(hashSlotOf(slot), key);
+    if (expiry !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, false)) return expiry;
     return database.expiryOf(hashSlotOf(slot), key);
   }
 
@@ -100,19 +107,20 @@ export class MemoryKeyspace implements Keyspace {
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const found = database.page(hashSlotOf(slot), name, isShared);
-    if (found !== undefined || !this.#loadBlocking(database.pageIndex, slot, name, true)) return found;
+    const page = database.page(hashSlotOf(slot), name, isShared);
+    if (page !== undefined || !this.#loadBlocking(database.pageIndex, slot, name, true)) return page;
     return database.page(hashSlotOf(slot), name, isShared);
   }
 
-  allowBlockingReads(wait: BlockingReadPolicy | undefined): void {
-    this.#blockingReads = wait;
+  allowBlockingReads(policy: BlockingReadPolicy | undefined): void {
+    this.#blockingReads = policy;
   }
 
+  /** Reads a row that is not in memory, if blocking reads are allowed. Returns true if the row was read. */
   #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
-    const wait = this.#blockingReads;
-    if (wait === undefined || this.lifecycle.state !== "live") return false;
-    return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, wait);
+    const policy = this.#blockingReads;
+    if (policy === undefined || this.lifecycle.state !== "live") return false;
+    return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, policy);
   }
 
   get lastAddress(): number {
@@ -136,13 +144,13 @@ export class MemoryKeyspace implements Keyspace {
   }
 
   fetch(
-    needs: readonly RowToFetch[],
+    rows: readonly RowToFetch[],
     done: (pins: Pins) => void,
     priority: FetchPriority = "now",
     budget?: FetchBudget,
   ): void {
     assert(this.lifecycle.state !== "dropped", "a dropped keyspace is not read");
-    this.#fetches.add(this, needs, done, priority, budget);
+    this.#fetches.add(this, rows, done, priority, budget);
   }
 
   // --- writing
@@ -185,6 +193,7 @@ export class MemoryKeyspace implements Keyspace {
       if (number !== undefined && database.number !== number) continue;
       coverageProbe("store: database cleared");
       database.clear();
+      // The system rows are stored under the prefix of database 0, so they must move to its new prefix.
       if (database.number === 0) this.systemRows.rewriteAll();
     }
   }

@@ -17,7 +17,7 @@ export interface PausedCompaction {
 const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemoryKeyspace): boolean =>
   owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
-/** Returns the unreadable range that overlaps the rows under this id, if there is one. */
+/** Returns the unreadable range that overlaps the rows under this key prefix, if there is one. */
 const corruptionIn = ({ corruptions }: PausedCompaction, prefix: PrefixId): Corruption | undefined =>
   corruptions.find(({ from, to }) => isBefore(from, prefixStart(prefix + 1)) && isBefore(prefixStart(prefix), to));
 
@@ -33,7 +33,7 @@ const isAffected = (compaction: PausedCompaction, { databases }: MemoryKeyspace)
  */
 export class PausedCompactions {
   readonly #env: Env;
-  /** Calls back between two batches, once all earlier changes are in SSTables. */
+  /** Calls back between two write batches, once all earlier changes are in SSTables. */
   readonly #flushToTables: (done: () => void) => void;
   #paused: PausedCompaction[] = [];
 
@@ -77,7 +77,7 @@ export class PausedCompactions {
         const error = corruptionError(`Rows of group ${group} (key prefix ${prefix}) cannot be read`, corruption.where);
         if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
         else if (lifecycle.state === "incoming") lifecycle.discardRows(error);
-        // The rows are already discarded. Move the system rows to a new id, so that old versions cannot return.
+        // The rows are already discarded. Move the system rows to a new prefix, so that old versions cannot return.
         else lifecycle.clearAllDatabases();
       }
     }

@@ -18,9 +18,9 @@ import type { Row } from "./row.ts";
 /** One read ends after this many rows or bytes. The main thread verifies them in about 2 ms. */
 const READ_ROWS_MAX = 1_000;
 const READ_BYTES_MAX: number = 512 * 1024;
-/** A search for pages reads on for as long as at least one in this many rows is wanted, and seeks otherwise. */
+/** A search for pages reads sequentially while at least one in this many rows is wanted. Otherwise it seeks. */
 const SKIP_SCAN_FACTOR = 4;
-/** The engine reads of one search for pages, so that scattered pages do not make it long. */
+/** The maximum number of engine reads in one search for pages, so that scattered pages do not make it take long. */
 const PAGE_READS_MAX = 256;
 
 type EngineRows = RangeResult["rows"];
@@ -35,7 +35,9 @@ export class PinnedRowsReader implements PinnedRows {
   readonly #corruptionCount: number;
   #isClosed = false;
 
-  /** `corruptionCount` is that of the keyspace before the flush, which would otherwise hide discarded rows. */
+  /**
+   * Pass the keyspace's `corruptionCount` from before the flush, so that rows discarded during the flush are noticed.
+   */
   constructor(env: Env, codec: RowCodec, keyspace: MemoryKeyspace, snapshot: EngineSnapshot, corruptionCount: number) {
     this.#env = env;
     this.#codec = codec;
@@ -100,7 +102,10 @@ export class PinnedRowsReader implements PinnedRows {
     this.#isClosed = true;
   }
 
-  /** Appends the pages that a range read decides. Returns false after reporting corruption. */
+  /**
+   * Appends each wanted page that the range read covers, or null if it is missing. Returns false after reporting
+   * corruption.
+   */
   #match(keys: readonly Uint8Array[], { rows, complete }: RangeResult, pages: (Uint8Array | null)[]): boolean {
     for (const [key, value] of rows) {
       while (pages.length < keys.length) {

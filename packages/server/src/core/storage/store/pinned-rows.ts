@@ -20,9 +20,9 @@ export interface PageName {
 }
 
 /**
- * The keys and pages of a keyspace as one flush has left them, read from an engine snapshot. Databases have the store's
- * numbers, and slots are plain hash slots. A read gives undefined once the rows are closed or have turned out to be
- * corrupt. It may call `done` before it returns.
+ * The keys and pages of a keyspace at one point in time, for a cluster snapshot. Database numbers are the store's, and
+ * slots are plain hash slots. A read gives undefined after `close`, or if the rows have turned out to be corrupt. It
+ * may call `done` before it returns.
  */
 export interface PinnedRows {
   /** Reads the next keys of a range, ordered by slot and key. `after` is a key of the range's first slot. */
@@ -32,7 +32,10 @@ export interface PinnedRows {
     after: Uint8Array | undefined,
     done: (found: KeyedRows | undefined) => void,
   ): void;
-  /** Reads the first of these pages, at least one. They must be in ascending order. A missing page is null. */
+  /**
+   * Reads pages, whose names must be in ascending order. A missing page is null. The result can end early, but has at
+   * least the first page.
+   */
   pages(
     database: number,
     names: readonly PageName[],

@@ -17,9 +17,9 @@ export const GC_BATCH_LONG_MS = 40;
 export const GC_BATCH_SHORT_MS = 15;
 
 /**
- * Deletes the rows of keyspace ids whose record marks them as garbage, and no other rows. It writes one batch per tick
- * and adapts the batch size to the host's load. The last batch deletes the record, so a restart continues with the
- * remaining rows.
+ * Deletes all rows under the key prefixes that are recorded as garbage. LevelDB cannot delete a range, so this lists
+ * the keys and deletes them in write batches: one per tick, whose size adapts to the host's load. The last batch
+ * deletes the prefix record, so after a restart the deletion continues with the remaining rows.
  */
 export class PrefixGc {
   readonly #env: Env;
@@ -74,7 +74,7 @@ export class PrefixGc {
       if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
         return this.#readKeys(prefix, reader, keys, sinceMs);
       }
-      // Unreadable rows cannot be listed. They stay behind under an id that is never used again.
+      // Unreadable rows cannot be listed. They stay behind under a prefix that is never used again.
       const job = new GcJob(this.#codec, keys, complete ? prefix : undefined, () =>
         this.#batchWritten(complete, sinceMs),
       );
@@ -94,7 +94,7 @@ export class PrefixGc {
 class GcJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keys: readonly Uint8Array[];
-  /** The id whose record to delete, if these are its last rows. */
+  /** The prefix whose record to delete, if these are its last rows. */
   readonly #finishedPrefix: PrefixId | undefined;
   readonly #done: () => void;
   #next = 0;

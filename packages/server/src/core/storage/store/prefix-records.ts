@@ -1,8 +1,9 @@
+/** The encoding of prefix records. Each record says what the engine holds under one key prefix (`prefixes.ts`). */
 import { ByteReader, ByteWriter, type GroupId, type PrefixId, type ReplicaId } from "../../base/index.ts";
 import { NO_SLOT, RowClass, type RowCodec, STORE_PREFIX } from "./engine-format.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
-/** The status in a keyspace record. These numbers are stored on disk: never change or reuse one. */
+/** The status in a prefix record. These numbers are stored on disk: never change or reuse one. */
 export const PrefixStatus = {
   /** The rows are in use. */
   live: 1,
@@ -20,7 +21,7 @@ export interface PrefixRecord {
   readonly status: PrefixStatus;
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  /** The number of the database whose keys are stored under this id. */
+  /** The number of the database whose keys are stored under this prefix. */
   readonly database: number;
 }
 

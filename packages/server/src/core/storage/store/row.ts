@@ -1,4 +1,4 @@
-/** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
+/** The type of a row. These numbers are stored on disk: never change or reuse one. */
 export const RowKind = {
   string: 1,
   hash: 2,
@@ -6,7 +6,9 @@ export const RowKind = {
   list: 4,
   set: 5,
   stream: 6,
+  /** A large string, whose bytes are in pages. */
   pagedString: 7,
+  /** A page: one part of a large collection or string. Every other kind is the row of a key. */
   page: 16,
 } as const;
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
@@ -15,31 +17,34 @@ export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 export const NO_ROW = -1;
 
 /**
- * The sentinel expiry of a collection that has no TTL but owns B+tree pages. Such a row must be read before it is
- * overwritten or deleted, so that its pages can be freed. The sentinel enters the expiry index like any other expiry,
- * so the key index knows about it without reading the row.
+ * An expiry time that never comes. A collection that has pages but no TTL is stored with it.
+ *
+ * SET and DEL do not read a key's old row from disk unless the key has an expiry. A row with pages must always be read,
+ * so that its pages can be freed. Giving it an expiry achieves that without a second flag in the key index.
  */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER;
 
 /** The metadata of a row. It can be in memory even when the value is not. */
 export interface RowMetadata {
   readonly kind: RowKind;
-  /** The expiry in milliseconds of log time, or 0 if the key has no TTL. */
+  /** The expiry time in Unix milliseconds, or 0 if the key has no TTL. */
   readonly expiresAtMs: number;
   /** Identifies the command that last wrote the row. WATCH compares versions to detect a change. */
   readonly version: number;
-  /** A head has only the length of the payload. A `Row` also has the bytes. */
+  /** The metadata has only the length of the value. A `Row` also has the bytes. */
   readonly payload: { readonly length: number };
 }
 
-/** The primary row of a key. A `Row` is immutable: to change a key, put a new row. */
+/** The row of a key. A `Row` is immutable: to change a key, put a new row. */
 export interface Row extends RowMetadata {
   /**
-   * When a row is passed to `put`, the store copies the payload. A large payload that has its own buffer is not copied;
-   * the store takes ownership of it.
+   * The value, in the encoding of its type.
    *
-   * When a row comes from `get`, the payload is a view of the store's memory (see `isShared` there). Copy it to keep it
-   * beyond the current event, because a view of a small value keeps a 256 KiB block alive.
+   * `put` copies the payload, unless it is large and fills its own buffer. The store then takes ownership of the
+   * buffer.
+   *
+   * `get` returns a view of the store's memory (see `isShared` there). Copy the payload to keep it beyond the current
+   * event, because a view of a small value keeps a 256 KiB block alive.
    */
   readonly payload: Uint8Array;
 }
@@ -47,10 +52,10 @@ export interface Row extends RowMetadata {
 type Payload = RowMetadata["payload"];
 
 /**
- * Rows are class instances to keep one V8 shape. An object literal changes its shape with the first expiry or version
- * beyond 31 bits, and optimized code then keeps creating the deprecated shape.
+ * Rows are class instances so that they all have the same hidden class in V8. An object literal would get a new hidden
+ * class with the first expiry or version beyond 31 bits, and optimized code would keep creating the deprecated one.
  */
-class MadeRow<Bytes extends Payload> implements RowMetadata {
+class RowObject<Bytes extends Payload> implements RowMetadata {
   readonly kind: RowKind;
   readonly expiresAtMs: number;
   readonly version: number;
@@ -70,4 +75,4 @@ export const newRow = <Bytes extends Payload>(
   expiresAtMs: number,
   version: number,
   payload: Bytes,
-): RowMetadata & { readonly payload: Bytes } => new MadeRow(kind, expiresAtMs, version, payload);
+): RowMetadata & { readonly payload: Bytes } => new RowObject(kind, expiresAtMs, version, payload);

@@ -19,8 +19,8 @@ interface Measured extends KeyspaceSlots {
 }
 
 /**
- * Estimates the bytes of ranges of slots, in all databases, as the engine's estimate plus the unflushed rows. Finding the
- * latter takes a pass over the memtable, so the requests that arrive during one measurement share the next.
+ * Estimates the bytes in ranges of slots, over all databases. It adds the unflushed rows to the engine's estimate. That
+ * takes a pass over the memtable, so the requests that arrive during one measurement share the next one.
  */
 export class SlotSizes implements SlotSizeEstimator {
   readonly #engine: Pick<Engine, "rangeSizes">;

@@ -3,7 +3,8 @@ import { NO_SLOT, RowClass, type RowCodec } from "./engine-format.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
 /**
- * The system row that holds the progress of a staged keyspace. The commit deletes it. Replicas must not use this name.
+ * The system row that holds the progress of an incoming snapshot, until the snapshot is installed. Replicas must not
+ * use this name.
  */
 export const PROGRESS_ROW = "arriving";
 

@@ -25,7 +25,10 @@ interface Section {
   readonly prefix: PrefixId;
 }
 
-/** Reads a keyspace from an engine snapshot, so that writes can continue during the transfer. */
+/**
+ * Produces the chunks of a snapshot for another replica. It reads an engine snapshot, so writes can continue during the
+ * transfer.
+ */
 export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly applied: Index;
   readonly #env: Env;
@@ -33,6 +36,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
   readonly #chunkBytes: number;
+  /** The databases, in the order in which they are sent. */
   readonly #sections: readonly Section[];
   readonly #corruptionCount: number;
   /** Defers a callback to a later event, because a completion is never delivered inside the call. */
@@ -112,7 +116,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     const to = prefixStart((this.#sections[start.section] as Section).prefix + 1);
     const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
     this.#snapshot.range({ from, to, ...limits }, (result) => {
-      // Data from a corrupt keyspace must not reach another replica. The silent transfer times out.
+      // Data from a corrupt keyspace must not reach another replica. The transfer stops, and later times out.
       if (this.#closed || this.isLost) return;
       if (!this.#appendRows(result, body)) return;
       const last = result.rows.at(-1);

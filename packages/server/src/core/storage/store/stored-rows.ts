@@ -56,7 +56,7 @@ export class StoredRows {
     );
   }
 
-  /** Reads a system row, given the id of database 0. The result is undefined if the row is missing or corrupt. */
+  /** Reads a system row, given the key prefix of database 0. The result is undefined if the row is missing or corrupt. */
   system(prefix: PrefixId, name: string, done: (row: Uint8Array | undefined) => void): void {
     const key = rowKey(prefix, NO_SLOT, RowClass.system, name);
     this.#engine.getMany(

@@ -6,7 +6,7 @@ export type SystemRowChange = readonly [name: string, bytes: Uint8Array | undefi
 
 /**
  * The system rows of one keyspace: named metadata of the replica, such as sessions and key counts. They are always in
- * memory. The engine stores them under the id of database 0.
+ * memory. The engine stores them under the key prefix of database 0.
  */
 export class SystemRows {
   readonly #rows: Map<string, Uint8Array> = new Map();
@@ -43,7 +43,7 @@ export class SystemRows {
     this.#rows.set(name, bytes);
   }
 
-  /** Makes the next flush write every row. Call this when database 0 starts a new generation. */
+  /** Makes the next flush write every row. Call this when database 0 gets a new key prefix. */
   rewriteAll(): void {
     for (const name of this.#rows.keys()) this.#changed.add(name);
   }

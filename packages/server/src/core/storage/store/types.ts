@@ -1,3 +1,11 @@
+/**
+ * The store's interface. `Keyspace` is what commands use, and `Store` is what the node uses.
+ *
+ * The comments use three terms:
+ * - The *engine* is the storage engine on disk, LevelDB.
+ * - *System rows* hold a replica's metadata, such as its sessions and key counts. Clients cannot see them.
+ * - An *event* is one callback from the event loop. Nothing else runs until it returns.
+ */
 import type {
   DurationHistogram,
   GroupId,
@@ -23,22 +31,22 @@ export interface RowKey {
 export interface RowToFetch extends RowKey {
   /** True if the caller needs only the row's metadata. */
   readonly metadataOnly?: boolean;
-  /** True if the row is a B+tree page. `key` is then the page's name. */
+  /** True if the row is a page of a large value. `key` is then the page's name. */
   readonly isPage?: boolean;
 }
 
 /**
- * The priority of a fetch.
+ * The priority of a fetch, which reads rows from the engine into memory.
  * - `now`: a command is waiting. When memory is short, only these fetches proceed.
- * - `ahead`: a prefetch for an entry that will be applied later.
- * - `background`: runs when the engine is idle, or as part of a read for other fetches.
+ * - `ahead`: a prefetch for a log entry that will be applied later.
+ * - `background`: the fetch waits until the engine is idle, or shares an engine read with other fetches.
  */
 export type FetchPriority = "now" | "ahead" | "background";
 
-/** Selects an expiry index: that of keys, or that of hash fields. The latter has the earliest expiry of each hash. */
+/** Selects one of two indexes: the expiry times of keys, or the earliest field expiry time of each hash. */
 export type ExpiryKind = "keys" | "fields";
 
-/** A key, and the log time at which the key or one of its fields expires. */
+/** A key, and the time at which the key or one of its fields expires. */
 export interface Expiry extends RowKey {
   readonly expiresAtMs: number;
 }
@@ -49,19 +57,23 @@ export interface KeyCursor {
   readonly key: string | undefined;
 }
 
+/** The arguments of one step of a key scan. */
 export interface KeyRange {
   readonly after: KeyCursor;
   /** The last slot of the range, inclusive. */
   readonly toSlot: Slot;
-  /** The number of keys to aim for. A page has at most twice as many. */
+  /** The number of keys to aim for. The result has at most twice as many. */
   readonly keysMax: number;
   /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
   readonly withExpiries: boolean;
-  /** Reads the names of B+tree pages instead of keys. */
+  /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
-  /** Ends the page after values of this size. The engine passes over the values even if only the keys are wanted. */
+  /**
+   * Ends the step once the values of its keys have this size. This bounds the engine's work, because the engine has to
+   * read past the values even if only the keys are wanted.
+   */
   readonly valueBytesMax?: number;
-  /** Is told the work on unflushed keys, which can take a second if they are long. */
+  /** Is told how much work the search of the memtable does. With long keys, that search can take a second. */
   readonly meter?: { add(bytes: number): void };
 }
 
@@ -70,12 +82,12 @@ export interface ScannedKey extends RowKey {
   readonly expiresAtMs: number;
 }
 
-/** A consistent view of some keys of a range, ordered by slot and then by key. */
+/** The result of one step of a key scan: a consistent view of the range's first keys, ordered by slot and key. */
 export interface ScannedKeys {
   readonly keys: readonly ScannedKey[];
   /** True if the range has no further keys. */
   readonly complete: boolean;
-  /** The position up to which the page covers the range. It is the end of the range if `complete` is true. */
+  /** The result covers the range up to this position. It is the end of the range if `complete` is true. */
   readonly upTo: KeyCursor;
 }
 
@@ -89,27 +101,29 @@ export interface FetchBudget {
   bytesLeft: number;
 }
 
-/** Decides whether a look-up may block until its row has been read from the engine. */
+/** Decides whether a lookup may block until its row has been read from the engine. */
 export interface BlockingReadPolicy {
   /** Called before each blocking read, and every few milliseconds during it. It must not use the store. */
   mayWait(): boolean;
 }
 
-/** The store's callbacks for one keyspace. The replica implements them. */
+/** What the store needs from the replica that owns a keyspace. */
 export interface KeyspaceOwner {
   /**
-   * Called just before a flush captures the keyspace. The owner must put the system rows (applied position, sessions,
-   * key counts) that match the current state, and must not change other rows. The call comes from `Store.runIteration`,
-   * between commands, so a flush never contains half a command.
+   * Called just before a flush freezes the keyspace. The owner must now put the system rows that describe its current
+   * state, and must not change other rows. The call always comes between two commands, so a flush never contains half a
+   * command.
    */
   onFreeze(): void;
-  /** Called when all changes up to `applied` are durable in the engine, possibly only in the engine's own WAL. */
+  /**
+   * Called when all changes up to `applied` are synced in the engine. They may still be only in the engine's own log.
+   */
   onDurable(applied: Index): void;
   /** Called when all changes up to `applied` are in SSTables. Only then may the node's WAL drop those entries. */
   onFlushedToTables(applied: Index): void;
   /**
-   * True if the keyspace has keys or B+tree pages. Otherwise all of its content is in memory, and corruption in the
-   * engine loses nothing.
+   * True if the keyspace has keys or pages. Otherwise it has only system rows, which are all in memory, so corruption
+   * in the engine loses nothing.
    */
   readonly hasRows: boolean;
   /** True if no other replica has the rows. The store then never discards rows that are still readable. */
@@ -129,10 +143,10 @@ export interface RowObserver {
   cleared(): void;
 }
 
-/** One of the numbered databases of a keyspace. */
+/** One of the numbered Redis databases of a keyspace. */
 export interface Database {
   readonly number: number;
-  /** The id under which the engine stores the database's rows. */
+  /** The key prefix under which the engine stores the database's rows. */
   readonly prefix: PrefixId;
 }
 
@@ -140,16 +154,17 @@ export interface Database {
  * The rows of one replica. All reads and writes are synchronous and work on memory. A read returns undefined if its row
  * is not in memory; the caller must then `fetch` the row and try again.
  *
- * The upper bits of a `Slot` select the database (`base/slots.ts`). The owner maps the database numbers that clients
- * see to the numbers used here.
+ * A `Slot` argument has the hash slot in its lower bits and the database number in its upper bits (`base/slots.ts`).
+ * These are the store's database numbers. They differ from those that clients see after SWAPDB, and the owner
+ * translates between them.
  */
 export interface Keyspace {
-  /** The id under which the engine stores database 0 and the system rows. `clear` can change it. */
+  /** The key prefix under which the engine stores database 0 and the system rows. `clear` can change it. */
   readonly prefix: PrefixId;
   /**
-   * The reason why the rows were discarded, if they were. Such a keyspace has no rows, accepts no writes and completes
-   * no fetch. Its system rows and applied index still work, so that the replica can vote without serving. The state
-   * becomes durable with the next flush.
+   * Set if the rows were corrupt and were discarded. Such a keyspace has no rows, accepts no writes and completes no
+   * fetch. Its system rows and applied index still work, so that the replica can still vote in Raft elections. The next
+   * flush makes this state durable.
    */
   readonly corruption: SherdError | undefined;
   /** Discards all rows because the owner has found corruption. Call this between commands. */
@@ -159,14 +174,19 @@ export interface Keyspace {
   /**
    * Returns the key's row, null if the key does not exist, or undefined if the row must be fetched first.
    *
-   * Pass `isShared` (the default) if a reply may reference the payload: the store then never changes those bytes.
-   * Otherwise the payload is valid only until the row changes or the current event ends.
+   * The row's payload is a view of the store's memory. With `isShared` (the default), the store never changes those
+   * bytes, so a reply can reference them without a copy. Otherwise the payload is valid only until the row changes or
+   * the current event ends.
    */
   get(slot: Slot, key: Uint8Array, isShared?: boolean): Row | null | undefined;
   /**
-   * Returns the key's expiry, 0 if the key has no TTL, NO_ROW if the key does not exist, or undefined if the head must
-   * be fetched first. This is all that a command needs to overwrite or delete a key. For a key without a TTL, the key
-   * index answers without reading the engine.
+   * Returns one of these:
+   * - the key's expiry time, or 0 if the key has no TTL
+   * - NO_ROW if the key does not exist
+   * - undefined if the row's metadata must be fetched first
+   *
+   * This is all that a command needs to know in order to overwrite or delete a key. For a key without a TTL, the store
+   * can usually answer even if the row is not in memory.
    */
   expiryOf(slot: Slot, key: Uint8Array): number | undefined;
   /** Returns the key's type, or undefined if the key does not exist or its row is not in memory. */
@@ -177,33 +197,35 @@ export interface Keyspace {
   prefetchKeys(): void;
   /** Estimates how often the key was accessed recently. The result differs between replicas. */
   accessCountOf(key: Uint8Array): number;
-  /** Like `get`, but returns only the metadata, which stays in memory longer than a large value does. */
+  /** Like `get`, but returns only the metadata. It can be in memory after a large value has been evicted. */
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
   /**
-   * Writes the key's row. The old row need not be in memory, but its expiry must be known: `expiryOf` must not return
-   * undefined. The same applies to `delete`.
+   * Writes the key's row. The old row need not be in memory. Its expiry must be known, though, so that the expiry index
+   * can be updated: `expiryOf` must not return undefined. The same applies to `delete`.
    */
   put(slot: Slot, key: Uint8Array, row: Row): void;
   delete(slot: Slot, key: Uint8Array): void;
   /**
-   * Returns a B+tree page of a collection, null if there is no such page, or undefined if the page must be fetched
-   * first. Pages are rows with names of their own, which key scans never see. `isShared` is as in `get`.
+   * Returns a page of a large value, such as a B+tree node of a hash. The result is null if there is no such page, and
+   * undefined if the page must be fetched first. Each page is a row with its own name, which clients never see as a
+   * key. `isShared` is as in `get`.
    */
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined;
   /**
-   * Resizes a payload that is in memory to `length` bytes, and returns its bytes followed by any spare capacity. The
-   * caller must finish editing them within the current event.
+   * Lets a command such as HSET change a few bytes of a row without rewriting the row. The row must be in memory. This
+   * resizes its payload to `length` bytes, and returns the payload followed by any spare capacity. The caller must
+   * finish editing within the current event.
    *
-   * Without `version`, `name` names a B+tree page. With `version`, `name` is the key of a collection, whose row gets
-   * that version. `address` is the `lastAddress` of the row from the current event, or 0 if unknown.
+   * - To edit the row of a key, pass the key as `name`, and the row's new `version`.
+   * - To edit a page, pass the page's name and no `version`.
+   * - `address` saves a lookup. Pass `lastAddress` if the row was read in the current event, and otherwise 0.
    *
-   * Returns undefined if the payload is so large that it has its own buffer, which may be shared. The caller must then
-   * put a new row or page.
+   * Returns undefined if the payload is too large to edit in place. The caller must then put a new row or page.
    */
   editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
-  /** The memory address of the row that `get` or `page` returned last. It saves `editInPlace` a lookup. */
+  /** The address in the store's memory of the row that `get` or `page` returned last. See `editInPlace`. */
   readonly lastAddress: number;
-  /** Writes a B+tree page, or deletes it if `page` is null. The old page need not be in memory. */
+  /** Writes a page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
   /**
    * Records that the earliest field expiry of a hash changed from `beforeMs` to `afterMs`, where 0 means none. The
@@ -211,50 +233,52 @@ export interface Keyspace {
    */
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
   /**
-   * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards every key is known to be
-   * absent without a fetch.
+   * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards no lookup needs a fetch.
    *
-   * The next flush switches the engine to the new, empty generation atomically, so a restart finds either the old or
-   * the new generation. The old rows are then garbage-collected in the background.
+   * The database continues under a new key prefix. The next flush switches to that prefix atomically, so a restart
+   * finds either all of the old rows or none of them. The old rows are then deleted in the background.
    */
   clear(database?: number): void;
-  /** Returns a database for `Store.keys`, or undefined if the database was never written. */
+  /** Returns a database for `Store.scanKeys`, or undefined if the database was never written. */
   database(number: number): Database | undefined;
   /**
-   * Loads rows into memory and pins them. `done` is always called in a later event, even if all rows were in memory,
-   * and is never called for a corrupt keyspace. The fetches of one event-loop iteration share engine reads.
+   * Loads rows into memory and pins them, so that they are not evicted. `done` is always called in a later event, even
+   * if all rows were in memory. It is never called for a corrupt keyspace. The fetches of one event-loop iteration
+   * share engine reads.
    *
-   * `urgency` defaults to `now`. A fetch with `ahead` can wait for as long as memory is short, so fetch a row again
+   * `priority` defaults to `now`. A fetch with `ahead` can wait for as long as memory is short, so fetch a row again
    * with `now` once it is needed.
    *
-   * The pins do not cover a row that is overwritten meanwhile, nor a key's absence while the key index is full. The
-   * caller must check its rows after `done`, and fetch again if one is missing. Once `budget` is used up, the fetch
-   * starts no further engine read.
+   * After `done`, the caller must check its rows, and fetch again if one is missing. That can happen in three cases:
+   * - The row was overwritten meanwhile, and its new version, which is not pinned, was evicted.
+   * - The key does not exist, and the key index is too full to remember that.
+   * - `budget` was used up, after which the fetch starts no further engine read.
    */
-  fetch(needs: readonly RowToFetch[], done: (pins: Pins) => void, urgency?: FetchPriority, budget?: FetchBudget): void;
+  fetch(rows: readonly RowToFetch[], done: (pins: Pins) => void, priority?: FetchPriority, budget?: FetchBudget): void;
   /**
-   * Until this is called with undefined, which must happen in the same event, `get`, `head`, `expiryOf` and `page` read
-   * a missing row from the engine while `wait` allows it. Such rows are not pinned. A keyspace whose rows come from
-   * other nodes lacks this method.
+   * Makes `get`, `metadata`, `expiryOf` and `page` read a missing row from the engine with a blocking read, for as long
+   * as `policy` allows it. Such rows are not pinned. The caller must turn this off again in the same event, by passing
+   * undefined. A keyspace whose rows come from other nodes lacks this method.
    */
-  allowBlockingReads?(wait: BlockingReadPolicy | undefined): void;
+  allowBlockingReads?(policy: BlockingReadPolicy | undefined): void;
   /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
   system(name: string): Uint8Array | undefined;
   /** Returns the names of the system rows that start with `prefix`, sorted. */
   systemNames(prefix: string): string[];
-  /** With `isBulk`, the row counts toward the size of the memtable, which keeps the next flush bounded. */
+  /** Writes a system row. Pass `isBulk` for a large one: it then counts toward the size of the memtable. */
   putSystem(name: string, bytes: Uint8Array, isBulk?: boolean): void;
   deleteSystem(name: string): void;
   /**
-   * Marks a boundary between commands, at which a flush may capture the keyspace. All entries up to `index` are
-   * applied, and possibly some commands of the next entry. Every write of a row must be followed by this call within
-   * the same event; a flush asserts that it was.
+   * Records that all log entries up to `index` are applied, and possibly the first commands of the next entry.
+   *
+   * This call also tells the store that no command is half done, so that a flush may freeze the keyspace. It must
+   * therefore follow every write of a row within the same event. A flush asserts that it did.
    */
   setAppliedIndex(index: Index): void;
-  /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
+  /** The index last passed to `setAppliedIndex`. At first it is the index in the engine or in the snapshot, or 0. */
   readonly appliedIndex: Index;
   setOwner(owner: KeyspaceOwner): void;
-  /** Set while slots are being exported. */
+  /** Set while slots move to another shard, so that keys which change during the move are copied again. */
   observer?: RowObserver | undefined;
 }
 
@@ -278,14 +302,14 @@ export interface SnapshotReader {
   close(): void;
 }
 
-/** Receives a snapshot into a new keyspace while the old keyspace keeps serving. */
+/** A snapshot that is being received. It fills a new keyspace, while the replica's old keyspace keeps serving. */
 export interface IncomingSnapshot {
   readonly keyspace: Keyspace;
   /** The number of durable chunks. A sender resumes from here. */
   readonly chunks: number;
   /**
    * Adds the next chunk. At most SNAPSHOT_WINDOW_CHUNKS may be in flight. `done(true)` means that the chunk is durable,
-   * or was a duplicate. `done(false)` means that it was corrupt or out of order; the caller must then drop the stage.
+   * or was a duplicate. `done(false)` means that it was corrupt or out of order; the caller must then call `drop`.
    */
   add(chunk: Uint8Array, done: (valid: boolean) => void): void;
   /**
@@ -294,8 +318,8 @@ export interface IncomingSnapshot {
    */
   commit(done: () => void): void;
   /**
-   * Keeps the durable chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart. `Store.stage`
-   * resumes the transfer if it gets the same snapshot.
+   * Keeps the durable chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart.
+   * `Store.receiveSnapshot` resumes the transfer if it gets the same snapshot.
    */
   keep(): void;
   drop(): void;
@@ -304,13 +328,13 @@ export interface IncomingSnapshot {
 /** The keyspaces of all replicas on a node. */
 export interface Store {
   readonly sizes: SlotSizeEstimator;
-  /** All keyspaces that are neither staged nor dropped. */
+  /** The keyspace of each replica. Those of incoming snapshots are not included. */
   readonly keyspaces: readonly Keyspace[];
   /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
   createKeyspace(
     group: GroupId,
     replica: ReplicaId,
-    system: ReadonlyMap<string, Uint8Array>,
+    systemRows: ReadonlyMap<string, Uint8Array>,
     done: (keyspace: Keyspace) => void,
   ): void;
   /**
@@ -319,23 +343,28 @@ export interface Store {
    * flushed.
    */
   dropKeyspace(keyspace: Keyspace, done: () => void): void;
-  /** Flushes, then opens an engine snapshot of the keyspace. `done` is not called if the keyspace is dropped first. */
+  /**
+   * Flushes, and then opens a snapshot to send to another replica. `done` is not called if the keyspace is dropped
+   * first.
+   */
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
   /**
-   * Pins the rows as the next flush captures them, which `KeyspaceOwner.onFreeze` announces. `done` is called when that
-   * flush has ended, unless the keyspace is dropped first.
+   * Flushes, and then keeps the flushed state of the keyspace readable while writes continue. This is the replica's
+   * part of a cluster snapshot. The state is that of the next call of `KeyspaceOwner.onFreeze`. `done` is not called if
+   * the keyspace is dropped first.
    */
   pinRows(keyspace: Keyspace, done: (rows: PinnedRows) => void): void;
   /**
-   * Starts to receive a snapshot that will replace `old`. `snapshot` must identify the snapshot uniquely. Kept chunks
-   * of the same snapshot are reused, and those of another snapshot are dropped.
+   * Starts to receive a snapshot that will replace `old`. `snapshotId` must identify the snapshot uniquely. If chunks
+   * of the same snapshot were kept, the transfer resumes after them. Kept chunks of another snapshot are dropped.
    */
-  receiveSnapshot(old: Keyspace, snapshot: string, done: (stage: IncomingSnapshot) => void): void;
+  receiveSnapshot(old: Keyspace, snapshotId: string, done: (incoming: IncomingSnapshot) => void): void;
   /** Returns the number of durable chunks that were kept of this snapshot, or undefined if none were kept. */
-  keptChunks(old: Keyspace, snapshot: string): number | undefined;
+  keptChunks(old: Keyspace, snapshotId: string): number | undefined;
   /**
-   * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. The search starts at
-   * a time, or after an earlier result. It returns fewer than `keysMax` only if there are no more.
+   * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. `from` is the time at
+   * which to start, or an earlier result after which to continue. The result has fewer than `keysMax` only if there are
+   * no more.
    *
    * Key expiries are as of the last flush, while field expiries include unflushed changes. Either can be outdated, so
    * the caller must check the rows. `done` is not called if the keyspace is dropped or becomes corrupt.
@@ -349,13 +378,14 @@ export interface Store {
     done: (expiries: readonly Expiry[]) => void,
   ): void;
   /**
-   * Reads a page of keys from one database. The slots in `range` are plain hash slots. The page shows the state at the
-   * time of the call, or at the time its read starts if KEY_SCANS_IN_FLIGHT_MAX other reads are in flight.
+   * Reads the first keys of a range in one database. The slots in `range` have no database number. The result shows the
+   * state at the time of the call. If KEY_SCANS_IN_FLIGHT_MAX other scans are in flight, the scan waits, and shows the
+   * state at the time at which it starts.
    *
-   * `done` gets undefined if the keyspace was dropped before the read started, and is not called if the keyspace
-   * becomes corrupt. A page is decoded in one event, which takes about 2 ms for 500 keys.
+   * `done` gets undefined if the keyspace was dropped before the scan started, and is not called if the keyspace
+   * becomes corrupt. The result is decoded in one event, which takes about 2 ms for 500 keys.
    */
-  scanKeys(database: Database, range: KeyRange, done: (page: ScannedKeys | undefined) => void): void;
+  scanKeys(database: Database, range: KeyRange, done: (keys: ScannedKeys | undefined) => void): void;
   /** True while the memtable is full. Replicas must not propose new entries then. */
   readonly full: boolean;
   /** The same as in `stats`, but cheap enough to read for every write. */
@@ -364,11 +394,18 @@ export interface Store {
   readonly averageExpiryMs: number | undefined;
   /** Queues a flush. `done` is called when everything that was applied before this call is durable. */
   flush(done: () => void): void;
-  /** Makes the next tick use FLUSH_EXPIRY_EVENTS_AGE_MS instead of FLUSH_EXPIRED_AGE_MS. */
+  /**
+   * Call this before each tick while clients wait for notifications of expired keys. Active expiry finds only flushed
+   * keys, so the store then flushes expired keys sooner: after FLUSH_EXPIRY_EVENTS_AGE_MS instead of
+   * FLUSH_EXPIRED_AGE_MS.
+   */
   flushExpiredSoon(): void;
   /** Like `flush`, but also waits until the data is in SSTables (see `KeyspaceOwner.onFlushedToTables`). */
   flushToTables(done: () => void): void;
-  /** Does a bounded amount of eviction, fetching and batch writing, and requests another iteration if work remains. */
+  /**
+   * Call this in every event-loop iteration. It evicts, fetches and flushes a bounded number of rows, and requests
+   * another iteration if work remains.
+   */
   runIteration(): void;
   /** Reports time spent applying entries. Recovery would spend that time again, so enough of it triggers a flush. */
   addApplyTime(ms: number): void;
@@ -400,11 +437,11 @@ export interface StoreOptions {
   /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
   readonly keyIndexBytesMax?: number;
   /**
-   * How long after opening the store starts to load the key index. The delay leaves the engine to the replay of the
-   * WAL. Defaults to 0.
+   * How long the store waits after opening before it loads the key index. Without the delay, the loading would compete
+   * for the engine with the replay of the write-ahead log. Defaults to 0.
    */
   readonly keyIndexLoadAfterMs?: number;
-  /** The size of an arena block in 32-bit words. Tests use small blocks. */
+  /** The size, in 32-bit words, of the blocks of memory that hold rows. Tests use small blocks. */
   readonly blockWords?: number;
   /** Defaults to SNAPSHOT_CHUNK_BYTES. */
   readonly snapshotChunkBytes?: number;
@@ -416,11 +453,11 @@ export interface StoreStats {
   readonly cacheBytes: number;
   /** The highest value of `cacheBytes` so far. */
   readonly cacheBytesPeak: number;
-  /** The size of the arena blocks that fetches have pinned. A block counts once for each pin. */
+  /** The size of the blocks of memory that fetches have pinned. A block counts once for each pin. */
   readonly pinnedBytes: number;
   /** The size of the key index. */
   readonly keyIndexBytes: number;
-  /** The number of calls of `get` and `head` that found their row in memory. */
+  /** The number of calls of `get` and `metadata` that found their row in memory. */
   readonly cacheHits: number;
   /** The number of rows that were read from the engine. */
   readonly cacheMisses: number;

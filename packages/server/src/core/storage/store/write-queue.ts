@@ -13,13 +13,13 @@ const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
 export interface WriteJob {
   /** Called when no other job is in flight. Returns false if there is nothing to write, which finishes the job. */
   begin(): boolean;
-  /** Adds rows until `batch.full` is true. Returns true once all rows have been added. */
+  /** Adds rows until `writer.full` is true. Returns true once all rows have been added. */
   fill(writer: BatchWriter): boolean;
-  /** Called when the batch is durable in the engine's WAL file number `log` (see `EngineWatcher`). */
+  /** Called when the batch is durable in the engine's log file number `log` (see `EngineWatcher`). */
   written(log: number): void;
   /**
-   * Set this if the batch cannot be recovered by replaying the node's WAL. The batch is then flushed to an SSTable
-   * before `written` is called and before the next batch starts.
+   * Set this if replaying the node's write-ahead log could not repeat the batch. The engine can lose the end of its own
+   * log, so it must then write the batch to an SSTable before `written` is called and the next batch starts.
    */
   readonly needsTable?: boolean;
 }
@@ -31,11 +31,11 @@ interface SmallWrite {
   readonly needsTable?: boolean;
 }
 
-/** Adds rows to a write batch, and tracks the budget of one event-loop iteration. */
+/** Adds rows to a write batch, and says when the current event-loop iteration has added enough. */
 export class BatchWriter {
   readonly #batch: EngineBatch;
-  #rows: number = FLUSH_ROWS_PER_ITERATION;
-  #bytes: number = FLUSH_BYTES_PER_ITERATION;
+  #rowsLeft: number = FLUSH_ROWS_PER_ITERATION;
+  #bytesLeft: number = FLUSH_BYTES_PER_ITERATION;
 
   constructor(batch: EngineBatch) {
     this.#batch = batch;
@@ -43,22 +43,22 @@ export class BatchWriter {
 
   /** The number of bytes added through this writer. */
   get putBytes(): number {
-    return FLUSH_BYTES_PER_ITERATION - this.#bytes;
+    return FLUSH_BYTES_PER_ITERATION - this.#bytesLeft;
   }
 
   get full(): boolean {
-    return this.#rows <= 0 || this.#bytes <= 0;
+    return this.#rowsLeft <= 0 || this.#bytesLeft <= 0;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.#rows -= 1;
-    this.#bytes -= key.length + value.length;
+    this.#rowsLeft -= 1;
+    this.#bytesLeft -= key.length + value.length;
     this.#batch.put(key, value);
   }
 
   delete(key: Uint8Array): void {
-    this.#rows -= 1;
-    this.#bytes -= key.length;
+    this.#rowsLeft -= 1;
+    this.#bytesLeft -= key.length;
     this.#batch.delete(key);
   }
 }
@@ -71,11 +71,12 @@ interface ActiveWrite {
 }
 
 /**
- * Serializes all write batches of the store: flushes, keyspace records, snapshot chunks and garbage collection. The
- * order is what isolates them. A switch to a snapshot never meets half a flush, and no row of a dropped keyspace is
- * written after its garbage collection has started.
+ * Runs all write batches of the store one at a time, in order: flushes, prefix records, snapshot chunks and garbage
+ * collection. This order takes the place of locks. For example, a snapshot is never installed in the middle of a flush,
+ * and no row of a dropped keyspace is written after its garbage collection has started.
  *
- * Each batch includes a marker with its sequence number, which overwrites the marker of BATCH_MARKERS_KEPT batches ago.
+ * Each batch includes a marker, a row with the batch's sequence number. At the next start, a gap in the markers shows
+ * that the engine has lost a batch. The markers form a ring: each overwrites the one of BATCH_MARKERS_KEPT batches ago.
  */
 export class WriteQueue {
   readonly #env: Env;

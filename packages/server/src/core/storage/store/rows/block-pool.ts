@@ -4,8 +4,8 @@ import { type BlockMemory, FIRST_WORD } from "./row-layout.ts";
 /** A block has 256 KiB. This is the most memory that a view of one small value can keep alive. */
 export const BLOCK_WORDS = 65_536;
 /**
- * An address is a block number and an offset in 8-byte units. It has 31 bits, so that V8 keeps it as a small integer,
- * and can address 16 GiB.
+ * A row's address is its block number, followed by its offset in the block in 8-byte units. An address has 31 bits, so
+ * that V8 keeps it as a small integer. That is enough for 16 GiB.
  */
 const OFFSET_BITS = 15;
 const BLOCKS_MAX = 2 ** 16;
@@ -17,6 +17,7 @@ const blockOf = (address: number): number => address >>> OFFSET_BITS;
 export const wordOf = (address: number): number => (address & ((1 << OFFSET_BITS) - 1)) << 1;
 export const addressOf = (blockNumber: number, word: number): number => (blockNumber << OFFSET_BITS) | (word >> 1);
 
+/** A piece of memory that is filled with rows from its start (bump allocation), and is freed as a whole. */
 export class Block implements BlockMemory {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
@@ -26,13 +27,13 @@ export class Block implements BlockMemory {
   readonly external: (Uint8Array | undefined)[] = [];
   /** The word at which the next row is written. */
   top: number = FIRST_WORD;
-  /** The number of words in rows that a key index points to. */
+  /** The size of the live rows, which are those that a key index still points to. */
   liveWords = 0;
   /** The number of pins that keep the block in memory. */
   pins = 0;
   /** True if replies, which are sent later, may reference the block's memory. */
   isShared = false;
-  /** The number of the flush that writes the block's rows. */
+  /** The number of the flush that writes the block's rows, or 0 if they need no flush (see `RowArena`). */
   readonly flushNumber: number;
 
   constructor(words: Int32Array, flushNumber: number) {
@@ -52,6 +53,7 @@ export class BlockPool {
   readonly #blocks: (Block | undefined)[] = [];
   /** The words of each block, by block number. This saves `touch` one dependent load. */
   readonly #memory: (Int32Array | undefined)[] = [];
+  /** The unused block numbers. */
   readonly #free: number[] = [];
   /** The memory of freed blocks. It is not zeroed. */
   readonly #spare: Int32Array[] = [];
@@ -76,7 +78,7 @@ export class BlockPool {
     return this.#blocks[number];
   }
 
-  /** Loads the block objects and the first cache lines of the rows at `count` addresses. See `CpuCachePrefetcher`. */
+  /** Loads the rows at `count` addresses into the CPU cache, with their block objects. See `CpuCachePrefetcher`. */
   touch(addresses: Int32Array, count: number): number {
     const memory = this.#memory;
     const last = this.blockWords - 1;
@@ -92,6 +94,7 @@ export class BlockPool {
     return seen;
   }
 
+  /** Allocates a block and returns its number. */
   add(flushNumber: number): number {
     const number = this.#free.pop() ?? this.#blocks.length;
     assert(number < BLOCKS_MAX, "the arena stays within its address range");

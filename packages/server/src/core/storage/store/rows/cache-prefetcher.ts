@@ -7,11 +7,11 @@ import type { TableMemory } from "./table-memory.ts";
 export const PREFETCH_KEYS_MAX = 128;
 
 /**
- * Loads the memory that upcoming lookups will read into the CPU cache (group prefetching).
+ * Loads the memory that upcoming lookups will read into the CPU cache (group prefetching). It never reads the disk.
  *
- * A lookup has several dependent cache misses, which together take longer than the rest of its command. The CPU
- * overlaps independent misses, but only within a tight loop. Each step of the lookup is therefore done for all keys
- * before the next step. The prefetcher changes nothing, and its results are not used.
+ * A lookup reads a hash table and then a row, and each read misses the CPU cache. Together these misses take longer
+ * than the rest of the command. The CPU can overlap the misses of different keys, but only within a tight loop. So the
+ * prefetcher reads the hash tables for all keys first, and then all rows. It changes nothing.
  */
 export class CpuCachePrefetcher {
   readonly #tables: TableMemory;
@@ -21,7 +21,7 @@ export class CpuCachePrefetcher {
   readonly #slots: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   readonly #hashCodes: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** The addresses that the next step reads. */
-  readonly #found: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
+  readonly #addresses: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** A value derived from all reads, so that the compiler cannot eliminate them. */
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
@@ -43,24 +43,24 @@ export class CpuCachePrefetcher {
   }
 
   run(): void {
-    let seen = this.#tables.touch(this.#found, this.#findTables());
-    seen ^= this.#arena.touch(this.#found, this.#findRows());
+    let seen = this.#tables.touch(this.#addresses, this.#findTables());
+    seen ^= this.#arena.touch(this.#addresses, this.#findRows());
     this.#seen[0] = seen ^ this.#frequencies.touch(this.#hashCodes, this.#count);
     this.#count = 0;
   }
 
   #findTables(): number {
-    const found = this.#found;
+    const addresses = this.#addresses;
     const hashCodes = this.#hashCodes;
     const keys = this.#count;
     for (let i = 0; i < keys; i += 1) {
-      found[i] = (this.#keyIndexes[i] as KeyIndex).table.tableOf(this.#slots[i] as number, hashCodes[i] as number);
+      addresses[i] = (this.#keyIndexes[i] as KeyIndex).table.tableOf(this.#slots[i] as number, hashCodes[i] as number);
     }
     let count = 0;
     for (let i = 0; i < keys; i += 1) {
-      const table = found[i] as number;
+      const table = addresses[i] as number;
       if (table === 0) continue;
-      found[count] = this.#tables.startOf(table, hashCodes[i] as number);
+      addresses[count] = this.#tables.startOf(table, hashCodes[i] as number);
       count += 1;
     }
     return count;
@@ -73,7 +73,7 @@ export class CpuCachePrefetcher {
       const entry = table.seek(this.#slots[i] as number, this.#hashCodes[i] as number);
       const address = entry < 0 ? 0 : (table.words[entry + 1] as number);
       if (address <= 0) continue;
-      this.#found[count] = address;
+      this.#addresses[count] = address;
       count += 1;
     }
     return count;

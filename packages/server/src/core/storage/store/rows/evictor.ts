@@ -29,23 +29,27 @@ const VERY_SPARSE = 0.25;
 const LOW_OCCUPANCY = 0.5;
 
 /**
- * The work allowed for each newly written row. The new row displaces another, which is moved once or twice before it is
- * evicted.
+ * The number of row moves that each newly written row pays for. The new row displaces another, which is moved once or
+ * twice before it is evicted.
  */
 const MOVES_PER_ROW = 3;
 
-/** Sparse blocks are searched again once the number of new blocks exceeds the total divided by this. */
+/** The search for sparse blocks is repeated after about one in this many blocks has changed. */
 const RESCAN_DIVISOR = 512;
 
-/** The cost of moving or evicting a row, where skipping a row costs 1. */
+/** Work is measured in units of skipping one row. Moving or evicting a row costs this many units. */
 const ROW_COST = 8;
-/** Copying this many words costs 1. */
+/** Copying this many words costs one unit. */
 const WORDS_PER_COST = 64;
 
 /**
- * Evicts rows and compacts the arena, one block at a time. To free a block, the evictor moves its live rows to another
- * block. While the cache is over its limit, it moves only the rows that were accessed since its last visit and evicts
- * the others (the CLOCK algorithm). Within the limit, it only compacts sparse blocks.
+ * Keeps the row cache within its limit, and compacts fragmented blocks. Memory is freed only in whole blocks, so the
+ * evictor chooses a victim block and empties it:
+ * - While the cache is over its limit, it uses the CLOCK algorithm. Rows that were accessed since its last visit move
+ *   to another block, and the others are evicted.
+ * - Within the limit, it chooses only sparse blocks, whose rows are mostly obsolete, and moves all of their live rows.
+ *
+ * It also sweeps all blocks for the rows of cleared or dropped databases.
  */
 export class Evictor {
   readonly #arena: RowArena;
@@ -59,8 +63,9 @@ export class Evictor {
   #victimWord = 0;
   /** True if the cache is over its limit. */
   #evicting = false;
+  /** The CLOCK hand: the number of the block that was last considered for eviction. */
   #hand = 0;
-  /** The arena's version at the last search for sparse blocks. */
+  /** `RowArena.changeCount` at the last search for sparse blocks. */
   #changeCountAtSearch = -1;
   #sparse: number[] = [];
   #verySparse: number[] = [];
@@ -106,7 +111,7 @@ export class Evictor {
     return true;
   }
 
-  /** Releases the rows of dropped key indexes in the next block. Returns the cost, as `#empty` does. */
+  /** Releases the rows of dropped key indexes in the next block. Returns the cost, as `#emptyVictim` does. */
   #sweep(): number {
     const arena = this.#arena;
     const number = (this.#swept + 1) % arena.blockNumberEnd;
@@ -132,6 +137,7 @@ export class Evictor {
     if (!this.#sweeping) this.#keyIndexes.forgetDropped((droppedIn) => this.#arena.isFlushed(droppedIn));
   }
 
+  /** Moves or evicts the victim's rows until `costMax` is used up, and frees the block at its end. Returns the cost. */
   #emptyVictim(block: Block, costMax: number): number {
     const { words } = block;
     // The block has been pinned or frozen since it was chosen.
@@ -195,7 +201,7 @@ export class Evictor {
     }
   }
 
-  /** Evicts a row. A large row first loses only its payload, and keeps its head until the next visit. */
+  /** Evicts a row. A large row first loses only its payload, and keeps its metadata until the next visit. */
   #evict(keyIndex: KeyIndex, entry: number, block: Block, at: number): void {
     const { table } = keyIndex;
     const { words } = block;

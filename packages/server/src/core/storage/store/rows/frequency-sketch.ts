@@ -13,7 +13,7 @@ export class FrequencySketch {
   readonly #second: Uint32Array = new Uint32Array(COUNTERS);
   #halvedMs = 0;
 
-  /** Counts an access. `tag` is the key's `KeyHash.tag`. */
+  /** Counts an access to the key with this `KeyHash.hashCode`. */
   count(hashCode: number): void {
     const first = (hashCode >>> 2) & (COUNTERS - 1);
     const second = hashCode >>> 17;
@@ -25,7 +25,7 @@ export class FrequencySketch {
     return Math.min(this.#first[(hashCode >>> 2) & (COUNTERS - 1)] as number, this.#second[hashCode >>> 17] as number);
   }
 
-  /** Loads the counters of `count` tags. See `CpuCachePrefetcher`. */
+  /** Loads the counters of `count` hash codes into the CPU cache. See `CpuCachePrefetcher`. */
   touch(hashCodes: Int32Array, count: number): number {
     const first = this.#first;
     const second = this.#second;

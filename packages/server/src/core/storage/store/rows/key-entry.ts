@@ -1,15 +1,24 @@
 /**
- * The value of a `KeyTable` entry. If the key's row is in memory, the value is the row's address. Otherwise the entry
- * is cold: its value is negative, and has a 29-bit fingerprint of the key and two flags in the low bits.
+ * An entry of a `KeyTable` has two words: the key's hash code, and a value. There are two kinds of entries:
+ * - If the key's row is in memory, the value is the row's address, which is positive. The key is compared in the row.
+ * - If the row is only in the engine, the entry is *cold*. Its value is negative, and has 29 further bits of the key's
+ *   hash (the fingerprint) and two flags.
+ *
+ * A cold entry does not store its key. It identifies the key by 73 bits: the slot, the hash code and the fingerprint.
+ * Two keys with the same bits would be confused. With 100 million keys, the chance of that is about one in a million.
  */
 
 /** A flag of a cold entry: the row in the engine has an expiry. */
 export const HAS_EXPIRY = 1;
 /**
- * A flag of a cold entry: the key was deleted, although a running scan of an older engine snapshot may still find it.
+ * A flag of a cold entry: the key was deleted. The entry keeps `KeyIndexLoader` from adding the key again from its
+ * older engine snapshot.
  */
 export const REMOVED = 2;
 export const COLD_FLAGS: number = HAS_EXPIRY | REMOVED;
 
-/** A flag in the tag: the row was accessed since the `Evictor` last visited it. */
+/**
+ * The reference bit of the CLOCK algorithm: the row was accessed since the `Evictor` last visited it. This flag is in
+ * the entry's first word, in a bit that no hash code uses.
+ */
 export const USED = 2;

@@ -4,8 +4,8 @@ const T0 = 0x6c79_6765;
 const T1 = 0x7465_6462;
 
 /**
- * Holds the current key as 32-bit words, together with its hash. The hash is HalfSipHash-1-3 with a random seed, so
- * clients cannot provoke collisions. One object serves all keys without allocating: call a `read` method, then use the
+ * Holds one key as 32-bit words, together with its hash. The hash is HalfSipHash-1-3 with a random seed, so clients
+ * cannot provoke collisions. One object serves all keys without allocating: call a `set` method, and then use the
  * fields.
  */
 export class KeyHash {
@@ -13,7 +13,9 @@ export class KeyHash {
   readonly words: Int32Array = new Int32Array(KEY_BYTES_MAX / 4 + 1);
   /** The key's length in bytes, or -1 before the first key. */
   length = -1;
-  /** 30 bits of the hash, followed by the bits 01. A tag is therefore never 0, and has one bit free for a flag. */
+  /**
+   * 30 bits of the hash, followed by the bits 01. A hash code is therefore never 0, and has one bit free for a flag.
+   */
   hashCode = 0;
   readonly #seed0: number;
   readonly #seed1: number;
@@ -30,7 +32,7 @@ export class KeyHash {
   }
 
   /**
-   * Loads the key in `bytes[from, to)`. A command looks its key up several times, so an unchanged key is not rehashed.
+   * Sets the key to `bytes[from, to)`. A command looks its key up several times, so an unchanged key is not rehashed.
    */
   set(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
     const length = to - from;
@@ -54,7 +56,7 @@ export class KeyHash {
     this.#hash(length);
   }
 
-  /** Loads a key from a latin1 string. */
+  /** Sets the key from a latin1 string. */
   setText(key: string): void {
     const { words } = this;
     const { length } = key;
@@ -72,7 +74,7 @@ export class KeyHash {
     this.#hash(length);
   }
 
-  /** Loads a key that is already in the layout of `words`. */
+  /** Sets a key that is already in the layout of `words`. */
   setWords(source: Int32Array, from: number, length: number): void {
     const full = length >> 2;
     const { words } = this;
@@ -119,6 +121,7 @@ export class KeyHash {
     this.hashCode = (this.#nextOutput() & ~3) | 1;
   }
 
+  /** Runs the finalization rounds and returns the next 32 bits of the hash. */
   #nextOutput(): number {
     let v0 = this.#v0;
     let v1 = this.#v1;

@@ -5,27 +5,30 @@ import type { TableMemory } from "./table-memory.ts";
 const NOT_DROPPED: number = Number.MAX_SAFE_INTEGER;
 
 /**
- * The index of all keys in one generation of a database, including the keys whose rows are only in the engine. A second
- * index of the same kind holds the generation's B+tree pages.
+ * The in-memory hash index of one database's keys, like the keydir of Bitcask. It has an entry for each key even if the
+ * row is only in the engine, so it can tell without a disk read that a key does not exist. Each database has a second
+ * index of this kind for its pages.
  */
 export class KeyIndex {
   /** Each row in memory refers to its index by this number. */
   readonly number: number;
-  /** The id under which the engine stores the rows. */
+  /** The key prefix under which the engine stores the rows. */
   readonly prefix: PrefixId;
-  /** True if the rows are B+tree pages rather than keys. */
+  /** True if the rows are pages rather than keys. */
   readonly hasPages: boolean;
   readonly table: KeyTable;
-  /** The index is complete for all slots below this one, so a key of those slots that it lacks does not exist. */
+  /** The index has all keys of the slots below this one. In other slots, a key that it lacks may be in the engine. */
   completeBelowSlot: number;
-  /** True while the index is loaded from the engine. Deleted keys need a tombstone until the scan has passed them. */
+  /** True while `KeyIndexLoader` loads the index. A deleted key needs a tombstone until its slot has been loaded. */
   isLoading = false;
   /** True if keys were left out because of the size limit. */
   hasOmittedKeys = false;
-  /** The flush number at which the generation was cleared or dropped. Its rows are garbage from that flush on. */
+  /**
+   * Set when the database is cleared or dropped, to the number of the next flush. Only earlier flushes write its rows.
+   */
   droppedInFlush: number = NOT_DROPPED;
 
-  /** Pass `known` if the engine has no rows under this id, which makes the empty index complete. */
+  /** Pass `isComplete` if the engine has no rows under this key prefix, so that the empty index lacks no key. */
   constructor(number: number, prefix: PrefixId, memory: TableMemory, isComplete: boolean, hasPages: boolean) {
     this.number = number;
     this.prefix = prefix;
@@ -38,10 +41,7 @@ export class KeyIndex {
     return this.droppedInFlush !== NOT_DROPPED;
   }
 
-  /**
-   * Records that a key of the engine was left out. This also cancels a running scan, which could not complete the
-   * index.
-   */
+  /** Records that a key was left out. This also cancels the loading, which could not complete the index any more. */
   markIncomplete(): void {
     this.completeBelowSlot = 0;
     this.isLoading = false;

@@ -4,19 +4,19 @@ import { KeyIndex } from "./key-index.ts";
 import { Word } from "./row-layout.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Finds the key index of a row in memory. A dropped index stays here until no row refers to it. */
+/** Finds a row's key index by the number in the row's header. A dropped index stays here until no row refers to it. */
 export class KeyIndexes {
   readonly #tables: TableMemory;
   readonly #byNumber: Map<number, KeyIndex> = new Map();
-  #made = 0;
+  #lastNumber = 0;
 
   constructor(tables: TableMemory) {
     this.#tables = tables;
   }
 
   add(prefix: PrefixId, isComplete: boolean, hasPages: boolean): KeyIndex {
-    this.#made += 1;
-    const keyIndex = new KeyIndex(this.#made, prefix, this.#tables, isComplete, hasPages);
+    this.#lastNumber += 1;
+    const keyIndex = new KeyIndex(this.#lastNumber, prefix, this.#tables, isComplete, hasPages);
     this.#byNumber.set(keyIndex.number, keyIndex);
     return keyIndex;
   }

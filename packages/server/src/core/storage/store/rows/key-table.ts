@@ -1,35 +1,42 @@
 import { SLOT_COUNT } from "../../../base/index.ts";
 import { ENTRY_WORDS, LOG2_MAX, LOG2_MIN, type TableMemory } from "./table-memory.ts";
 
-/** Table references are allocated in groups of this many slots, so a shard with few slots needs little memory. */
+/** `KeyTable.#roots` is allocated in arrays for this many slots, so a shard with few slots needs little memory. */
 const SLOTS_PER_ARRAY = 256;
-/** The header of a table without entries, which counts only itself. */
+/** The header of an empty table. See `KeyTable.#count`. */
 const NO_ENTRIES = 4;
 
 /**
- * The directory of extendible hashing, for a slot with too many keys for one table. The tag's upper bits select the
- * table.
+ * The directory of extendible hashing, for a slot with too many keys for one table. The upper bits of a hash code
+ * select the table.
  */
 interface Directory {
-  /** Shifting a tag right by this gives its index in `tables`. */
+  /** Shifting a hash code right by this gives its index in `tables`. */
   shift: number;
   /** The tables. An element is 0 if its table became empty and was freed. */
   tables: Int32Array;
-  /** The local depth of each table: the number of upper bits that all of its tags share. */
+  /** The local depth of each table: the number of upper bits that all of its hash codes share. */
   depths: Uint8Array;
 }
 
 /**
- * The hash tables of one key index. Each slot has one or more open-addressing tables with linear probing. An entry has
- * two words: a tag and a value (`key-entry.ts`). The low bits of a tag are 01, and the caller may use the second bit as a
+ * The hash table of one key index. It maps hash codes to 32-bit values (`key-entry.ts`), and leaves the comparison of
+ * keys to its caller. A hash code must end in the bits 01. The caller may use the upper one of these two bits as a
  * flag.
  *
- * A table doubles until it has 2,048 entries and then splits, so no insertion moves more entries than that, however the
- * keys are distributed over the slots.
+ * Each hash slot has its own small table, with open addressing and linear probing. A table doubles until it has 2,048
+ * entries, and then splits in two (extendible hashing). No insertion therefore moves more entries than that, however
+ * the keys are distributed over the slots.
+ *
+ * The tables are in `TableMemory`. A variable named `table` is a reference into that memory, or 0 for none.
  */
 export class KeyTable {
-  /** The memory of the table that `seek` found. It is valid until the next `seek`, `add` or `remove`. */
+  /**
+   * The memory that holds the table of the last `seek`. The entry at offset `at` has its hash code in `words[at]` and
+   * its value in `words[at + 1]`. This is valid until the next `seek`, `add` or `remove`.
+   */
   words: Int32Array = new Int32Array(0);
+  /** The offset in `words` of that table, and its number of entries minus 1. */
   #base = 0;
   #mask = 0;
   /** The number of entries. */
@@ -45,7 +52,7 @@ export class KeyTable {
     this.#memory = memory;
   }
 
-  /** Returns the offset in `words` of the first entry with this tag, or -1. */
+  /** Returns the offset in `words` of the first entry with this hash code, or -1. */
   seek(slot: number, hashCode: number): number {
     const table = this.tableOf(slot, hashCode);
     if (table === 0) {
@@ -58,7 +65,7 @@ export class KeyTable {
     return this.#probe(hashCode, (hashCode >>> 2) & this.#mask);
   }
 
-  /** Returns the next entry with this tag after the one at `at`, or -1. */
+  /** Returns the next entry with this hash code after the one at `at`, or -1. */
   next(hashCode: number, at: number): number {
     return this.#probe(hashCode, ((at - this.#base) / ENTRY_WORDS + 1) & this.#mask);
   }
@@ -75,7 +82,7 @@ export class KeyTable {
     }
   }
 
-  /** Adds an entry, even if the tag is already present, and returns its offset in `words`. */
+  /** Adds an entry, even if the hash code is already present, and returns its offset in `words`. */
   add(slot: number, hashCode: number): number {
     this.seek(slot, hashCode);
     while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
@@ -88,7 +95,8 @@ export class KeyTable {
   }
 
   /**
-   * Entry 0 of a table is its header. It holds the count shifted left by 2, so it looks neither empty nor like a tag.
+   * Entry 0 of a table is a header with the number of used entries, including itself. The number is shifted left by 2,
+   * so that probing takes it neither for an empty entry nor for a hash code.
    */
   #count(): number {
     return (this.words[this.#base] as number) >> 2;
@@ -157,7 +165,7 @@ export class KeyTable {
     return table;
   }
 
-  /** Returns the table for a tag, or 0 if there is none. */
+  /** Returns the table for a hash code, or 0 if there is none. */
   tableOf(slot: number, hashCode: number): number {
     const roots = this.#roots[slot >>> 8];
     const root = roots === undefined ? 0 : (roots[slot & 0xff] as number);
@@ -186,12 +194,12 @@ export class KeyTable {
     const roots = this.#roots[slot >>> 8] as Int32Array;
     const root = roots[slot & 0xff] as number;
     if (root < 0) return this.#directories[~root] as Directory;
-    const made = { shift: 31, tables: Int32Array.of(table, table), depths: new Uint8Array(2) };
-    roots[slot & 0xff] = ~(this.#directories.push(made) - 1);
-    return made;
+    const directory = { shift: 31, tables: Int32Array.of(table, table), depths: new Uint8Array(2) };
+    roots[slot & 0xff] = ~(this.#directories.push(directory) - 1);
+    return directory;
   }
 
-  /** Splits a full table by the next bit of the tags, and doubles the directory if necessary. */
+  /** Splits a full table by the next bit of the hash codes, and doubles the directory if necessary. */
   #split(directory: Directory, old: number, hashCode: number): void {
     const depth = directory.depths[hashCode >>> directory.shift] as number;
     if (32 - directory.shift === depth) {
@@ -209,7 +217,7 @@ export class KeyTable {
     directory.depths.fill(depth + 1, from, to);
   }
 
-  /** Moves all entries of `old` to `zero` or `one`, depending on the given bit of their tag. */
+  /** Moves all entries of `old` to `zero` or `one`, depending on the given bit of their hash code. */
   #move(old: number, zero: number, one: number, bit: number): void {
     const from = this.#memory.words(old);
     const start = old & 0xffff;
@@ -227,7 +235,7 @@ export class KeyTable {
   }
 }
 
-/** Returns the range of directory elements that point to the table of this tag. */
+/** Returns the range of directory elements that point to the table of this hash code. */
 function directoryRangeOf(
   { shift, depths }: Directory,
   hashCode: number,

@@ -36,15 +36,17 @@ import { TableMemory } from "./table-memory.ts";
 
 const NOT_EDITABLE = OBSOLETE | Flag.external | Flag.shared;
 
-/**
- * The results of `find` for a key without a row in memory: the key does not exist (ABSENT), its row is in the engine
- * (COLD), or the key index is incomplete (UNKNOWN).
- */
+// `find` returns a positive address if the key's row is in memory, and otherwise one of these:
+/** The key does not exist. */
 export const ABSENT = 0;
+/** The key exists, but its row is only in the engine. */
 export const COLD = -1;
+/** Only the engine knows whether the key exists, because the key index is incomplete. */
 export const UNKNOWN = -2;
 
-/** A row of the expiry index that the next flush must delete, because the key's expiry has changed. */
+/**
+ * The engine keeps an index of keys by expiry time. This is an outdated row of it, which the next flush must delete.
+ */
 export interface StaleExpiry {
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
@@ -76,16 +78,22 @@ export interface MemoryRowsOptions {
 export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
 
 /**
- * The memtable, the row cache and the key indexes of a node. Rows are stored as bytes in arena blocks.
+ * All rows that a node has in memory: the memtable, with the changes that are not flushed yet, and the row cache.
  *
- * Rows are copy-on-write, except for `editInPlace`: a change writes a new row and points the index entry to it. A flush
- * in flight therefore still finds the old row, and a reply can keep a view of the old payload.
+ * The rows are not JavaScript objects, which would take three times the memory and cause long garbage collections. They
+ * are bytes in large blocks, and a row's *address* is its block and offset. The files of this folder divide the work:
+ * - `row-layout.ts` defines the bytes of a row.
+ * - `row-arena.ts` appends rows to blocks, which come from `block-pool.ts`.
+ * - `key-index.ts` maps the keys of one database to addresses. It uses the hash table in `key-table.ts`.
+ * - `evictor.ts` frees blocks.
  *
- * For a row that is only in the engine, the index stores a hash instead of the key: 73 bits, including the slot. Two
- * keys with the same bits would be confused. With 100 million keys, the chance of that is about one in a million.
+ * Rows are copy-on-write, except for `editInPlace`: a change appends a new row and points the key's index entry to it.
+ * A flush in flight therefore still finds the old row, and a reply can keep a view of the old payload.
+ *
+ * To avoid allocations, the methods take no key. Call `currentKey.set(key)` first, which also hashes the key.
  */
 export class MemoryRows {
-  /** The current key. Load a key into it before calling a method that takes a key index and a slot. */
+  /** The key on which `find`, `put` and the other methods with a key index and a slot work. */
   readonly currentKey: KeyHash;
   readonly arena: RowArena;
   readonly #tables: TableMemory = new TableMemory();
@@ -96,9 +104,9 @@ export class MemoryRows {
   readonly #capacityBytesMax: number;
   readonly #keyIndexBytesMax: number;
   #staleExpiries: StaleExpiry[] = [];
-  /** The offset of the index entry that `find` found last, or -1. */
+  /** The offset in `KeyTable.words` of the entry that the last `find` matched, or -1 if it matched none. */
   #lastEntry = -1;
-  /** The address of the row that `find` found last. */
+  /** The address that the last successful `find` returned. */
   lastAddress = 0;
   readonly frequencies: FrequencySketch = new FrequencySketch();
   readonly prefetcher: CpuCachePrefetcher;
@@ -120,7 +128,7 @@ export class MemoryRows {
     return this.#tables.bytes;
   }
 
-  /** True if there is enough capacity to reload incomplete indexes. */
+  /** True if the key indexes use at most half of their limit, so that the omitted keys can be loaded again. */
   get keyIndexHalfEmpty(): boolean {
     return this.#tables.bytes <= this.#keyIndexBytesMax / 2;
   }
@@ -129,7 +137,7 @@ export class MemoryRows {
     return this.#tables.bytes > this.#keyIndexBytesMax;
   }
 
-  /** Creates a key index. Pass `known` if the engine has no rows under this id. */
+  /** Creates an empty index. Pass `isComplete` if the engine has no rows under this key prefix either. */
   addKeyIndex(prefix: PrefixId, isComplete: boolean, hasPages = false): KeyIndex {
     return this.#keyIndexes.add(prefix, isComplete, hasPages);
   }
@@ -139,7 +147,7 @@ export class MemoryRows {
     keyIndex.droppedInFlush = this.arena.activeFlush;
     keyIndex.markIncomplete();
     keyIndex.table.clear();
-    this.#staleExpiries = this.#staleExpiries.filter((lost) => lost.keyIndex !== keyIndex);
+    this.#staleExpiries = this.#staleExpiries.filter((stale) => stale.keyIndex !== keyIndex);
     this.#evictor.onKeyIndexDropped();
   }
 
@@ -149,22 +157,23 @@ export class MemoryRows {
   }
 
   /** See `Evictor.run`. */
-  evict(stepsMax: number, cacheBytesMax: number): boolean {
-    return this.#evictor.run(stepsMax, cacheBytesMax);
+  evict(rowsMax: number, cacheBytesMax: number): boolean {
+    return this.#evictor.run(rowsMax, cacheBytesMax);
   }
 
   // --- reading
 
-  /** Returns the address of the current key's row, which may be a tombstone, or ABSENT, COLD or UNKNOWN. */
+  /** Looks up the current key. Returns the address of its row, which may be a tombstone, or ABSENT, COLD or UNKNOWN. */
   find(keyIndex: KeyIndex, slot: number): number {
-    const hash = this.currentKey;
+    const key = this.currentKey;
     const { table } = keyIndex;
-    const { hashCode } = hash;
+    const { hashCode } = key;
     let cold = -1;
     for (let at = table.seek(slot, hashCode); at >= 0; at = table.next(hashCode, at)) {
       const address = table.words[at + 1] as number;
       if (address < 0) {
-        if ((address & ~COLD_FLAGS) === hash.fingerprint) cold = at;
+        // A cold entry has a fingerprint of its key in place of an address (`key-entry.ts`).
+        if ((address & ~COLD_FLAGS) === key.fingerprint) cold = at;
       } else if (this.#hasCurrentKey(address)) {
         this.#lastEntry = at;
         this.lastAddress = address;
@@ -187,13 +196,15 @@ export class MemoryRows {
     return true;
   }
 
-  /** Counts an access to the key that `find` found, for eviction and for hot-key statistics. */
+  /** Counts an access to the row that `find` has just returned, for eviction and for hot-key statistics. */
   countAccess(keyIndex: KeyIndex, address: number): void {
     this.frequencies.count(this.currentKey.hashCode);
     this.markUsed(keyIndex, address);
   }
 
-  /** Protects the row that `find` found from the next eviction, without counting it in the statistics. */
+  /**
+   * Sets the CLOCK reference bit of the row that `find` has just returned, which protects it from the next eviction.
+   */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.blockAt(address).pins > 0) return;
     const { words } = keyIndex.table;
@@ -258,22 +269,24 @@ export class MemoryRows {
   }
 
   /**
-   * Resizes the payload of the current key, whose row must be in memory, and returns it for editing. The row is copied
-   * first if it cannot be edited where it is. Returns undefined if the payload is or would become external, because
-   * another row may share that buffer.
+   * Resizes the payload of the current key, whose row must be in memory, and returns it for editing. If the row cannot
+   * be edited where it is, it is first copied to the memtable, with spare capacity if it grows.
+   *
+   * Returns undefined if the payload is too large. A large payload may have its own buffer, which another row may
+   * share.
    */
   editInPlace(keyIndex: KeyIndex, slot: number, length: number, version: number): Uint8Array | undefined {
     let address = this.find(keyIndex, slot);
     if (!this.canEditAt(address, length)) {
       const { words } = this.arena.blockAt(address);
       const at = wordOf(address);
-      const before = words[at + Word.length] as number;
+      const oldLength = words[at + Word.length] as number;
       const capacityBytesMax = this.#capacityBytesMax;
-      if (((words[at + Word.flags] as number) & Flag.external) !== 0 || Math.max(length, before) > capacityBytesMax)
+      if (((words[at + Word.flags] as number) & Flag.external) !== 0 || Math.max(length, oldLength) > capacityBytesMax)
         return undefined;
       const capacityBytes = Math.min(
         capacityBytesMax,
-        length > before ? growCapacity(keyIndex.hasPages, before, length) : before,
+        length > oldLength ? growCapacity(keyIndex.hasPages, oldLength, length) : oldLength,
       );
       this.put(keyIndex, slot, this.row(address) as Row, capacityBytes);
       address = this.find(keyIndex, slot);
@@ -282,8 +295,8 @@ export class MemoryRows {
   }
 
   /**
-   * Returns true if the payload at this address can be edited and resized to `length` bytes. The row must be current,
-   * not frozen, not shared, and have enough capacity.
+   * Returns true if the payload at this address can be edited and resized to `length` bytes. The row must be the key's
+   * newest, be in the memtable and not frozen, not be referenced by a reply, and have enough capacity.
    */
   canEditAt(address: number, length: number): boolean {
     const { words, flushNumber } = this.arena.blockAt(address);
@@ -356,45 +369,47 @@ export class MemoryRows {
    * shown that it has no expiry.
    */
   put(keyIndex: KeyIndex, slot: number, row: Row | null, capacityBytes = 0): void {
-    const before = this.find(keyIndex, slot);
-    if (row === null && before === ABSENT) return;
+    const oldAddress = this.find(keyIndex, slot);
+    if (row === null && oldAddress === ABSENT) return;
     const { table } = keyIndex;
-    const indexedMs = before > 0 ? this.arena.indexedExpiry(before) : 0;
-    const indexed = row !== null && indexedMs !== 0 && row.expiresAtMs === indexedMs;
-    if (indexedMs !== 0 && !indexed) this.#addStaleExpiry(keyIndex, before, indexedMs);
+    // The engine's expiry index needs an update only if the key's expiry changes.
+    const indexedExpiryMs = oldAddress > 0 ? this.arena.indexedExpiry(oldAddress) : 0;
+    const keepsExpiry = row !== null && indexedExpiryMs !== 0 && row.expiresAtMs === indexedExpiryMs;
+    if (indexedExpiryMs !== 0 && !keepsExpiry) this.#addStaleExpiry(keyIndex, oldAddress, indexedExpiryMs);
     const address = this.arena.write(
       "memtable",
       this.currentKey,
       keyIndex.number,
       slot,
       row ?? DELETED_ROW,
-      indexed ? Flag.expiryIndexed : 0,
+      keepsExpiry ? Flag.expiryIndexed : 0,
       capacityBytes,
     );
+    // Point the key's index entry to the new row. The entry is new, or held the old row's address, or was cold.
     let entry = this.#lastEntry;
     if (entry < 0) entry = table.add(slot, this.currentKey.hashCode);
-    else if (before > 0) this.arena.release(before);
+    else if (oldAddress > 0) this.arena.release(oldAddress);
     else assert(((table.words[entry + 1] as number) & HAS_EXPIRY) === 0, "the expiry of an overwritten row is known");
     table.words[entry] = (table.words[entry] as number) | USED;
     table.words[entry + 1] = address;
   }
 
   /**
-   * Caches the engine's row for the current key, or the key's absence if `row` is null. `withValue` keeps the payload
-   * however large it is. Returns false if the memory already has this row or a newer one.
+   * Caches the engine's row for the current key, or a tombstone if `row` is null. Without `withValue`, only the
+   * metadata of a large row is cached. Returns false if memory already has this row or a newer one.
    */
   load(keyIndex: KeyIndex, slot: number, row: Row | null, withValue: boolean): boolean {
-    const before = this.find(keyIndex, slot);
-    if (before === ABSENT) return false;
-    if (before > 0) {
-      const { words } = this.arena.blockAt(before);
-      const flags = words[wordOf(before) + Word.flags] as number;
+    const oldAddress = this.find(keyIndex, slot);
+    if (oldAddress === ABSENT) return false;
+    if (oldAddress > 0) {
+      const { words } = this.arena.blockAt(oldAddress);
+      const flags = words[wordOf(oldAddress) + Word.flags] as number;
       if ((flags & Flag.metadataOnly) === 0 || !withValue || row === null) return false;
     }
     const metadataOnly = !withValue && row !== null && row.payload.length > this.#smallValueBytesMax;
     const { table } = keyIndex;
-    // The cold entry may belong to another key with the same hash, so an absence gets its own entry.
-    const entry = this.#lastEntry < 0 || (before === COLD && row === null) ? -1 : this.#lastEntry;
+    // If the engine lacks the key, the cold entry may belong to another key with the same hash. Leave it in place.
+    const entry = this.#lastEntry < 0 || (oldAddress === COLD && row === null) ? -1 : this.#lastEntry;
     const address = this.arena.write(
       "cache",
       this.currentKey,
@@ -403,15 +418,15 @@ export class MemoryRows {
       row ?? DELETED_ROW,
       metadataOnly ? Flag.metadataOnly : 0,
     );
-    if (before > 0) this.arena.release(before);
+    if (oldAddress > 0) this.arena.release(oldAddress);
     const at = entry < 0 ? table.add(slot, this.currentKey.hashCode) : entry;
     table.words[at + 1] = address;
     return true;
   }
 
   /**
-   * Adds a cold entry, which says that the current key's row is only in the engine. The engine must have the key before
-   * it is next looked up. `hasExpiry` must be true if the row may have an expiry.
+   * Records in the index that the current key exists, and that its row is only in the engine. The engine must have the
+   * key before it is next looked up. `hasExpiry` must be true if the row may have an expiry.
    */
   addCold(keyIndex: KeyIndex, slot: number, hasExpiry: boolean): void {
     this.find(keyIndex, slot);
@@ -432,7 +447,7 @@ export class MemoryRows {
 
   // --- flushes
 
-  /** Assigns all changes so far to the flush that begins. Later changes belong to the next flush. */
+  /** Freezes the memtable for the flush that begins. Later changes go to a new memtable. */
   freeze(): FrozenRows {
     const staleExpiries = this.#staleExpiries;
     this.#staleExpiries = [];

@@ -4,35 +4,43 @@ import { addressOf, type Block, type BlockPool, wordOf } from "./block-pool.ts";
 import type { KeyHash } from "./key-hash.ts";
 import { capacityBits, expiryAt, FIRST_WORD, Flag, HEADER_WORDS, payloadAt, sizeAt, Word } from "./row-layout.ts";
 
-/** The flush number of blocks whose rows came from the engine or are already flushed. */
-const CLEAN = 0;
+/** The flush number of blocks that are filled with rows which the engine already has. */
+const NO_FLUSH = 0;
 /**
- * A payload of at least this share of a block gets its own buffer, or it would leave much of a block unused. Blocks are
- * reused, whereas V8 runs a full garbage collection for every 64 MiB of buffers that have lived for a while.
+ * A payload of at least this share of a block gets its own buffer, because it could leave much of a block unused.
+ * Smaller payloads are cheaper in blocks, which are reused: V8 runs a full garbage collection for every 64 MiB of
+ * buffers that have lived for a while.
  */
 const EXTERNAL_SHARE = 5 / 32;
 
-/** Selects the kind of block for a row: unflushed changes, or cached rows that the engine also has. */
+/** Says where a row is written: to the memtable if it is a change, or to the cache if the engine has it too. */
 export type Target = "memtable" | "cache";
 
 /**
- * Writes and moves rows in arena blocks, and accounts for their memory.
+ * An arena allocator for rows: it appends rows to blocks, and accounts for their memory.
  *
- * Each block has the number of the flush that writes it. Changes go to blocks with the `active` number, and these
- * blocks are the memtable. When a flush completes, its blocks become part of the cache without any copying.
+ * Flushes are numbered, and each block has the number of the flush that writes its rows. That number gives the block's
+ * state:
+ * - *Active* blocks have the number `activeFlush`. They are the memtable, which receives all changes.
+ * - *Frozen* blocks are the immutable memtable that the flush in flight is writing.
+ * - All other blocks are *flushed*. They are the row cache.
+ *
+ * Freezing the memtable and completing a flush therefore only advance counters, and copy no row.
  */
 export class RowArena {
   readonly #blocks: BlockPool;
   /** Payloads of at least this size are external: they have their own buffer. */
   readonly externalBytesMin: number;
-  /** The flush number of new changes. All flushes up to `#flushed` are durable. */
+  /** The number of the next flush to begin. */
   activeFlush = 1;
+  /** The number of the last flush that has completed. */
   #durableFlush = 0;
   /**
-   * Blocks from this flush number on are not evicted, because their rows may be newer than an engine read in flight.
+   * Blocks from this flush number on are not evicted, because their rows may be newer than those that an engine read in
+   * flight will return.
    */
   #unevictableFrom = Number.POSITIVE_INFINITY;
-  /** The block that is being filled for each target, or -1 if the next row starts a new block. */
+  /** The number of the block that is being filled for each target, or -1 if the next row starts a new block. */
   readonly #openBlocks: Record<Target, number> = { memtable: -1, cache: -1 };
   /** The size of all external payloads, and of those in active and in frozen blocks. */
   #externalBytes = 0;
@@ -40,7 +48,7 @@ export class RowArena {
   #frozenExternalBytes = 0;
   /** External payloads of overwritten rows that the flush in flight still needs. */
   #supersededExternal: { readonly block: Block; readonly number: number }[] = [];
-  /** The number of active blocks, and of the blocks that the flush in flight is writing. */
+  /** How many blocks are active, and how many are frozen. */
   #activeBlocks = 0;
   #frozenBlocks = 0;
   /** The size of the live rows in those blocks. */
@@ -49,10 +57,7 @@ export class RowArena {
   /** The number of live rows in active blocks, and the number of writes since the last freeze. */
   activeRows = 0;
   activeWrites = 0;
-  /**
-   * Increases whenever the evictor may have new work: a block was started, or a flush or an engine read released
-   * blocks.
-   */
+  /** Increases whenever the evictor may have new work: when a block is started, and when blocks become evictable. */
   changeCount = 0;
   /** The rows and words written since the evictor last ran. */
   readonly written: { rows: number; words: number } = { rows: 0, words: 0 };
@@ -99,7 +104,10 @@ export class RowArena {
     return this.#blocks.blockAt(address);
   }
 
-  /** Writes a row for `key`, with a payload capacity of at least `capacityBytes`. Returns the row's address. */
+  /**
+   * Appends a row for `key` and returns its address. `row-layout.ts` describes the words. `keyIndex` is the number of
+   * the row's key index. `capacityBytes` reserves space into which the payload can grow.
+   */
   write(
     target: Target,
     key: KeyHash,
@@ -110,14 +118,14 @@ export class RowArena {
     capacityBytes = 0,
   ): number {
     const { kind, expiresAtMs, version, payload } = row;
-    const { length, hashCode, words: keyWordsOf } = key;
+    const { length, hashCode, words: keyAsWords } = key;
     const keyWords = (length + 3) >> 2;
     const metadataOnly = flags === Flag.metadataOnly;
     const external = !metadataOnly && payload.length >= this.externalBytesMin;
-    let bodyWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
-    if (external) bodyWords = 1;
-    else if (metadataOnly) bodyWords = 0;
-    const size = (HEADER_WORDS + keyWords + bodyWords + 1) & ~1;
+    let payloadWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
+    if (external) payloadWords = 1;
+    else if (metadataOnly) payloadWords = 0;
+    const size = (HEADER_WORDS + keyWords + payloadWords + 1) & ~1;
     const address = this.#allocate(target, size);
     const block = this.#blocks.blockAt(address);
     const { words } = block;
@@ -133,16 +141,16 @@ export class RowArena {
     words[at + Word.keyLength] = (length & 0x7ff) | (expiryHigh << 11);
     words[at + Word.expiry] = expiresAtMs - expiryHigh * 2 ** 32;
     words[at + Word.version] = version - versionHigh * 2 ** 32;
-    words[at + Word.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(bodyWords) : 0);
+    words[at + Word.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(payloadWords) : 0);
     words[at + Word.keyIndex] = keyIndex;
-    const keyAt = at + HEADER_WORDS;
-    for (let i = 0; i < keyWords; i += 1) words[keyAt + i] = keyWordsOf[i] as number;
-    const body = keyAt + keyWords;
+    const keyStart = at + HEADER_WORDS;
+    for (let i = 0; i < keyWords; i += 1) words[keyStart + i] = keyAsWords[i] as number;
+    const payloadStart = keyStart + keyWords;
     if (external) {
       // A payload that has its own buffer is taken over without a copy.
-      words[body] = block.external.push(canRetainWithoutCopy(payload) ? payload : payload.slice()) - 1;
+      words[payloadStart] = block.external.push(canRetainWithoutCopy(payload) ? payload : payload.slice()) - 1;
       this.#externalBytes += payload.length;
-    } else if (!metadataOnly) block.bytes.set(payload, body * 4);
+    } else if (!metadataOnly) block.bytes.set(payload, payloadStart * 4);
     if (target === "memtable") {
       this.#countActive(size, external ? payload.length : 0);
       this.activeWrites += 1;
@@ -155,7 +163,7 @@ export class RowArena {
     let number = this.#openBlocks[target];
     let block = number < 0 ? undefined : this.#blocks.blockByNumber(number);
     if (block === undefined || block.top + size > this.blockWords) {
-      number = this.#blocks.add(target === "memtable" ? this.activeFlush : CLEAN);
+      number = this.#blocks.add(target === "memtable" ? this.activeFlush : NO_FLUSH);
       block = this.#blocks.blockByNumber(number) as Block;
       this.#openBlocks[target] = number;
       if (target === "memtable") this.#activeBlocks += 1;
@@ -179,7 +187,7 @@ export class RowArena {
     this.#activeExternalBytes += externalBytes;
   }
 
-  /** Copies a row to the current block of its kind, and returns the new address. */
+  /** Copies a row, within the memtable or within the cache, and returns the new address. */
   copy(from: Block, at: number): number {
     const { words } = from;
     const size = sizeAt(words, at);
@@ -212,15 +220,19 @@ export class RowArena {
     return address;
   }
 
-  /** Returns the key's expiry as the engine's expiry index has it after the flush in flight, or 0 if it has none. */
+  /**
+   * Returns the expiry that the engine's expiry index will have for this row's key once the flush in flight has
+   * completed. It is 0 if the index will have none, as for a new expiry in the memtable.
+   */
   indexedExpiry(address: number): number {
     const { words, flushNumber } = this.#blocks.blockAt(address);
     const at = wordOf(address);
-    const known = flushNumber !== this.activeFlush || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0;
-    return known ? expiryAt(words, at) : 0;
+    const isIndexed =
+      flushNumber !== this.activeFlush || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0;
+    return isIndexed ? expiryAt(words, at) : 0;
   }
 
-  /** Releases a row that its key index no longer points to. */
+  /** Marks a row that its key index no longer points to. Its space is reused only when its whole block is freed. */
   release(address: number): void {
     const block = this.#blocks.blockAt(address);
     const { words } = block;
@@ -250,7 +262,7 @@ export class RowArena {
 
   // --- flushes
 
-  /** Assigns all changes so far to the flush that begins, and returns their blocks. */
+  /** Freezes the active blocks for the flush that begins, and returns them. */
   freeze(): Block[] {
     const blocks: Block[] = [];
     for (let number = 0; number < this.blockNumberEnd; number += 1) {
@@ -287,8 +299,8 @@ export class RowArena {
   }
 
   /**
-   * Keeps all later changes in memory until `endEngineRead`, so that the read's older result cannot replace them.
-   * Returns the flush number to pass to that method.
+   * Keeps the memtable and all later changes in memory until `endEngineRead`. If a changed row were flushed and evicted
+   * during the read, the read's older result would take its place. Returns the read's flush number.
    */
   beginEngineRead(): number {
     const { activeFlush } = this;
@@ -304,7 +316,7 @@ export class RowArena {
 
   // --- freeing blocks
 
-  /** Returns the block if its rows may be moved or evicted now. */
+  /** Returns the block if its rows may be moved or evicted now. It must not be pinned, frozen or still being filled. */
   movableBlock(number: number): Block | undefined {
     const block = this.#blocks.blockByNumber(number);
     if (

@@ -1,3 +1,23 @@
+/**
+ * The layout of a row in memory. Rows lie one after the other in a block, and are measured in 32-bit words:
+ *
+ *   word  content
+ *   0     hash code of the key
+ *   1     slot (14 bits), kind (8 bits), flags (6 bits), upper 4 bits of the key length
+ *   2     payload length in bytes
+ *   3     lower 11 bits of the key length, upper 21 bits of the expiry
+ *   4     lower 32 bits of the expiry
+ *   5     lower 32 bits of the version
+ *   6     upper 21 bits of the version, payload capacity in words (11 bits; 0 if there is no spare capacity)
+ *   7     number of the key index that the row belongs to
+ *   8...  the key, then the payload
+ *
+ * The payload is the key's value. A large payload is *external*: it has its own buffer, and the row holds only an index
+ * into `Block.external`.
+ *
+ * After a row is written, only its flags change, unless `MemoryRows.editInPlace` edits its payload. In this folder,
+ * `at` is the offset in words of a row within its block.
+ */
 import { latin1 } from "../../../base/index.ts";
 
 /** The memory of one arena block. */
@@ -8,25 +28,12 @@ export interface BlockMemory {
   readonly external: readonly (Uint8Array | undefined)[];
 }
 
-/**
- * The layout of a row in an arena block, in 32-bit words:
- *
- *   0  tag
- *   1  slot (14 bits), kind (8 bits), flags (6 bits), upper 4 bits of the key length
- *   2  payload length
- *   3  lower 11 bits of the key length, upper 21 bits of the expiry
- *   4  lower 32 bits of the expiry
- *   5  lower 32 bits of the version
- *   6  upper 21 bits of the version, payload capacity in words (11 bits; 0 if it equals the length)
- *   7  number of the key index
- *   8  the key, then the payload or its index in `Block.external`
- *
- * After a row is written, only its flags change, except that `Rows.editInPlace` edits collections.
- */
+/** The size of a row's header. */
 export const HEADER_WORDS = 8;
 /** The offset of a block's first row. It is not 0, so that no row has the address 0. */
 export const FIRST_WORD = 2;
 
+/** The offset of each header word, named after its main field. */
 export const Word = {
   hashCode: 0,
   flags: 1,
@@ -42,15 +49,15 @@ export const Word = {
 export const Flag: Readonly<
   Record<"dead" | "superseded" | "external" | "metadataOnly" | "expiryIndexed" | "shared", number>
 > = {
-  /** The row was overwritten before a flush froze it, so no flush writes it. */
+  /** The row was replaced while it was in the memtable, so no flush writes it. */
   dead: 1 << 22,
-  /** The row was overwritten or moved after a flush froze it. */
+  /** The row was replaced after it was frozen or cached. A flush in flight still writes it. */
   superseded: 1 << 23,
   /** The payload has its own buffer. */
   external: 1 << 24,
   /** The payload is only in the engine, but its length is known. */
   metadataOnly: 1 << 25,
-  /** The expiry index already has this row's expiry, or will have it after the flush in flight. */
+  /** The engine's expiry index already has this row's expiry, or will have it after the flush in flight. */
   expiryIndexed: 1 << 26,
   /** A reply may reference the payload, so it must not be edited in place. */
   shared: 1 << 27,
@@ -58,9 +65,10 @@ export const Flag: Readonly<
 const VERSION_BITS = 21;
 const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
 export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
+/** A row with one of these flags is no longer in its key index. */
 export const OBSOLETE: number = Flag.dead | Flag.superseded;
 
-/** The kind of a tombstone, which stays in memory at least until it is flushed. */
+/** The kind of a tombstone. It hides the key's old row in the engine, so it stays in memory until it is flushed. */
 export const DELETED = 0;
 
 export const slotIn = (flags: number): number => flags & 0x3fff;
@@ -78,7 +86,7 @@ export function keyAt({ words, bytes }: BlockMemory, at: number): string {
   return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
 }
 
-/** Compares the row's key with the end of a latin1 string, which begins at `from`. It creates no string. */
+/** Compares the row's key with `text.slice(from)`, where `text` is latin1. It creates no string. */
 export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: string, from: number): number {
   const start = (at + HEADER_WORDS) * 4;
   const length = keyBytesAt(words, at);

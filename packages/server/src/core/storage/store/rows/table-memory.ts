@@ -1,4 +1,4 @@
-/** An entry has two words: a tag and a value. */
+/** An entry has two words: a hash code and a value. */
 export const ENTRY_WORDS = 2;
 /** The smallest table has 2^2 entries. */
 export const LOG2_MIN = 2;
@@ -11,12 +11,13 @@ const NO_WORDS = new Int32Array(0);
 
 /**
  * A slab allocator for the hash tables of all key indexes. Each chunk of 256 KiB holds tables of one size, and an empty
- * chunk can be reused for any size. A table is identified by its chunk number and its offset in the chunk.
+ * chunk can be reused for any size. A reference to a table has the chunk number in its upper 16 bits, and the
+ * offset in the chunk in its lower 16 bits.
  */
 export class TableMemory {
   readonly #chunks: Int32Array[] = [NO_WORDS];
   /**
-   * For each chunk: the log2 of its table size, the number of tables in use, the head of its free list, and the start
+   * For each chunk: the log2 of its table size, the number of tables in use, the first table of its free list, and the start
    * of its unused part.
    */
   readonly #log2Sizes: number[] = [0];
@@ -40,12 +41,12 @@ export class TableMemory {
     return this.#log2Sizes[table >>> 16] as number;
   }
 
-  /** Returns the chunk number and offset at which probing for `tag` starts in this table. */
+  /** Returns the chunk number and offset at which probing for `hashCode` starts in this table. */
   startOf(table: number, hashCode: number): number {
     return table + ((hashCode >>> 2) & ((1 << this.log2Of(table)) - 1)) * ENTRY_WORDS;
   }
 
-  /** Loads the words at `count` results of `startOf`. See `CpuCachePrefetcher`. */
+  /** Loads the words at `count` results of `startOf` into the CPU cache. See `CpuCachePrefetcher`. */
   touch(starts: Int32Array, count: number): number {
     const chunks = this.#chunks;
     let seen = 0;
