@@ -39,30 +39,30 @@ export function platformEnv(options: HostEnvOptions): Env {
   };
 }
 
-/** Node's timers count whole milliseconds and may fire up to one early, so the clock has the last word. */
+/** Node's timers count whole milliseconds and may fire up to one early, so check the clock and wait again if needed. */
 function callAt(dueMs: number, done: () => void): void {
   const check = (): void => (performance.now() >= dueMs ? done() : callAt(dueMs, done));
   setTimeout(check, Math.max(1, dueMs - performance.now())).unref();
 }
 
 /** Maximum number of socket polls by which an iteration is deferred to collect more input. */
-const LOOKS_MAX = 8;
+const POLLS_MAX = 8;
 /**
  * No further poll starts once the first request has waited this long. A poll that reads large values takes up to 10 ms.
  */
-const LOOKING_MS_MAX = 2;
+const POLLING_MS_MAX = 2;
 
 /**
- * Coalesces any number of requests into one call of `run`, which is made once another poll of the sockets brings
- * nothing new. An event-loop iteration costs nearly the same for one command as for ten, and under load more commands
- * have already arrived.
+ * Schedules the iterations of the node's event loop. It coalesces any number of requests into one call of `run`, and
+ * delays that call until a poll of the sockets brings no further request. An iteration costs nearly the same for one
+ * command as for ten, and under load more commands have already arrived.
  */
 export class IterationScheduler {
   #run: (() => void) | undefined;
   #requested = false;
   /** True if there was another request since the last poll. */
-  #more = false;
-  #looks = 0;
+  #hasNewRequest = false;
+  #polls = 0;
   #requestedMs = 0;
   readonly #nowMs: () => number;
 
@@ -71,7 +71,7 @@ export class IterationScheduler {
   }
 
   readonly request = (): void => {
-    this.#more = true;
+    this.#hasNewRequest = true;
     if (this.#requested) return;
     this.#requested = true;
     this.#requestedMs = this.#nowMs();
@@ -88,13 +88,13 @@ export class IterationScheduler {
   }
 
   readonly #turn = (): void => {
-    if (this.#more && this.#looks < LOOKS_MAX && this.#nowMs() - this.#requestedMs < LOOKING_MS_MAX) {
-      this.#more = false;
-      this.#looks += 1;
+    if (this.#hasNewRequest && this.#polls < POLLS_MAX && this.#nowMs() - this.#requestedMs < POLLING_MS_MAX) {
+      this.#hasNewRequest = false;
+      this.#polls += 1;
       setImmediate(this.#turn);
       return;
     }
-    this.#looks = 0;
+    this.#polls = 0;
     this.#requested = false;
     this.#run?.();
   };

@@ -1,11 +1,11 @@
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 
 /** The value that `loopDelays` records for a timer that fired on time. */
-const PUNCTUAL_MS = 100;
+const ON_TIME_MS = 100;
 
 /**
  * The delays of this thread's timers, in nanoseconds. The values match those of `monitorEventLoopDelay` with a
- * resolution of PUNCTUAL_MS, which is not used because its sampling would wake an idle process.
+ * resolution of ON_TIME_MS, which is not used because its sampling would wake an idle process.
  */
 export const loopDelays: RecordableHistogram = createHistogram();
 
@@ -25,7 +25,7 @@ export class LoopTimer {
     clearTimeout(this.#timer);
     if (this.#stopped) return;
     this.#dueMs = performance.now() + ms;
-    this.#timer = setTimeout(this.#ring, ms);
+    this.#timer = setTimeout(this.#fire, ms);
   }
 
   /** Stops the timer permanently: a node that is closing still runs iterations, which would set it again. */
@@ -34,9 +34,9 @@ export class LoopTimer {
     clearTimeout(this.#timer);
   }
 
-  readonly #ring = (): void => {
+  readonly #fire = (): void => {
     const lateMs = Math.max(0, performance.now() - this.#dueMs);
-    loopDelays.record(Math.round((PUNCTUAL_MS + lateMs) * 1e6));
+    loopDelays.record(Math.round((ON_TIME_MS + lateMs) * 1e6));
     this.#run();
   };
 }

@@ -10,7 +10,7 @@ export type ThreadOptions = Omit<WorkerOptions, "argv" | "env" | "eval" | "execA
 const COMPILED = new URL("../../dist/", import.meta.url).href;
 
 /** Maps a module in `dist` to its bundled version, which starts faster. A program that embeds a node loads `dist`. */
-function soonest(file: URL): URL {
+function bundledVersionOf(file: URL): URL {
   if (!file.href.startsWith(COMPILED)) return file;
   const { folder } = createRequire(import.meta.url)("../../bin/build.cjs") as { folder(): "dist" | "program" };
   return new URL(`../../${folder()}/${file.href.slice(COMPILED.length)}`, import.meta.url);
@@ -26,5 +26,5 @@ function soonest(file: URL): URL {
  */
 export function startThread(file: URL, options: ThreadOptions): Worker {
   const { NODE_OPTIONS: _, ...environment } = env;
-  return new Worker(soonest(file), { ...options, execArgv: [], env: environment });
+  return new Worker(bundledVersionOf(file), { ...options, execArgv: [], env: environment });
 }

@@ -12,10 +12,11 @@
  */
 export interface Engine {
   /**
-   * Reads values in the order of `keys`. A value is undefined if the key does not exist, and null if its data is
-   * corrupt; `corruption` then describes the file and offset. The result ends with the value that reaches `bytesMax` or the
-   * engine's own limit. It then has fewer values than keys, but at least one, and says nothing about the remaining
-   * keys.
+   * Reads values in the order of `keys`. A value is undefined if the key does not exist. It is null if its data is
+   * corrupt, and `corruption` then describes the file and offset.
+   *
+   * The result ends with the value that reaches `bytesMax` or the engine's own limit. It can therefore have fewer
+   * values than there are keys, but has at least one. It says nothing about the remaining keys.
    */
   getMany(
     keys: readonly Uint8Array[],
@@ -34,16 +35,16 @@ export interface Engine {
   /** Must be called once, before the first batch. */
   watch(watcher: EngineWatcher): void;
   /**
-   * Flushes the memtable. When `done` is called, all earlier writes are in SSTables and the watcher has been notified.
-   * Each call creates an SSTable, however small, so use it only for data that the node's write-ahead log cannot replay,
-   * or when that log grows too long.
+   * Makes the engine write its own memtable to an SSTable. When `done` is called, all earlier writes are in SSTables
+   * and the watcher has been notified. Each call creates an SSTable, however small. Use it only for data that the
+   * node's write-ahead log cannot replay, or when that log grows too long.
    */
   writeMemtable(done: () => void): void;
   /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
   /**
-   * Estimates the bytes in each key range without reading its rows. The result may include overwritten and deleted rows,
-   * and the last block of rows before a bound may count for the range behind it.
+   * Estimates the bytes in each key range without reading its rows. The result may include overwritten and deleted
+   * rows. Rows just before a bound may be counted for the range after it.
    */
   rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void;
   /** Waits for operations in flight, then closes the engine and its snapshots. */
@@ -51,10 +52,11 @@ export interface Engine {
 }
 
 /**
- * Receives the engine's events. The engine keeps new rows in its own sequentially numbered logs until it flushes them
- * to SSTables. If such a log is corrupt, everything after the corruption is silently lost at the next start, because it
- * cannot be distinguished from a torn tail. The caller must therefore be able to replay every write that is not yet in
- * an SSTable.
+ * Receives the engine's events. The engine keeps new rows in its own numbered log files until it writes them to
+ * SSTables.
+ *
+ * The engine cannot tell corruption in such a log from a torn write, so the next start silently loses everything after
+ * it. The caller must therefore be able to replay every write that is not yet in an SSTable.
  */
 export interface EngineWatcher {
   /** All writes in the engine's logs up to and including `log` are now in SSTables. */
@@ -107,7 +109,7 @@ export interface EngineBatch {
   /**
    * Writes the batch atomically. It is durable (synced) when `done` is called. Only one batch may be in flight.
    *
-   * `log` is the number of the engine's log that holds the batch until it is flushed to SSTables. If the batch went
+   * `log` is the number of the engine's log that holds the batch until it is in an SSTable. If the batch went
    * directly to an SSTable, `log` is the number that `onFlushedToTables` reports next.
    */
   write(done: (log: number) => void): void;

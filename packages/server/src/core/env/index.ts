@@ -8,7 +8,7 @@
  *   never retried on the same file, because the kernel may have dropped the pages and cleared the error.
  * - All nondeterminism passes through these interfaces, so the simulator can derive it from its seed.
  *
- * It does not: implement anything. `platform/` does for real nodes, and `packages/sim` for simulated ones.
+ * This folder has no implementations. `platform/` has those for real nodes, and `packages/sim` the simulated ones.
  */
 export type { Disk, DiskFile } from "./disk.ts";
 export type {

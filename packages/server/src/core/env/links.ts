@@ -9,20 +9,23 @@ export interface PeerLinks {
   /**
    * Queues a copy of the message, so the caller may reuse the buffer at once. Drops the message if there is no link or
    * its queue is full. `to` must not be this node.
-   *
-   * `queuedBytesMax` is a lower queue limit for messages that may be lost but must not delay others. It applies only if
-   * the queue is not empty. With `lasts`, the caller promises never to modify the bytes, so they need not be copied.
+   * - `queuedBytesMax` is a lower queue limit, for messages that may be lost but must not delay others. It applies only
+   *   if the queue is not empty.
+   * - With `isImmutable`, the caller promises never to modify the bytes, so they need not be copied.
    */
-  send(to: NodeId, message: Uint8Array, queuedBytesMax?: number, lasts?: boolean): void;
+  send(to: NodeId, message: Uint8Array, queuedBytesMax?: number, isImmutable?: boolean): void;
   /** Like `send`, for a large message in parts that the caller never modifies. */
   sendParts(to: NodeId, parts: readonly Uint8Array[]): void;
   /**
-   * Sends a small message to all nodes that support format level 3, at once and ahead of all queued messages. It may be
-   * called in the middle of a command. With `isBlocked`, the receivers tolerate silence for longer, until the next call
-   * without it. A message with `isBlocked` may be lost; the last one without it arrives unless the link goes down.
+   * Tells all peers that this node is alive while a long command keeps it from sending heartbeats. The small message
+   * goes out at once, ahead of all queued messages, to the nodes that support format level 3. This may be called in the
+   * middle of a command.
+   *
+   * With `isBlocked`, the receivers tolerate silence for longer, until the next call without it. A message with
+   * `isBlocked` may be lost. The last one without it arrives unless the link goes down.
    */
   sendBusy?(message: Uint8Array, isBlocked: boolean): void;
-  /** Bytes queued for the node that the network has not yet accepted, including those sent since the last flush. */
+  /** The bytes for the node that the network has not yet accepted, including those queued since `writeQueued`. */
   queuedBytes(to: NodeId): number;
   /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */
   writeQueued(): void;
@@ -30,7 +33,7 @@ export interface PeerLinks {
   isUp(node: NodeId): boolean;
 }
 
-/** These methods are never called from within `send`, `flush` or `isUp`, and may call all three. */
+/** These methods are never called from within `send`, `writeQueued` or `isUp`, and may call all three. */
 export interface PeerLinksHandler {
   /**
    * Delivers a message. The view is valid only during the call, unless it is longer than UNSHARED_MESSAGE_BYTES_MIN.

@@ -47,7 +47,7 @@ export interface DatabaseOptions {
   readonly path: string;
   /** The size of the block cache. */
   readonly cacheBytes: number;
-  /** The size of the memtable. A second one exists while the first is being flushed. */
+  /** The size of the memtable. A second one exists while the first is being written to an SSTable. */
   readonly memtableBytes: number;
   readonly tableBytes: number;
   /** A batch of this size or more is written directly as a table, without going through the log. */
@@ -84,7 +84,7 @@ const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLE
 
 /** LevelDB fills in the first eight bytes of a batch; the count of rows follows. */
 const BATCH_ROWS_AT = 8;
-const BATCH_HEAD_BYTES = 12;
+const BATCH_HEADER_BYTES = 12;
 
 /**
  * A reply takes no further value once it has this size, because the module never returns memory that it has allocated.
@@ -137,7 +137,7 @@ export class Database {
     return this.#exports.scheduled() !== 0;
   }
 
-  /** Runs one flush or compaction. After one failure, all writes fail. */
+  /** Writes the memtable to an SSTable, or runs one compaction. After one failure, all writes fail. */
   work(): void {
     this.#check(this.#exports.background());
   }
@@ -151,7 +151,7 @@ export class Database {
     return RECLAIM_STEPS[this.#out()[0] as number] as ReclaimStep;
   }
 
-  /** Would the next write, or `rotate`, need background work to be done first? */
+  /** Returns true if background work must be done before the next write, or with `rotate` before a new log starts. */
   mustWait(rotate: boolean): boolean {
     return this.#exports.writeWouldWait(rotate ? 1 : 0) !== 0;
   }
@@ -172,12 +172,12 @@ export class Database {
    * with `rotate`. They are durable once that log is the oldest. Nothing else may be written until then.
    */
   write(pieces: readonly (Uint8Array | CopiedPiece)[], rows: number, asTable = false): void {
-    let length = BATCH_HEAD_BYTES;
+    let length = BATCH_HEADER_BYTES;
     for (const piece of pieces) length += piece.length;
     const at = this.#exports.newBatch(length) >>> 0;
     const bytes = this.#bytes();
     new DataView(bytes.buffer).setUint32(at + BATCH_ROWS_AT, rows, true);
-    let end = at + BATCH_HEAD_BYTES;
+    let end = at + BATCH_HEADER_BYTES;
     for (const piece of pieces) {
       if ("address" in piece) {
         bytes.copyWithin(end, piece.address, piece.address + piece.length);
@@ -193,7 +193,7 @@ export class Database {
     this.#exports.setCompactionPolicy(tables, tablesMax, firstLevelBytes);
   }
 
-  /** Starts a new log, so that background work flushes all earlier writes into tables. */
+  /** Starts a new log, so that background work moves all earlier writes into SSTables. */
   rotate(): void {
     this.#check(this.#exports.rotate());
   }
@@ -203,7 +203,7 @@ export class Database {
     return this.#exports.currentLog();
   }
 
-  /** The contents of all older logs have been flushed into tables. */
+  /** The oldest log that is still needed. The contents of all older logs are in SSTables. */
   get oldestLog(): number {
     return this.#exports.oldestLog();
   }

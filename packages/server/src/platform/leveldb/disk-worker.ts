@@ -26,7 +26,7 @@ export class DiskWorker {
     this.#thread = startThread(new URL("disk-worker-thread.js", import.meta.url), { workerData });
   }
 
-  /** Calls `serve` whenever a request arrives during the sync. `serve` must call `Sleeper.look`. */
+  /** Calls `serve` whenever a request arrives during the sync. `serve` must call `Sleeper.acknowledge`. */
   sync(file: number, directory: string | undefined, serve: () => void): void {
     const code = this.#await((result) => ({ kind: "sync", file, directory, result }), serve);
     if (code === 0) return;
@@ -42,7 +42,7 @@ export class DiskWorker {
   end(): void {
     this.#await(
       (result) => ({ kind: "end", result }),
-      () => this.#sleeper.look(),
+      () => this.#sleeper.acknowledge(),
     );
   }
 
@@ -50,7 +50,7 @@ export class DiskWorker {
     return this.#results.await(
       (result) => this.#thread.postMessage(job(result)),
       () => {
-        if (this.#sleeper.hasNews) serve();
+        if (this.#sleeper.isNotified) serve();
         else this.#sleeper.sleep();
       },
     );

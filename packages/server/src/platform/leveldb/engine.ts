@@ -51,7 +51,7 @@ export class LevelEngine implements Engine {
   readonly #closing: (() => void)[] = [];
   #closed = false;
   #watcher: EngineWatcher | undefined;
-  /** Notifications that arrived before `watch` was called. */
+  /** These two hold the notifications that arrive before `watch` is called. */
   #lastLogInTables = 0;
   #corruptions: readonly Corruption[] | undefined;
 

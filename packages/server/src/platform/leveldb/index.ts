@@ -1,19 +1,22 @@
 /**
  * platform/leveldb: the engine of real nodes, LevelDB 1.23 in WebAssembly (`packages/leveldb`).
  *
+ * A call passes through three classes. `LevelEngine`, on the main thread, turns it into a message. `Service`, on the
+ * engine's thread, schedules it among reads, writes and compactions. `Database` calls the WebAssembly module.
+ *
  * Invariants
  * - LevelDB has one thread and one stack. Background work yields to reads and writes, so that they do not wait for a
  *   compaction.
- * - Every batch is synced: a small one in LevelDB's log, a large one as a table. A second thread waits for the disk
- *   meanwhile.
+ * - Every write batch is synced: a small one in LevelDB's log, a large one as an SSTable. A second thread waits for the
+ *   sync, so that reads continue.
  * - Checksums are verified on reading. Corrupt bytes are reported with the affected rows, never skipped silently.
- * - When batches pause, tables that are largely garbage are rewritten, one at a time. After that the thread sleeps
- *   until it is asked.
+ * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. After that the
+ *   thread sleeps until the next request.
  * - A failed write, or background work that fails, ends the node.
  *
  * `Database` and `Service` depend on neither threads nor a real disk, so the simulator can run them.
  *
- * It does not: lock the directory against other processes; the data directory's lock does (`platform/disk`).
+ * This module does not lock the directory against other processes. `platform/disk` does that.
  */
 export { LevelBatch } from "./batch.ts";
 export { Database, type DatabaseOptions } from "./database.ts";

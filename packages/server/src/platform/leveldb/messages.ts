@@ -42,5 +42,6 @@ export type Reply =
   /** The reply to `writeMemtable` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
+  /** A notification: all logs up to and including `log` are in SSTables. */
   | { readonly kind: "inTables"; readonly log: number }
   | { readonly kind: "corruptions"; readonly corruptions: readonly Corruption[] };

@@ -46,7 +46,7 @@ const MIB = 1 << 20;
 export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   cacheBytes: 32 * MIB,
   memtableBytes: 16 * MIB,
-  /** This means fewer open files than LevelDB's 2 MiB, and compactions write no more. */
+  /** This needs fewer open files than LevelDB's default of 2 MiB, and does not increase write amplification. */
   tableBytes: 8 * MIB,
   /** A lower limit would create many small tables, and therefore many compactions. */
   directTableBytesMin: 8 * MIB,
@@ -58,15 +58,15 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   tableCacheBytes: 64 * MIB,
   /** This gives a false positive rate of 1 %. */
   filterBits: 10,
-  /** The length of a keyspace id, so that a corrupt block affects only one replica. */
+  /** The length of a key prefix, so that a corrupt block affects only one replica. */
   prefixBytes: 4,
 };
 
 /**
- * Format level 1 kept hard links to tables in this directory, to make deleting them fast. They would hold their space
- * for ever.
+ * Release 0.1.0 kept hard links to SSTables in this directory, to make deleting the SSTables fast. The links must be
+ * removed, or their disk space would never be freed.
  */
-const SECOND_NAMES = "second-names";
+const HARD_LINKS_DIRECTORY = "second-names";
 
 let module: WebAssembly.Module | undefined;
 
@@ -103,7 +103,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     openTablesMax: openTablesMax(),
     tableCacheBytes: given.tableCacheBytes ?? DATABASE_DEFAULTS.tableCacheBytes,
   };
-  await removeSecondNames(given.path);
+  await removeHardLinks(given.path);
   const shared = newSharedState();
   const { port1: port, port2 } = new MessageChannel();
   const { port1: blockingPort, port2: blockingPort2 } = new MessageChannel();
@@ -150,9 +150,9 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
   return Object.assign(engine, { memoryBytes: () => memoryBytesIn(shared) });
 }
 
-async function removeSecondNames(path: string): Promise<void> {
+async function removeHardLinks(path: string): Promise<void> {
   try {
-    await rm(join(path, SECOND_NAMES), { recursive: true, force: true });
+    await rm(join(path, HARD_LINKS_DIRECTORY), { recursive: true, force: true });
   } catch (error) {
     throw new SherdError("SHERD_ENGINE_FAILED", `Opening ${path}: ${(error as Error).message}.`, { cause: error });
   }
@@ -179,7 +179,7 @@ function opened(
       }
       const lost = reply.kind === "done" ? reply.lost : undefined;
       if (lost)
-        env.log("warn", `The store's log was damaged: ${lost}. What it lacks is done again from the node's log.`);
+        env.log("warn", `LevelDB's log is corrupt: ${lost}. The lost writes are replayed from the write-ahead log.`);
       resolve();
     });
   });

@@ -2,14 +2,18 @@ import { SherdError } from "../../core/base/index.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import type { Reply, Request } from "./messages.ts";
 
-/** These requests are queued in order. Reads never wait. */
+/** These requests are queued, and run in order. Reads never wait. */
 type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
 type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
- * Executes requests on a database in order: reads immediately, writes when they would not stall, and background work in
- * between. It has no thread. Its owner calls `serve` whenever a request has arrived (also from inside
- * the database's own calls, see `Database`), `work` when it has time, and `reclaim` when writes have paused.
+ * Schedules the work on a database. Reads run immediately, and writes run in order when LevelDB would not stall them.
+ * Background work runs in between.
+ *
+ * The service has no thread of its own. Its owner calls:
+ * - `serve` whenever a request has arrived, even from inside a call of the database (see `Database`)
+ * - `work` when it has time
+ * - `reclaim` when writes have paused
  */
 export class Service {
   readonly #database: Database;
@@ -19,7 +23,7 @@ export class Service {
   /** The pieces of batches that have not been written yet, by batch number. */
   readonly #pieces: Map<number, CopiedPiece[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
-  /** These requests complete when all logs older than `log` have been flushed into tables. */
+  /** These requests complete when all logs older than `log` are in SSTables. */
   readonly #memtableWrites: { readonly id: number; readonly log: number }[] = [];
   readonly #directTableBytesMin: number;
   /** The batch that is being written directly as a table, and the log that was current when it arrived. */
@@ -68,8 +72,10 @@ export class Service {
     return this.#memtableWrites.length > 0 || this.#directWrite !== undefined;
   }
 
-  /** An awaited table has been flushed, perhaps in the middle of a compaction, and `serve` would report it. */
-  get hasNews(): boolean {
+  /**
+   * True if an awaited SSTable has been written, perhaps in the middle of a compaction, and `serve` would report it.
+   */
+  get hasProgressToReport(): boolean {
     return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#lastLogInTables;
   }
 
@@ -87,7 +93,10 @@ export class Service {
     this.#reportProgress();
   }
 
-  /** Runs one flush or compaction. A failure is reported with id 0, because no request caused it. */
+  /**
+   * Writes LevelDB's memtable to an SSTable, or runs one compaction. A failure is reported with id 0, because no
+   * request caused it.
+   */
   work(): void {
     this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#database.work());
@@ -115,7 +124,7 @@ export class Service {
   }
 
   #rotateForReclaim(): void {
-    // A write that came in during the step may have begun a flush.
+    // A write that came in during the step may have started a new log already.
     if (this.#database.mustWait(true)) return;
     this.#writing = true;
     this.#database.rotate();
@@ -192,10 +201,10 @@ export class Service {
     }
   }
 
-  /** Reports the flushes that have finished, and the corruption that was found, since the last call. */
+  /** Reports the SSTables that were written, and the corruption that was found, since the last call. */
   #reportProgress(): void {
     const oldest = this.#database.oldestLog;
-    // This comes first: on hearing that a log is settled, the store looks up the batches that it held.
+    // Report the batch first: when the store hears that a log is in SSTables, it looks up the batches in that log.
     if (this.#directWrite !== undefined && this.#directWrite.log < oldest) {
       const written = this.#directWrite;
       this.#directWrite = undefined;

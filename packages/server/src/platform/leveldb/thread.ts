@@ -31,9 +31,9 @@ const diskWorker = new DiskWorker(sleeper);
 const WORK_MS_MAX = 1;
 /** Background work does not yield before this time. */
 let busyUntilMs = 0;
-/** Reclamation needs so much free disk, for the manifest: a write that fails ends the node. */
+/** Reclamation runs only with this much free disk space, because a failed write of the manifest ends the node. */
 const RECLAIM_FREE_BYTES_MIN = 1 << 20;
-/** Reclamation waits until then. Each batch puts it off. */
+/** Reclamation waits until this time. Each write batch postpones it. */
 let reclaimAtMs = performance.now() + reclaimAfterMs;
 let service: Service | undefined;
 
@@ -46,7 +46,7 @@ closedPort.close();
 const free = (bytes: Uint8Array): void => closedPort.postMessage(undefined, [bytes.buffer as ArrayBuffer]);
 
 function serve(): void {
-  sleeper.look();
+  sleeper.acknowledge();
   if (service === undefined) return;
   for (let got = receiveMessageOnPort(port); got !== undefined; got = receiveMessageOnPort(port)) {
     const request = got.message as Request;
@@ -60,7 +60,7 @@ function serve(): void {
 
 /** Background work gets at least half of the time, or it would never finish under load. */
 function onYield(): void {
-  if (!sleeper.hasNews && service?.hasNews !== true) return;
+  if (!sleeper.isNotified && service?.hasProgressToReport !== true) return;
   const beganMs = performance.now();
   if (beganMs < busyUntilMs) return;
   serve();
@@ -89,11 +89,11 @@ function open(): boolean {
 
 function run(running: Service): void {
   const pausedUntilMs = performance.now() + startPauseMs;
-  let lookAtMs = 0;
+  let checkDiskAtMs = 0;
   while (true) {
-    if (performance.now() >= lookAtMs) {
+    if (performance.now() >= checkDiskAtMs) {
       database.setCompactionPolicy(compactionPolicyFor(freeBytesIn(options.path)));
-      lookAtMs = performance.now() + DISK_CHECK_MS;
+      checkDiskAtMs = performance.now() + DISK_CHECK_MS;
     }
     serve();
     if (running.closing) return running.close();
@@ -101,11 +101,11 @@ function run(running: Service): void {
     const leftMs = (hasWork ? pausedUntilMs : Math.max(pausedUntilMs, reclaimAtMs)) - performance.now();
     if (hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
     else if (canReclaim && leftMs <= 0) reclaim(running);
-    else if (!sleeper.hasNews) sleeper.sleep(hasWork || canReclaim ? leftMs : undefined);
+    else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : undefined);
   }
 }
 
-/** A step takes half of the free disk at most: the node's log and other programs go on writing. */
+/** A step uses at most half of the free disk space, because the node's log and other programs keep writing. */
 function reclaim(running: Service): void {
   const freeBytes = freeBytesIn(options.path);
   if (freeBytes >= RECLAIM_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);

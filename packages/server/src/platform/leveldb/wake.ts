@@ -1,7 +1,7 @@
 /** The memory that the engine's threads share: a counter of notifications, the results of syncs, and LevelDB's size. */
 export type SharedState = Int32Array;
 
-const NEWS = 0;
+const NOTIFICATIONS = 0;
 const RESULTS = 1;
 /** Syncs can nest: a batch may be written while a table is being synced. */
 const RESULTS_MAX = 4;
@@ -19,8 +19,8 @@ export const memoryBytesIn = (shared: SharedState): number => Atomics.load(share
 
 /** Wakes the engine's thread, or keeps it from going to sleep. */
 export function wake(shared: SharedState): void {
-  Atomics.add(shared, NEWS, 1);
-  Atomics.notify(shared, NEWS);
+  Atomics.add(shared, NOTIFICATIONS, 1);
+  Atomics.notify(shared, NOTIFICATIONS);
 }
 
 /**
@@ -34,17 +34,17 @@ export class Sleeper {
     this.shared = shared;
   }
 
-  get hasNews(): boolean {
-    return Atomics.load(this.shared, NEWS) !== this.#seen;
+  get isNotified(): boolean {
+    return Atomics.load(this.shared, NOTIFICATIONS) !== this.#seen;
   }
 
-  look(): void {
-    this.#seen = Atomics.load(this.shared, NEWS);
+  acknowledge(): void {
+    this.#seen = Atomics.load(this.shared, NOTIFICATIONS);
   }
 
-  /** Returns when a notification has come since the last `look`, or after `msMax`. */
+  /** Returns when a notification has come since the last `acknowledge`, or after `msMax`. */
   sleep(msMax: number = Number.POSITIVE_INFINITY): void {
-    Atomics.wait(this.shared, NEWS, this.#seen, msMax);
+    Atomics.wait(this.shared, NOTIFICATIONS, this.#seen, msMax);
   }
 }
 

@@ -7,7 +7,7 @@
  * - After `close`, no events are delivered, and the socket is destroyed within `LINGER_MS`.
  * - With TLS, no application data is exchanged before both sides have presented a certificate from the cluster's CA.
  *
- * It does not: frame messages, or identify peers.
+ * This module does not frame messages, or identify peers.
  */
 export { onChunk } from "./chunks.ts";
 export { bindNetwork, type PlatformNetwork, type PlatformNetworkOptions } from "./network.ts";

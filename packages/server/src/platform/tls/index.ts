@@ -10,7 +10,7 @@
  * - Handshakes in flight are limited in number and duration, and the failure of one never affects another.
  * - Failures are logged at a limited rate.
  *
- * It does not: know the application protocol, or authorize requests.
+ * This module does not know the application protocol, or authorize requests.
  */
 export { type Certificate, type CertificateUse, readCertificate, type TlsFiles } from "./certificate.ts";
 export { dialTls } from "./dial.ts";

@@ -20,7 +20,7 @@ import {
 import { row, slotOf, World } from "./testing/world.ts";
 import { FLUSH_ROWS_PER_ITERATION } from "./write-queue.ts";
 
-/** Returns the keyspace ids under which the engine holds primary rows. */
+/** Returns the key prefixes under which the engine holds primary rows. */
 function numbersWithRows(world: World): number[] {
   const numbers = new Set<number>();
   for (const key of world.engine.crash().rows.keys()) {

@@ -16,7 +16,7 @@ function filled(): { world: World; keyspace: Keyspace } {
   return { world, keyspace };
 }
 
-/** Counts the keyspace ids that have rows in the engine once garbage collection has finished. */
+/** Counts the key prefixes that have rows in the engine once garbage collection has finished. */
 function keyspacesLeft(world: World): number {
   world.elapse(1_000);
   const { rows } = world.get<{ rows: readonly (readonly [Uint8Array, Uint8Array])[] }>((done) =>

@@ -159,7 +159,7 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
       codec.buildFromArena({ prefix: prefixId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
       const [keyBytes, value] = [codec.key.slice(), codec.value.slice()];
       expect(codec.readRow(keyBytes, value)).toEqual({ kind: 1, ...fields });
-      // The checksum does not cover the keyspace id, because other nodes use other ids.
+      // The checksum does not cover the key prefix, because other nodes use other prefixes.
       const bit = inKey ? 32 + (at % ((keyBytes.length - 4) * 8)) : at % (value.length * 8);
       const victim = inKey ? keyBytes : value;
       victim[bit >> 3] = (victim[bit >> 3] as number) ^ (1 << (bit & 7));

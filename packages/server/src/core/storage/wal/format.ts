@@ -41,7 +41,10 @@ export const ENTRY_HEADER_BYTES = 25;
 /** These numbers are stored on disk: never change or reuse one. */
 export const FrameKind = {
   records: 0,
-  /** An empty frame that proves that all earlier frames were written, so that bit rot is not taken for a torn write. */
+  /**
+   * An empty frame that proves that the frame before it was written in full. Recovery would otherwise take corruption
+   * in the last frame for a torn write.
+   */
   syncMarker: 1,
   /** An empty frame that says that the WAL continues in the next segment, which already exists. */
   end: 2,
@@ -52,7 +55,7 @@ export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 export const RecordKind = {
   /** Replaces the group's entries after `previous` with the record's entries. */
   append: 1,
-  /** Replaces the group's whole state. Resets and rewrites use this kind. */
+  /** Replaces the group's whole log with the record's entries, so that no earlier record of the group is needed. */
   image: 2,
   /** Removes the group. */
   remove: 3,
@@ -70,11 +73,11 @@ export const entryBytes = (entry: Entry): number => ENTRY_HEADER_BYTES + entry.d
 // --- segment header
 
 export interface SegmentHeader {
-  /** The segment's position in the WAL. Sequence numbers start at 1 and have no gaps. */
+  /** Segments are numbered from 1, in the order of the WAL and without gaps. */
   readonly segmentNumber: number;
   /**
-   * The epoch: 64 random bits, never 0, chosen for this use of the file. Every frame of the segment repeats it, which
-   * distinguishes the frame from leftovers of an earlier use.
+   * The epoch: 64 random bits, never 0, chosen for this use of the file. Every frame of the segment repeats the epoch,
+   * which distinguishes it from old frames in a recycled file.
    */
   readonly epochLow: number;
   readonly epochHigh: number;

@@ -9,14 +9,16 @@ const LOG_FRAME_BUFFER_BYTES_KEPT = 4 * MIB;
 /** The location of a frame in the WAL. */
 export interface FrameLocation {
   readonly segmentNumber: number;
+  /** The frame's offset in its segment. */
   readonly start: number;
   /** Frames are numbered from 1, across all segments. */
   readonly number: number;
 }
 
-/** The records of one write. A frame's location is fixed before its first record is added. */
+/** The records that go to disk in one write. A frame's location is fixed before its first record is added. */
 export class Frame {
   readonly writer: ZeroCopyWriter;
+  /** The callbacks to run when the frame is durable. */
   readonly done: (() => void)[] = [];
   segmentNumber = 0;
   start = 0;
@@ -55,23 +57,25 @@ export class Frame {
 }
 
 /** The page size of the operating system's page cache. */
-const PAGE_BYTES = 4_096;
-export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
+const OS_PAGE_BYTES = 4_096;
+export const PADDING_ZEROS: Uint8Array = new Uint8Array(OS_PAGE_BYTES);
 
 /**
- * Returns the number of zeros that pad a write to the end of a page that the frame is the first to touch. For a partial
- * write to an uncached page, as in a recycled file, the kernel would first read the page from the disk.
+ * Returns the number of zeros to write after a frame. If a write covers only part of a 4 KiB page that is not in the
+ * page cache, the kernel first reads that page from the disk. A frame that reaches into a new page is therefore padded
+ * to the end of that page.
  */
 export function zerosAfter({ start, end }: Pick<Frame, "start" | "end">, segmentBytes: number): number {
-  const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
-  return pageEnd - PAGE_BYTES < start ? 0 : Math.min(pageEnd, segmentBytes) - end;
+  const pageEnd = Math.ceil(end / OS_PAGE_BYTES) * OS_PAGE_BYTES;
+  return pageEnd - OS_PAGE_BYTES < start ? 0 : Math.min(pageEnd, segmentBytes) - end;
 }
 
 /**
- * Packs records into frames and frames into segments, and hands out the frames in order.
+ * Packs records into frames and frames into segments, and hands out the frames in order. Records go into the one *open*
+ * frame. That frame is *closed* when it is full or about to be written, and a new one is opened.
  *
- * A frame's location is known when its first record is added, so the entry index never needs a correction. In exchange,
- * a frame cannot span segments. Each segment reserves space for an `end` frame.
+ * A frame's location on disk is known when its first record is added, so each entry's location can be recorded at once.
+ * In exchange, a frame cannot span segments. Each segment reserves space for its last frame, which has the kind `end`.
  */
 export class FrameQueue {
   /** Returns a segment's size. A recovered segment may have another size than new ones. */
@@ -83,8 +87,8 @@ export class FrameQueue {
   readonly #spare: Frame[] = [];
   #open: Frame;
   /**
-   * The first segment that is still needed. A frame takes this value when it is closed, because by then that frame or
-   * an earlier one holds every record that made the older segments unnecessary.
+   * The oldest segment that is still needed. A frame takes this value when it is closed. By then, every record that
+   * made the older segments unnecessary is in that frame or an earlier one.
    */
   firstLive: number;
 
@@ -139,7 +143,7 @@ export class FrameQueue {
     }
     while (this.bytesLeft < bytes) {
       if (this.#open.isEmpty) this.#nextSegment();
-      else this.#close();
+      else this.#closeOpenFrame();
     }
     return this.#open;
   }
@@ -156,18 +160,18 @@ export class FrameQueue {
     this.#open.done.push(done);
   }
 
-  /** Queues a sync marker after all records so far. `done` is called when the sync marker is durable. */
+  /** Queues a sync marker (see `FrameKind`) after all records so far. `done` is called when the marker is durable. */
   writeSyncMarker(done?: () => void): void {
-    if (!this.#open.isEmpty) this.#close();
+    if (!this.#open.isEmpty) this.#closeOpenFrame();
     if (this.bytesLeft < 0) this.#nextSegment();
     if (done !== undefined) this.#open.done.push(done);
     this.#open.kind = FrameKind.syncMarker;
-    this.#close();
+    this.#closeOpenFrame();
   }
 
   /** Returns the next frame to write. It closes the open frame if no closed frame is waiting. */
   take(): Frame | undefined {
-    if (this.#closed.length === 0 && !this.#open.isEmpty) this.#close();
+    if (this.#closed.length === 0 && !this.#open.isEmpty) this.#closeOpenFrame();
     return this.#closed.shift();
   }
 
@@ -177,11 +181,11 @@ export class FrameQueue {
     if (this.#spare.length < 2 && frame.writer.raw.length <= LOG_FRAME_BUFFER_BYTES_KEPT) this.#spare.push(frame);
   }
 
-  #close(): void {
+  #closeOpenFrame(): void {
     const frame = this.#open;
     frame.firstLive = this.firstLive;
     this.#closed.push(frame);
-    this.#begin({ segmentNumber: frame.segmentNumber, start: frame.end, number: frame.number + 1 });
+    this.#openFrameAt({ segmentNumber: frame.segmentNumber, start: frame.end, number: frame.number + 1 });
   }
 
   #nextSegment(): void {
@@ -190,10 +194,14 @@ export class FrameQueue {
     frame.kind = FrameKind.end;
     frame.firstLive = this.firstLive;
     this.#closed.push(frame);
-    this.#begin({ segmentNumber: frame.segmentNumber + 1, start: SEGMENT_HEADER_BYTES, number: frame.number + 1 });
+    this.#openFrameAt({
+      segmentNumber: frame.segmentNumber + 1,
+      start: SEGMENT_HEADER_BYTES,
+      number: frame.number + 1,
+    });
   }
 
-  #begin(location: FrameLocation): void {
+  #openFrameAt(location: FrameLocation): void {
     this.#open = this.#spare.pop() ?? new Frame(this.#zeroCopyBytesMin);
     this.#open.begin(location);
   }

@@ -10,14 +10,15 @@ const NO_HARD_STATE: HardState = { term: term(0), vote: replicaId(0), commit: in
 export class GroupState {
   readonly id: GroupId;
   hardState: HardState = NO_HARD_STATE;
-  /** The position before the first retained entry. */
+  /** The index and term before the first retained entry. */
   truncatedIndex: number;
   truncatedTerm: number;
   last: number;
   readonly locations: EntryIndex = new EntryIndex();
+  /** The terms of the retained entries, run-length encoded: the first index of each term. */
   #termRuns: { first: number; readonly term: number }[] = [];
   /**
-   * The segment of the group's newest record. That record has the hard state and the log position, so its segment is
+   * The segment of the group's newest record. That record has the hard state and the last index, so its segment is
    * needed even if the group has no entries.
    */
   newestRecordSegment = 0;

@@ -1,18 +1,24 @@
 /**
- * The node's write-ahead log (WAL), which all Raft groups on the node share. docs/formats/log.md describes its bytes.
+ * The node's write-ahead log (WAL). It stores the Raft logs of all groups on the node, so that one disk write serves
+ * them all. `types.ts` has the interface, and docs/formats/log.md describes the bytes.
  *
- * The WAL uses group commit: everything that is appended while a write is in flight becomes the next frame, with one
- * checksum and one synchronous write. Frames fill segment files, which are zero-filled in advance and then recycled.
+ * From the smallest to the largest, the WAL consists of:
+ * - *Records*. A record has new entries of one group, and the group's Raft hard state (term, vote and commit index).
+ * - *Frames*. A frame has all records that were appended while the previous write was in flight (group commit). It has
+ *   one checksum, and goes to disk in one synchronous write.
+ * - *Segments*. A segment is a file that is filled with frames. Files are zero-filled in advance, and are recycled.
  *
  * Invariants
  * - `done` means durable, and callbacks run in the order of the calls.
  * - Only one write is in flight, and a write is one frame, so only the final frame can be torn. Recovery truncates that
  *   frame and treats every other inconsistency as corruption.
- * - Each record has its group's hard state and the position before its entries, so replay can start at any record. Old
- *   segments can therefore be released as they are. Only a group without newer records is rewritten first.
- * - Each frame names the first segment that is still needed. A file is recycled only after such a frame is durable.
+ * - Replay can start at any record, because each has its group's hard state and the index and term before its entries.
+ *   An old segment can therefore be released without a checkpoint. Only a group that has no newer record needs a new
+ *   one first.
+ * - Each frame names the first *live* segment, which is the oldest one that is still needed. The file of an older
+ *   segment is recycled only after such a frame is durable.
  * - A WAL with almost no writes shrinks to two segments, unless a follower still needs older entries.
- * - No entry above the `durable` index passed to `release` is ever dropped.
+ * - An entry is never dropped before the store has its effects in an SSTable (see `Log.release`).
  *
  * The WAL does not interpret entries, know Raft roles, commit anything, cache written entries, or retry a failed write.
  */

@@ -25,7 +25,7 @@ import {
   writeRecordHeader,
   writeRemove,
 } from "./format.ts";
-import { type Frame, FrameQueue, PAGE_OF_ZEROS, zerosAfter } from "./frames.ts";
+import { type Frame, FrameQueue, PADDING_ZEROS, zerosAfter } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
@@ -35,16 +35,13 @@ import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./ty
 import { WriteWatch } from "./write-watch.ts";
 
 const KIB = 1024;
-/** The largest entry holds one command with the largest value. */
-const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
-
 const MIB = 1024 * 1024;
 
+/** The largest entry holds one command with the largest value. */
+const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
+/** The size of a segment, which is one file of the WAL. */
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
-/**
- * The maximum size of a frame. A frame is a group of records that has one checksum and is written with one synchronous
- * write. Frames fill segments, which are the WAL's files.
- */
+/** The maximum size of a frame, which is the data of one disk write. */
 const LOG_FRAME_BYTES_MAX = 32 * MIB;
 /** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
 export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
@@ -74,10 +71,11 @@ const LOG_QUIET_MS = 30_000;
  */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * To free an old segment, the WAL *rewrites* a Raft group: it copies the entries that the group still needs to the end
- * of the WAL. This is the most bytes that one rewrite may copy. If a group needs more, the store is flushed first,
- * which releases the applied entries. A flush cannot release uncommitted entries, so the limit must cover all
- * uncommitted entries of a group. The limit is also small enough for a rewrite to fit in one frame.
+ * The most bytes that the WAL copies to its end for one group, in order to free an old segment. If a group needs more,
+ * the store is flushed first, which releases the applied entries.
+ *
+ * A flush cannot release uncommitted entries, so the limit covers all uncommitted entries of a group. It is still small
+ * enough for the copy to fit in one frame.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
 
@@ -102,6 +100,12 @@ export function openLog(
  */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 
+/**
+ * Appends records and writes them with group commit. `Log` documents the methods. An entry takes three steps:
+ * 1. `append` encodes it into the open frame, in memory.
+ * 2. `startWrite` writes that frame to the current segment file, unless a write is still in flight.
+ * 3. `#onWritten` starts the next write, and calls the `done` callbacks of the frame.
+ */
 class WriteAheadLog implements Log {
   readonly created: boolean;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
@@ -114,11 +118,13 @@ class WriteAheadLog implements Log {
   readonly #retention: Retention;
   /** The frame that is being written, or that waits for its segment's file to be prepared (created or recycled). */
   #writing: Frame | undefined;
-  #writeStarted = false;
+  /** True once `#writing` has been handed to the disk. */
+  #isSubmitted = false;
+  /** True if nothing was appended after the last sync marker. */
   #endsWithSyncMarker = false;
   #lastTickMs: number;
   #writingSinceMs = 0;
-  readonly #watch: WriteWatch = new WriteWatch();
+  readonly #writeWatch: WriteWatch = new WriteWatch();
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
@@ -130,7 +136,7 @@ class WriteAheadLog implements Log {
   #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
   readonly #syncs: DurationHistogram = new DurationHistogram();
   /** The time at which the write in flight was submitted to the disk. */
-  #syncingSinceMs = 0;
+  #submittedAtMs = 0;
 
   constructor(env: Env, disk: Disk, options: LogOptions, handler: LogHandler, ready: () => void) {
     const directory = options.directory ?? "log";
@@ -150,7 +156,7 @@ class WriteAheadLog implements Log {
       free: recovery.free,
       nextFile: recovery.nextFile,
       firstLive: recovery.firstLive,
-      onPrepared: () => this.#onPrepared(),
+      onPrepared: () => this.#onSegmentPrepared(),
     });
     this.#frames = new FrameQueue({
       location: recovery.location,
@@ -184,7 +190,7 @@ class WriteAheadLog implements Log {
     this.#frames.writeSyncMarker(ready);
     this.#endsWithSyncMarker = true;
     this.#segments.prepare(this.#frames.segmentNumber + 1);
-    this.#startWrite();
+    this.startWrite();
   }
 
   // --- reading
@@ -234,7 +240,7 @@ class WriteAheadLog implements Log {
   // --- appending
 
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void {
-    const state = this.#group(group);
+    const state = this.#getOrCreateGroup(group);
     if (hardState !== undefined) state.hardState = hardState;
     const first = entries[0];
     if (first !== undefined) {
@@ -242,34 +248,35 @@ class WriteAheadLog implements Log {
       if (first.index <= state.last) coverageProbe("log: conflicting suffix replaced");
       state.truncateAfter(first.index - 1);
     }
+    // One record is enough, unless the entries do not fit in the open frame.
     let from = 0;
     do from = this.#appendRecord(state, entries, from);
     while (from < entries.length);
-    this.#appended(done);
+    this.#whenDurable(done);
   }
 
   reset(group: GroupId, at: Index, atTerm: Term, hardState: HardState, done: () => void): void {
-    const state = this.#group(group);
+    const state = this.#getOrCreateGroup(group);
     const frame = this.#frames.reserve(RECORD_HEADER_BYTES);
     state.hardState = hardState;
     state.restart({ index: at, term: atTerm });
     writeRecordHeader(frame.writer, RecordKind.image, group, hardState, { index: at, term: atTerm }, 0);
     state.newestRecordSegment = frame.segmentNumber;
-    this.#appended(done);
+    this.#whenDurable(done);
   }
 
   remove(group: GroupId, done: () => void): void {
     const frame = this.#frames.reserve(REMOVE_RECORD_BYTES);
     writeRemove(frame.writer, group);
     this.#groups.delete(group);
-    this.#appended(done);
+    this.#whenDurable(done);
   }
 
-  release(group: GroupId, durable: Index, wanted: Index): void {
+  release(group: GroupId, inTables: Index, wantedFrom: Index): void {
     const state = this.#groups.get(group);
     if (state === undefined) return;
-    state.inTables = Math.max(state.inTables, durable);
-    state.wantedFrom = wanted;
+    state.inTables = Math.max(state.inTables, inTables);
+    state.wantedFrom = wantedFrom;
   }
 
   pin(group: GroupId, from: Index | undefined): void {
@@ -277,7 +284,7 @@ class WriteAheadLog implements Log {
     if (state !== undefined) state.pinnedFrom = from ?? Number.POSITIVE_INFINITY;
   }
 
-  #group(group: GroupId): GroupState {
+  #getOrCreateGroup(group: GroupId): GroupState {
     let state = this.#groups.get(group);
     if (state === undefined) {
       state = new GroupState(group, { index: 0, term: 0 });
@@ -287,17 +294,17 @@ class WriteAheadLog implements Log {
   }
 
   /**
-   * Writes one record with as many of `entries[from...]` as fit in one frame. Returns the position of the next entry.
+   * Adds one record, with as many of `entries[from...]` as fit in one frame. Returns the array index of the next entry.
    */
   #appendRecord(state: GroupState, entries: readonly Entry[], from: number): number {
     const first = entries[from];
     let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
     const frame = this.#reserve(bytes);
-    const left = this.#frames.bytesLeft;
+    const { bytesLeft } = this.#frames;
     let to = first === undefined ? from : from + 1;
     for (let entry = entries[to]; entry !== undefined; entry = entries[to]) {
       bytes += entryBytes(entry);
-      if (bytes > left) break;
+      if (bytes > bytesLeft) break;
       to += 1;
     }
     const previous = state.position(state.last);
@@ -306,7 +313,7 @@ class WriteAheadLog implements Log {
     return to;
   }
 
-  /** Writes an image record, which replaces everything that the WAL holds for the group. */
+  /** Adds an image record, which replaces the group's whole log. `entries` start after the index `keepAfter`. */
   #writeImage(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
     const previous = state.position(keepAfter);
     let bytes = RECORD_HEADER_BYTES;
@@ -342,7 +349,7 @@ class WriteAheadLog implements Log {
     return this.#frames.reserve(bytes);
   }
 
-  #appended(done: () => void): void {
+  #whenDurable(done: () => void): void {
     assert(this.#onClosed === undefined, "nothing is appended to a log that is being closed");
     this.#endsWithSyncMarker = false;
     this.#frames.whenDurable(done);
@@ -351,54 +358,49 @@ class WriteAheadLog implements Log {
   // --- writing
 
   startWrite(): void {
-    this.#startWrite();
-  }
-
-  /** Starts the next write unless one is in flight. Records that are appended meanwhile share the following write. */
-  #startWrite(): void {
     if (this.#writing === undefined) {
       const frame = this.#frames.take();
       if (frame === undefined) return;
       this.#writing = frame;
-      this.#writeStarted = false;
+      this.#isSubmitted = false;
       this.#writingSinceMs = this.#env.monotonicMs();
-      this.#watch.begin(frame.end - frame.start);
+      this.#writeWatch.begin(frame.end - frame.start);
     }
-    if (this.#writeStarted) return;
+    if (this.#isSubmitted) return;
     const frame = this.#writing;
     const segment = this.#segments.get(frame.segmentNumber);
     // An `end` frame closes a segment and tells recovery that the next segment exists. The frame must therefore wait
     // until that segment has been prepared.
-    const missing =
+    const mustWait =
       segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.segmentNumber + 1));
-    this.#segments.prepare(missing ? frame.segmentNumber + 1 : this.#frames.segmentNumber + 1);
-    if (missing) return;
-    this.#writeStarted = true;
+    this.#segments.prepare(mustWait ? frame.segmentNumber + 1 : this.#frames.segmentNumber + 1);
+    if (mustWait) return;
+    this.#isSubmitted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
     const zeros = zerosAfter(frame, segment.bytes);
-    if (zeros > 0) parts.push(PAGE_OF_ZEROS.subarray(0, zeros));
+    if (zeros > 0) parts.push(PADDING_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
     this.#stats.writtenBytes += frame.end - frame.start;
-    this.#syncingSinceMs = this.#env.monotonicMs();
-    segment.file.write(frame.start, parts, () => this.#written(frame));
+    this.#submittedAtMs = this.#env.monotonicMs();
+    segment.file.write(frame.start, parts, () => this.#onWritten(frame));
   }
 
-  #written(frame: Frame): void {
-    this.#syncs.recordMs(this.#env.monotonicMs() - this.#syncingSinceMs);
+  #onWritten(frame: Frame): void {
+    this.#syncs.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
     this.#segments.release(frame.firstLive);
     this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.
-    this.#startWrite();
+    this.startWrite();
     for (const done of frame.done) done();
     this.#frames.recycle(frame);
     this.#closeWhenIdle();
   }
 
-  #onPrepared(): void {
+  #onSegmentPrepared(): void {
     this.#stats.segments += 1;
-    this.#startWrite();
+    this.startWrite();
     this.#segments.prepare(this.#frames.segmentNumber + 1);
     this.#closeWhenIdle();
   }
@@ -421,7 +423,7 @@ class WriteAheadLog implements Log {
     const passedMs = Math.min(nowMs - lastTickMs, TICK_MS_COUNTED_MAX);
     this.#lastTickMs = nowMs;
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
-    this.#watch.drain(passedMs);
+    this.#writeWatch.drain(passedMs);
     this.#reader.tick();
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
@@ -447,8 +449,8 @@ class WriteAheadLog implements Log {
 
   #watchWrite(passedMs: number): void {
     if (this.#writing === undefined) return;
-    const verdict = this.#watch.advance(passedMs);
-    const { runningMs } = this.#watch;
+    const verdict = this.#writeWatch.advance(passedMs);
+    const { runningMs } = this.#writeWatch;
     if (verdict === "hangs") {
       coverageProbe("log: write hangs");
       const path = this.#segments.get(this.#writing.segmentNumber)?.path ?? "a new segment";

@@ -39,7 +39,10 @@ interface PendingRead {
   readonly done: (entries: Entry[]) => void;
 }
 
-/** Reads entries back from segments. */
+/**
+ * Reads entries back from the segment files, mainly for followers that lag behind. Neighbouring entries share one disk
+ * read.
+ */
 export class EntryReader {
   readonly #env: Env;
   readonly #disk: Disk;
@@ -49,7 +52,7 @@ export class EntryReader {
   #durableSegment = 0;
   #durableOffset = 0;
   #waiting: PendingRead[] = [];
-  #empty: ((entries: Entry[]) => void)[] = [];
+  #emptyReads: ((entries: Entry[]) => void)[] = [];
   #readsInFlight = 0;
 
   /** `isCurrent` returns false for the state of a group that was removed, even if the group was added again. */
@@ -77,9 +80,9 @@ export class EntryReader {
 
   /** Completes the reads that found nothing. They wait for the tick, because `done` must not run inside `read`. */
   tick(): void {
-    const empty = this.#empty;
+    const empty = this.#emptyReads;
     if (empty.length === 0) return;
-    this.#empty = [];
+    this.#emptyReads = [];
     for (const done of empty) done([]);
   }
 
@@ -92,25 +95,25 @@ export class EntryReader {
     done: (entries: Entry[]) => void,
   ): void {
     if (state === undefined || !this.#holds(state, from) || from >= to) {
-      this.#empty.push(done);
+      this.#emptyReads.push(done);
       return;
     }
-    const spans = this.#plan(state, from, Math.min(to, state.last + 1), bytesMax, LOG_READ_SPANS_MAX);
-    if (spans.length > 0) return this.#next({ state, spans, entries: [], done });
+    const spans = this.#planSpans(state, from, Math.min(to, state.last + 1), bytesMax, LOG_READ_SPANS_MAX);
+    if (spans.length > 0) return this.#readNextSpan({ state, spans, entries: [], done });
     coverageProbe("log: read waits for its write");
     this.#waiting.push({ state, from, to, bytesMax, done });
   }
 
   /** Reads all entries from `from` on, without limits. The caller ensures that they are durable and few enough. */
   readAll(state: GroupState, from: number, done: (entries: Entry[]) => void): void {
-    const spans = this.#plan(state, from, state.last + 1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
-    this.#next({ state, spans, entries: [], done });
+    const spans = this.#planSpans(state, from, state.last + 1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
+    this.#readNextSpan({ state, spans, entries: [], done });
   }
 
   /** Reads entries synchronously and without limits. Use this only at startup. */
   readNow(state: GroupState, from: number, to: number): Entry[] {
     const entries: Entry[] = [];
-    for (const span of this.#plan(state, from, to, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)) {
+    for (const span of this.#planSpans(state, from, to, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)) {
       const bytes = new Uint8Array(span.bytes);
       const segment = this.#segment(span.segmentNumber);
       const length = this.#disk.readInto(segment.path, span.offset, bytes);
@@ -132,7 +135,7 @@ export class EntryReader {
     return this.#isCurrent(state) && at > state.truncatedIndex && at <= state.last;
   }
 
-  #plan(state: GroupState, from: number, to: number, bytesMax: number, spansMax: number): Span[] {
+  #planSpans(state: GroupState, from: number, to: number, bytesMax: number, spansMax: number): Span[] {
     const spans: Span[] = [];
     let span: Span | undefined;
     let total = 0;
@@ -160,7 +163,7 @@ export class EntryReader {
   }
 
   /** Reads the spans one at a time, so that a large read does not queue ahead of the WAL's write in the thread pool. */
-  #next(read: ActiveRead): void {
+  #readNextSpan(read: ActiveRead): void {
     const span = read.spans.shift();
     if (span === undefined) {
       read.done(read.entries);
@@ -176,7 +179,7 @@ export class EntryReader {
         read.done([]);
       } else if (!this.#decode(read.state, span, bytes, read.entries))
         this.#env.fatal(corruptionError(segment, span.offset));
-      else this.#next(read);
+      else this.#readNextSpan(read);
     });
   }
 

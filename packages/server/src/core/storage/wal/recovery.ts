@@ -60,16 +60,16 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
       file: files.corruptPath,
     });
   }
-  const retired = files.segments.filter((segment) => segment.segmentNumber < recovered.firstLive);
+  const released = files.segments.filter((segment) => segment.segmentNumber < recovered.firstLive);
   const live: FoundSegment[] = [];
-  for (const segment of files.segments.slice(retired.length)) {
+  for (const segment of files.segments.slice(released.length)) {
     if (segment.segmentNumber === recovered.firstLive + live.length) live.push(segment);
     // This segment was prepared but never written, and its predecessor is missing. Its number will be reused.
     else disk.removeFile(segment.path);
   }
   // A killed process may have left data in the page cache that a power failure could still lose.
   for (const segment of live) disk.sync(segment.path);
-  const free = keepFree(disk, [...files.unused, ...retired], segmentBytes);
+  const free = keepFree(disk, [...files.unused, ...released], segmentBytes);
   disk.sync(directory);
   return { ...recovered, live, free, nextFile: files.nextFile };
 }
@@ -113,7 +113,7 @@ function keepFree(disk: Disk, files: readonly FreeFile[], segmentBytes: number):
 
 /** Classifies the files of the WAL directory by their headers. */
 class SegmentFiles {
-  /** The segments, ordered by their sequence numbers, which are unique. */
+  /** The segments, ordered by their numbers, which are unique. */
   readonly segments: FoundSegment[] = [];
   readonly unused: FreeFile[] = [];
   /** A file with an unreadable header. If no segment is missing, the file's creation was merely interrupted. */
@@ -176,8 +176,8 @@ class Replay {
   /** One buffer serves all segments. A new buffer for each would cost page faults and garbage collections. */
   readonly #buffer: Uint8Array;
   /** The segment that the buffer holds. */
-  #held: FoundSegment | undefined;
-  #number: number | undefined;
+  #buffered: FoundSegment | undefined;
+  #nextFrameNumber: number | undefined;
 
   constructor(env: Env, disk: Disk, segments: readonly FoundSegment[]) {
     this.#env = env;
@@ -200,7 +200,7 @@ class Replay {
       return {
         groups: this.#groups,
         firstLive,
-        location: { segmentNumber, start: at, number: this.#number ?? 1 },
+        location: { segmentNumber, start: at, number: this.#nextFrameNumber ?? 1 },
         created: false,
       };
     }
@@ -238,12 +238,16 @@ class Replay {
     let at = SEGMENT_HEADER_BYTES;
     while (frames.isValid(at)) {
       const number = frames.number(at);
-      if (this.#number !== undefined && number !== this.#number) {
-        throw corruptionError(segment, at, `frame ${number} was found where frame ${this.#number} was expected.`);
+      if (this.#nextFrameNumber !== undefined && number !== this.#nextFrameNumber) {
+        throw corruptionError(
+          segment,
+          at,
+          `frame ${number} was found where frame ${this.#nextFrameNumber} was expected.`,
+        );
       }
       if (frames.kind(at) > FrameKind.end)
         throw corruptionError(segment, at, `a frame has the unknown kind ${frames.kind(at)}.`);
-      this.#number = number + 1;
+      this.#nextFrameNumber = number + 1;
       this.#replayFrame(segment, frames, at);
       const ended = frames.kind(at) === FrameKind.end;
       at = frames.next(at);
@@ -328,15 +332,15 @@ class Replay {
   }
 
   #read(segment: FoundSegment): FrameReader {
-    if (this.#held !== segment) this.#fill(segment, segment.bytes);
-    this.#held = segment;
+    if (this.#buffered !== segment) this.#fill(segment, segment.bytes);
+    this.#buffered = segment;
     return new FrameReader(this.#buffer.subarray(0, segment.bytes), segment, this.#env);
   }
 
   /** Returns true if the segment starts with a valid frame. A segment that was only prepared is not read in full. */
   #startsWithFrame(segment: FoundSegment): boolean {
     const first = SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES;
-    this.#held = undefined;
+    this.#buffered = undefined;
     this.#fill(segment, first);
     const started = new FrameReader(this.#buffer.subarray(0, first), segment, this.#env).hasHeader(
       SEGMENT_HEADER_BYTES,

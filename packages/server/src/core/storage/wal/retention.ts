@@ -15,7 +15,7 @@ const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
 /** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
-/** A flush that was requested for a group: its durable index at that time, and when the request may be repeated. */
+/** A flush that was requested for a group: its `inTables` at that time, and when the request may be repeated. */
 interface FlushRequest {
   inTables: number;
   untilMs: number;
@@ -30,15 +30,16 @@ const droppableUnlessPinned = (state: GroupState): number => Math.min(state.inTa
 const droppableIfFlushed = (state: GroupState): number => state.inTables;
 
 /**
- * Decides which segments are still needed. Entries are dropped in whole segments, oldest first. An unneeded entry costs
- * nothing until its segment is released, and may still help a slow follower.
+ * Truncates the WAL: decides which segments are still needed. Entries are dropped in whole segments, oldest first. An
+ * unneeded entry costs nothing until its segment is released, and may still help a slow follower.
  *
  * What is kept depends on the WAL's size:
  * - Up to the retention limit, all entries that followers need.
- * - Up to the higher limit for pins, the entries that follow a snapshot in transfer.
+ * - Up to a higher limit, the pinned entries, which a follower will need after the snapshot that it is receiving.
  * - Beyond that, only the entries that the store has not flushed.
  *
- * An idle group with few entries is rewritten at the head of the WAL, so that it no longer holds an old segment.
+ * All groups share the segments, so an idle group could keep an old segment for ever. Such a group is *rewritten*: its
+ * few entries and its hard state are copied to the end of the WAL.
  */
 export class Retention {
   readonly #groups: ReadonlyMap<GroupId, GroupState>;
@@ -133,7 +134,7 @@ export class Retention {
       this.#nextQuietFlushMs = nowMs + QUIET_FLUSH_REQUEST_REPEAT_MS;
       this.#handler.onFlushNeeded(unflushed.map(({ id }) => id));
     }
-    for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
+    for (const state of holders) if (droppable(state) >= state.last) this.#finishRewrite(state, state.last, []);
   }
 
   /** Returns the first segment that is still needed if each group drops its entries up to `drop(state)`. */
@@ -173,13 +174,13 @@ export class Retention {
   /** Rewrites each group that holds the oldest segment, or requests a flush for it. */
   #freeOldestSegment(nowMs: number): void {
     const oldest = this.#frames.firstLive;
-    const ask: GroupId[] = [];
+    const needFlush: GroupId[] = [];
     for (const state of this.#groups.values()) {
       if (state.firstNeeded(state.inTables) > oldest) continue;
       if ((state.last <= state.inTables || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
-      if (this.#shouldRequestFlush(state, nowMs)) ask.push(state.id);
+      if (this.#shouldRequestFlush(state, nowMs)) needFlush.push(state.id);
     }
-    if (ask.length > 0) this.#handler.onFlushNeeded(ask);
+    if (needFlush.length > 0) this.#handler.onFlushNeeded(needFlush);
   }
 
   /**
@@ -199,7 +200,7 @@ export class Retention {
     return true;
   }
 
-  /** Rewrites the group's needed entries at the head of the WAL. Returns false if they are too large. */
+  /** Rewrites the group's needed entries at the end of the WAL. Returns false if they are too large. */
   #rewrite(state: GroupState): boolean {
     const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
     const pinsHold = this.retainedBytes <= this.#pinnedLimit;
@@ -211,22 +212,23 @@ export class Retention {
       return false;
     }
     if (keepAfter >= state.last) {
-      this.#write(state, state.last, []);
+      this.#finishRewrite(state, state.last, []);
     } else if (!this.#rewriting && this.#reader.isReadable(state, state.last)) {
       this.#rewriting = true;
       this.#reader.readAll(state, keepAfter + 1, (entries) => {
         this.#rewriting = false;
-        // An image replaces the group's whole log, so it would erase a record that was appended during the read. Such a
-        // record changes the last index, or moves the last entry, which the reader detects. The next tick retries.
+        // An image record replaces the group's whole log, so it would erase entries that were appended during the read.
+        // An append either changes the last index, or replaces the last entry, in which case the reader returns
+        // nothing. The next tick tries again.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
-        if (current && entries.length === state.last - keepAfter) this.#write(state, keepAfter, entries);
+        if (current && entries.length === state.last - keepAfter) this.#finishRewrite(state, keepAfter, entries);
         else coverageProbe("log: rewrite overtaken by a write");
       });
     }
     return true;
   }
 
-  #write(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
+  #finishRewrite(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
     const truncated = state.truncatedIndex;
     coverageProbe(entries.length === 0 ? "log: group rewritten without entries" : "log: group rewritten with entries");
     this.#writeImage(state, keepAfter, entries);

@@ -25,8 +25,12 @@ export function segmentFileNumber(name: string): number | undefined {
 }
 
 /**
- * Manages the live segments and the free files. Files are created and zero-filled in advance, and are never renamed: a
- * file's header says which segment it holds.
+ * Manages the segment files. A *live* segment is one that is still needed, and the files of older segments are free.
+ *
+ * The next segment is *prepared* in the background before it is needed: a free file is recycled, or a new file is
+ * created and zero-filled, and then the segment header is written. A write of a frame therefore only overwrites
+ * existing disk blocks, which is faster to sync than a write that extends a file. Files are never renamed: a file's
+ * header says which segment it holds.
  */
 export class Segments {
   readonly #env: Env;
@@ -91,7 +95,7 @@ export class Segments {
   prepare(segmentNumber: number): void {
     if (this.#preparing || this.#stopped || this.#nextSegmentNumber > segmentNumber) return;
     this.#preparing = true;
-    const next = (path: string): void => this.#begin(this.#nextSegmentNumber, path);
+    const next = (path: string): void => this.#writeHeader(this.#nextSegmentNumber, path);
     const free = this.#free.pop();
     if (free !== undefined) {
       coverageProbe("log: segment file recycled");
@@ -146,10 +150,8 @@ export class Segments {
     for (const file of this.#files.values()) file.close();
   }
 
-  /**
-   * Writes the segment header. The segment is used only once the header is durable, so no frame precedes its header.
-   */
-  #begin(segmentNumber: number, path: string): void {
+  /** The segment is used only once its header is durable, so no frame precedes its header. */
+  #writeHeader(segmentNumber: number, path: string): void {
     const header: SegmentHeader = {
       segmentNumber,
       epochLow: (this.#env.random32() | 1) >>> 0,

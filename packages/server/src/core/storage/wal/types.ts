@@ -5,8 +5,9 @@ import type { Entry, HardState } from "../../raft/index.ts";
 export interface RecoveredGroup {
   readonly group: GroupId;
   readonly hardState: HardState;
-  /** The position before the first retained entry. */
+  /** The index and term before the first retained entry. */
   readonly truncated: { readonly index: Index; readonly term: Term };
+  /** The terms of the retained entries, run-length encoded: the first index of each term. */
   readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
   /** The last index. It equals `truncated.index` if the group has no entries. */
   readonly last: Index;
@@ -15,15 +16,20 @@ export interface RecoveredGroup {
 export interface LogHandler {
   /** Called when the WAL has dropped the group's entries up to `index`. The handler must tell the Raft core. */
   onTruncated(group: GroupId, index: Index): void;
-  /** Called once for each write that `WriteWatch` finds slow. The handler should transfer leadership away. */
+  /**
+   * Called once for each disk write that takes too long (`write-watch.ts`). The handler should transfer leadership
+   * away.
+   */
   onSlowWrite(runningMs: number): void;
   /**
-   * Called when these groups keep old segments from being recycled. The handler must flush the store to SSTables and
-   * then call `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
+   * Called when the entries of these groups keep old segments from being recycled. The handler must flush the store to
+   * SSTables and then call `release` again. If an idle group still has entries in the oldest segment after that, the
+   * WAL copies them to its end.
    */
   onFlushNeeded(groups: readonly GroupId[]): void;
 }
 
+/** Tests and the simulator lower these limits. `log.ts` has the defaults, with their meanings. */
 export interface LogOptions {
   /** The directory of the segment files, relative to the disk's root. */
   readonly directory?: string;
@@ -44,9 +50,9 @@ export interface LogStats {
   readonly writes: number;
   readonly writtenBytes: number;
   readonly entries: number;
-  /** The number of segments that were prepared, in new or recycled files. */
+  /** The number of segments that were started, in new or recycled files. */
   readonly segments: number;
-  /** The number of times that a group was rewritten in order to release old segments. */
+  /** How often a group's entries were copied to the end of the WAL in order to release old segments. */
   readonly rewrites: number;
   /** The duration of each write until it was durable. */
   readonly syncs: DurationHistogram;
@@ -58,15 +64,16 @@ export interface Log {
   readonly created: boolean;
   /** The groups as they were at startup. The map is not updated. */
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
+  /** Returns the index of the group's first retained entry. */
   first(group: GroupId): Index;
   last(group: GroupId): Index;
-  /** Returns the term at `index`, or undefined if the WAL does not have that position. */
+  /** Returns the term at `index`, or undefined if the WAL does not have that index. */
   term(group: GroupId, index: Index): Term | undefined;
   /** Reads the entries [from, to) synchronously. Use this only at startup. */
   readNow(group: GroupId, from: Index, to: Index): Entry[];
   /**
-   * Adds entries to the current frame. They replace the group's entries from the first one's index on. `done` is called
-   * when the frame is durable, in the order of the calls.
+   * Appends entries to a group's log. Any entries that the group has from the first new index on are replaced. Nothing
+   * is written before `startWrite`. `done` is called when the entries are durable, in the order of the calls.
    */
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void;
   /** Discards the group's entries, so that its log continues after (index, term). Snapshots and recovery use this. */
@@ -74,8 +81,8 @@ export interface Log {
   /** Removes the group from the WAL. */
   remove(group: GroupId, done: () => void): void;
   /**
-   * Starts to write the current frame. Call this once per event-loop iteration, after the Raft core has run. If a write
-   * is in flight, the frame is written as soon as that write completes.
+   * Starts to write everything that was appended, as one frame. Call this once per event-loop iteration, after Raft has
+   * processed the iteration's input. If a write is in flight, the next one starts as soon as that write completes.
    */
   startWrite(): void;
   /**
@@ -84,27 +91,25 @@ export interface Log {
    */
   read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void;
   /**
-   * Tells the WAL which entries it may drop. `durable` is the applied index that the store has in SSTables; no later
-   * entry is ever dropped. `wanted` is the first index that live followers still need; those entries are kept within
-   * LOG_RETAINED_BYTES_MAX.
+   * Tells the WAL which entries it may drop.
+   * - `inTables` is the applied index that the store has in SSTables. No later entry is ever dropped.
+   * - `wantedFrom` is the first index that reachable followers still need. Those entries are kept until the WAL reaches
+   *   LOG_RETAINED_BYTES_MAX.
    */
-  release(group: GroupId, durable: Index, wanted: Index): void;
+  release(group: GroupId, inTables: Index, wantedFrom: Index): void;
   /**
    * Keeps the entries from `from` on for a follower that is receiving a snapshot and will need them afterwards. Pinned
    * entries have their own, higher limit. Pass undefined to remove the pin.
    */
   pin(group: GroupId, from: Index | undefined): void;
   /**
-   * Returns true if the WAL exceeds its normal limit by more than LOG_VOTE_ONLY_BYTES_MAX and this group holds its oldest
-   * segment. A replica whose rows were discarded never flushes, so it must stop appending then.
+   * Returns true if this group's unflushed entries have made the WAL too large. This concerns a vote-only replica,
+   * whose rows were corrupt: it never flushes, so it must stop appending. See LOG_VOTE_ONLY_BYTES_MAX.
    */
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
   setDiskNearlyFull(nearlyFull: boolean): void;
-  /**
-   * Must be called every TICK_MS. It releases segments, watches for slow writes, and writes a sync marker if the WAL is
-   * idle.
-   */
+  /** Must be called every TICK_MS. It releases old segments and watches for slow writes. */
   tick(): void;
   /** True while a write is in flight or queued. */
   readonly busy: boolean;
@@ -113,6 +118,6 @@ export interface Log {
   /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;
-  /** Writes the pending frames and a sync marker, then closes the files. */
+  /** Writes everything that was appended, and then closes the files. */
   close(done: () => void): void;
 }

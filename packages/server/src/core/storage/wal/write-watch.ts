@@ -6,31 +6,34 @@ import { LOG_WRITE_HANG_MS, LOG_WRITE_SLOW_MS } from "../../base/index.ts";
  */
 const BYTES_PER_MS = 8_000;
 /**
- * The extra time shrinks by half in about this long. Compactions come in bursts, seconds after the writes that cause
- * them, so even a steady load that the disk easily absorbs delays some syncs.
+ * The extra time that a write is allowed halves in about this long. It decays slowly because compactions come in
+ * bursts, seconds after the writes that cause them.
  */
 const HALF_LIFE_MS = 7_000;
-/** The most time that the node's own load adds, so that a disk that is both slow and busy is still reported. */
-const ALLOWANCE_MS_MAX = LOG_WRITE_HANG_MS / 2;
+/** The limit of the extra time, so that a disk that is both slow and busy is still reported. */
+const EXTRA_MS_MAX = LOG_WRITE_HANG_MS / 2;
 
 /**
- * Judges the duration of the WAL write in flight. A sync also waits for the node's other recent writes, and the next
- * leader's disk has the same load. So a write is allowed extra time in proportion to the bytes of those writes.
+ * Detects a slow or hanging disk by the duration of the WAL write in flight.
+ *
+ * A write also waits for the data that the node has written recently. That does not make the disk faulty, and a new
+ * leader's disk would have the same load. So a write is allowed extra time in proportion to the bytes of the recent
+ * writes.
  */
 export class WriteWatch {
   runningMs = 0;
-  #backlogMs = 0;
+  #extraMs = 0;
   #slowAfterMs: number = LOG_WRITE_SLOW_MS;
 
   begin(bytes: number): void {
     this.runningMs = 0;
-    this.#backlogMs = Math.min(this.#backlogMs + bytes / BYTES_PER_MS, ALLOWANCE_MS_MAX);
-    this.#slowAfterMs = LOG_WRITE_SLOW_MS + Math.floor(this.#backlogMs);
+    this.#extraMs = Math.min(this.#extraMs + bytes / BYTES_PER_MS, EXTRA_MS_MAX);
+    this.#slowAfterMs = LOG_WRITE_SLOW_MS + Math.floor(this.#extraMs);
   }
 
   /** Call this on every tick, whether or not a write is in flight. */
   drain(passedMs: number): void {
-    this.#backlogMs = this.#backlogMs * Math.max(0, 1 - (Math.LN2 * passedMs) / HALF_LIFE_MS);
+    this.#extraMs = this.#extraMs * Math.max(0, 1 - (Math.LN2 * passedMs) / HALF_LIFE_MS);
   }
 
   /** Adds to the time of the write in flight. Returns `slow` only once for each write. */

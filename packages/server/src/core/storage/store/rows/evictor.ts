@@ -186,7 +186,7 @@ export class Evictor {
     return cost;
   }
 
-  /** Removes a tombstone that has been flushed. A running scan needs a cold entry in its place. */
+  /** Removes a tombstone that has been flushed. While the key index is being loaded, a cold entry takes its place. */
   #dropTombstone(
     { table, isLoading, completeBelowSlot }: KeyIndex,
     entry: number,

@@ -49,9 +49,9 @@ export const Word = {
 export const Flag: Readonly<
   Record<"dead" | "superseded" | "external" | "metadataOnly" | "expiryIndexed" | "shared", number>
 > = {
-  /** The row was replaced while it was in the memtable, so no flush writes it. */
+  /** The row was replaced or moved while it was in the memtable, so no flush writes it. */
   dead: 1 << 22,
-  /** The row was replaced after it was frozen or cached. A flush in flight still writes it. */
+  /** The row was replaced, moved or evicted after it was frozen or cached. A flush in flight still writes it. */
   superseded: 1 << 23,
   /** The payload has its own buffer. */
   external: 1 << 24,
@@ -68,7 +68,7 @@ export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
 /** A row with one of these flags is no longer in its key index. */
 export const OBSOLETE: number = Flag.dead | Flag.superseded;
 
-/** The kind of a tombstone. It hides the key's old row in the engine, so it stays in memory until it is flushed. */
+/** The kind of a tombstone. It hides the key's old row in the engine, so it stays at least until it is flushed. */
 export const DELETED = 0;
 
 export const slotIn = (flags: number): number => flags & 0x3fff;
