@@ -18,7 +18,7 @@ export interface Env {
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
   /** Schedules one iteration of the node's event loop. Further calls before it runs have no effect. */
   requestIteration(): void;
-  /** Calls `done` once, when at least `ms` have passed on the monotonic clock. It is for delays shorter than two ticks. */
+  /** Calls `done` once, when at least `ms` have passed on the monotonic clock. Use it for delays below two ticks. */
   setTimer(ms: number, done: () => void): void;
   /** Ends the process, or the simulated node. Does not return. */
   fatal(error: SherdError | Error): never;

@@ -4,8 +4,8 @@ import type { DiskFile } from "../../core/env/index.ts";
 import { readFailed, type SystemError, writeFailed } from "./errors.ts";
 
 /**
- * `O_DSYNC` is used only on Linux, where it writes through the device's cache. On macOS it only reaches the drive's cache. So
- * on other platforms every write is followed by `fdatasync`, which libuv turns into a full sync.
+ * `O_DSYNC` is used only on Linux, where it writes through the drive's cache. On macOS the data would only reach that
+ * cache. So on other platforms every write is followed by `fdatasync`, which libuv turns into a full sync.
  */
 const DSYNC: number = process.platform === "linux" ? (constants.O_DSYNC ?? 0) : 0;
 

@@ -24,9 +24,7 @@ export interface LevelEngineOptions {
   readonly writeBufferBytes?: number;
   /** The indexes and filters of open tables. Default 64 MiB. */
   readonly tableCacheBytes?: number;
-  /**
-   * For this long after opening, only background work that a write or `writeMemtable` waits for runs. Default START_PAUSE_MS.
-   */
+  /** For this long after opening, background work runs only if a request waits for it. Default START_PAUSE_MS. */
   readonly startPauseMs?: number;
   /** The space of deleted rows is reclaimed after this long without a batch. Default RECLAIM_AFTER_MS. */
   readonly reclaimAfterMs?: number;

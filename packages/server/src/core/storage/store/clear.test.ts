@@ -139,7 +139,7 @@ test("a row that was requested before a clear does not come back", () => {
   clear(keyspace, 2);
   again.settle();
   expect([arrived, read(again, keyspace, "k0")]).toEqual([true, [null]]);
-  // The result for the old generation is not counted either.
+  // The result for the old key prefix is not counted either.
   expect(again.store?.stats.cacheBytes).toBe(0);
 });
 
@@ -232,22 +232,22 @@ test("a snapshot keeps its rows if the keyspace is cleared while it is opened or
 
   const other = new World();
   const old = makeKeyspace(other);
-  const stage = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
-  for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
-  other.done((done) => stage.commit(done));
-  expect(read(other, stage.keyspace, "k0", "late", "after")).toEqual(["v0", "yes", null]);
+  const incoming = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
+  for (const chunk of chunks) expect(other.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
+  other.done((done) => incoming.commit(done));
+  expect(read(other, incoming.keyspace, "k0", "late", "after")).toEqual(["v0", "yes", null]);
 });
 
-test("a snapshot replaces a keyspace that was cleared meanwhile, and no other generation remains", () => {
+test("a snapshot replaces a keyspace that was cleared meanwhile, and no other key prefix remains", () => {
   for (const flushed of [false, true]) {
     const { world: sender, keyspace: source } = filled();
     const chunks = chunksOf(sender, source);
     const { world, keyspace } = filled(1);
-    const stage = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(keyspace, "snapshot", done));
-    for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
+    const incoming = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(keyspace, "snapshot", done));
+    for (const chunk of chunks) expect(world.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
     clear(keyspace, 2, { only: "here" });
     if (flushed) flush(world);
-    world.done((done) => stage.commit(done));
+    world.done((done) => incoming.commit(done));
     const again = world.crash();
     const found = keyspaceOf(again);
     expect(again.store?.keyspaces).toHaveLength(1);
@@ -259,7 +259,7 @@ test("a snapshot replaces a keyspace that was cleared meanwhile, and no other ge
 
 const FIRST_SLOT: KeyCursor = { slot: slot(0), key: undefined };
 
-test("key pages follow slot order and include expiries; a full scan sees each key once", () => {
+test("key scans follow slot order and include expiries; a full scan sees each key once", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   for (let n = 0; n < 40; n += 1)
@@ -279,7 +279,7 @@ test("key pages follow slot order and include expiries; a full scan sees each ke
   expect(seen.map((text) => text[0])).toEqual(seen.map((text) => text[0]).toSorted());
 });
 
-test("the size of a key page does not grow with the number of keys in memory", () => {
+test("the size of a key scan does not grow with the number of keys in memory", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   const keys = Array.from({ length: 5_000 }, (_, n) => `a${String(n).padStart(5, "0")}`);
@@ -290,7 +290,7 @@ test("the size of a key page does not grow with the number of keys in memory", (
   expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[SCAN_STEP_KEYS_MAX - 1] } });
 });
 
-test("concurrent key pages are read a few at a time, each as of its start, and not after the keyspace is dropped", () => {
+test("concurrent key scans are read a few at a time, each as of its start, and not after the keyspace is dropped", () => {
   for (const goes of [false, true]) {
     const { world, keyspace } = filled();
     const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: 10, withExpiries: false };
@@ -326,7 +326,7 @@ test("concurrent key pages are read a few at a time, each as of its start, and n
   }
 });
 
-test("a corrupt row in a key page stops the replica instead of hiding a key", () => {
+test("a corrupt row in a key scan stops the replica instead of hiding a key", () => {
   const { world } = filled();
   const { rows } = world.engine.crash();
   const damaged = new Map(rows);

@@ -84,11 +84,11 @@ test("a snapshot includes and replaces all databases, and leaves nothing when it
   expect(keyspacesLeft(receiver)).toBe(2);
   expect(read(receiver, old, "@c")).toEqual(["old"]);
 
-  const stage = receiver.get<IncomingSnapshot>((done) => receiver.store?.receiveSnapshot(old, "snapshot", done));
-  for (const chunk of chunks) expect(receiver.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
-  receiver.done((done) => stage.commit(done));
-  stage.keyspace.setOwner(new Owner());
-  expect(read(receiver, stage.keyspace, ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
+  const incoming = receiver.get<IncomingSnapshot>((done) => receiver.store?.receiveSnapshot(old, "snapshot", done));
+  for (const chunk of chunks) expect(receiver.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
+  receiver.done((done) => incoming.commit(done));
+  incoming.keyspace.setOwner(new Owner());
+  expect(read(receiver, incoming.keyspace, ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
   expect(keyspacesLeft(receiver)).toBe(2);
   const next = receiver.crash();
   expect(read(next, keyspaceOf(next), ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);

@@ -116,7 +116,12 @@ export function prefixStart(prefix: number): Uint8Array {
 export const slotlessStart = (prefix: PrefixId, rowClass: number): Uint8Array =>
   rowKey(prefix, NO_SLOT, rowClass as RowClass, "");
 
+/** Returns the class of an engine key, or -1 if the key is too short to have one. */
 export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
+
+/** Returns the hash slot in the engine key of a Redis key or a page. */
+export const keySlot = (key: Uint8Array): Slot =>
+  ((((key[4] as number) << 8) | (key[5] as number)) % PAGE_SLOT_OFFSET) as Slot;
 
 /**
  * Encodes engine rows into one reused buffer, and verifies and decodes them. Call a `build` method, and then take the

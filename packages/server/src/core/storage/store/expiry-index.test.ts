@@ -117,10 +117,10 @@ test("a snapshot includes the expiry index", () => {
   const chunks = chunksOf(world, keyspace);
   const other = new World();
   const old = makeKeyspace(other);
-  const stage = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
-  for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
-  other.done((done) => stage.commit(done));
-  expect(shown(ended(other, stage.keyspace, 100))).toEqual(["a@100"]);
+  const incoming = other.get<IncomingSnapshot>((done) => other.store?.receiveSnapshot(old, "snapshot", done));
+  for (const chunk of chunks) expect(other.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
+  other.done((done) => incoming.commit(done));
+  expect(shown(ended(other, incoming.keyspace, 100))).toEqual(["a@100"]);
 });
 
 test("a corrupt index row stops its replica", () => {

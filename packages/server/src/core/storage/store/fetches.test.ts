@@ -11,7 +11,7 @@ const LARGE = "x".repeat(SMALL_VALUE_BYTES_MAX + 1);
 const SMALL = "y".repeat(SMALL_VALUE_BYTES_MAX);
 
 const need = (key: string, more: Partial<RowToFetch> = {}): RowToFetch => ({ slot: slotOf(key), key, ...more });
-const head = (keyspace: Keyspace, key: string): number | null | undefined => {
+const lengthOf = (keyspace: Keyspace, key: string): number | null | undefined => {
   const found = keyspace.metadata(slotOf(key), latin1Bytes(key));
   return found === null || found === undefined ? found : found.payload.length;
 };
@@ -73,15 +73,15 @@ class Cold {
 const many = <T>(count: number, value: T): Record<string, T> =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, value]));
 
-describe("heads", () => {
-  test("a head-only fetch caches only the head, unless the row is small", () => {
+describe("metadata", () => {
+  test("a metadata-only fetch caches only the metadata, unless the row is small", () => {
     const cold = new Cold({ large: LARGE, small: SMALL });
     const pins = cold.fetch(need("large", { metadataOnly: true }), need("small", { metadataOnly: true }), need("none"));
-    expect([head(cold.keyspace, "large"), head(cold.keyspace, "small")]).toEqual([LARGE.length, SMALL.length]);
-    expect(head(cold.keyspace, "none")).toBeNull();
+    expect([lengthOf(cold.keyspace, "large"), lengthOf(cold.keyspace, "small")]).toEqual([LARGE.length, SMALL.length]);
+    expect(lengthOf(cold.keyspace, "none")).toBeNull();
     expect(peek(cold.keyspace, "large")).toBeUndefined();
     expect(peek(cold.keyspace, "small")).toBe(SMALL);
-    // A later fetch of the value gets it, and the head stays valid.
+    // A later fetch of the value gets it, and the metadata stays valid.
     const whole = cold.fetch(need("large"));
     expect(peek(cold.keyspace, "large")).toBe(LARGE);
     whole.release();
@@ -106,24 +106,24 @@ describe("heads", () => {
     pins.release();
   });
 
-  test("fetching the heads of many large rows takes little memory at any moment", () => {
+  test("fetching the metadata of many large rows takes little memory at any moment", () => {
     const cold = new Cold(many(40, new Uint8Array(MIB)));
     const pins = cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { metadataOnly: true })));
-    for (const key of Object.keys(many(40, ""))) expect(head(cold.keyspace, key)).toBe(MIB);
+    for (const key of Object.keys(many(40, ""))) expect(lengthOf(cold.keyspace, key)).toBe(MIB);
     expect(cold.stats.cacheBytesPeak).toBeLessThan(MIB);
     pins.release();
     cold.world.elapse(100);
     expect(cold.stats.cacheBytes).toBe(0);
   });
 
-  test("a full cache evicts the value of an unused row before its head", () => {
+  test("a full cache evicts the value of an unused row before its metadata", () => {
     const cold = new Cold({ k: LARGE }, { cacheBytesMax: 2 * LARGE.length - 100 });
-    const heads = cold.fetch(need("k", { metadataOnly: true }));
+    const metadataPins = cold.fetch(need("k", { metadataOnly: true }));
     const whole = cold.fetch(need("k"));
     whole.release();
-    heads.release();
+    metadataPins.release();
     while (isWhole(cold.keyspace, "k") && cold.world.step());
-    expect(head(cold.keyspace, "k")).toBe(LARGE.length);
+    expect(lengthOf(cold.keyspace, "k")).toBe(LARGE.length);
     expect(cold.stats.pinnedBytes).toBe(0);
   });
 });
@@ -278,15 +278,15 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
   });
 });
 
-test("the bytes of heads are accounted for exactly, whatever happens to their rows", () => {
+test("the bytes of metadata-only rows are accounted for exactly, whatever happens to them", () => {
   const cold = new Cold({ changed: LARGE, deleted: LARGE, kept: LARGE, filled: LARGE });
   const keys = ["changed", "deleted", "kept", "filled"];
-  const heads = cold.fetch(...keys.map((key) => need(key, { metadataOnly: true })));
+  const metadataPins = cold.fetch(...keys.map((key) => need(key, { metadataOnly: true })));
   cold.keyspace.put(slotOf("changed"), latin1Bytes("changed"), row(`${LARGE}!`, 20));
   put(cold.keyspace, 20, { deleted: null });
   const whole = cold.fetch(need("filled"));
   flush(cold.world);
-  heads.release();
+  metadataPins.release();
   whole.release();
   cold.world.elapse(100);
   expect(cold.stats).toMatchObject({ memtableBytes: 0, cacheBytes: 0, pinnedBytes: 0 });

@@ -397,7 +397,8 @@ export class Fetches {
     for (const { budget } of request.fetches) if (budget !== undefined) budget.bytesLeft -= value?.length ?? 0;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (key prefix ${database.prefix})`;
+      const { group, prefix } = database;
+      const what = `Group ${group}, slot ${slot}, key ${JSON.stringify(request.key)} (key prefix ${prefix})`;
       // All fetches that wait for one row belong to the same keyspace.
       const { lifecycle } = request.fetches[0] as Fetch;
       return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? corruption : undefined));

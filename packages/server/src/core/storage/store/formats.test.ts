@@ -98,15 +98,15 @@ test("a snapshot made earlier is received", () => {
   const world = new World();
   const store = world.open();
   const old = world.get<Keyspace>((done) => store.createKeyspace(groupId(7), replicaId(71), new Map(), done));
-  const stage = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(old, "snapshot", done));
+  const incoming = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(old, "snapshot", done));
   const [rows, , totals] = golden("snapshot.hex") as [string, string, string];
   for (const chunk of [rows, totals]) {
-    expect(world.get<boolean>((done) => stage.add(unhex(chunk), done))).toBe(true);
+    expect(world.get<boolean>((done) => incoming.add(unhex(chunk), done))).toBe(true);
   }
-  world.done((done) => stage.commit(done));
-  expect(stage.keyspace.appliedIndex).toBe(12);
-  expect(latin1(stage.keyspace.system("conf") as Uint8Array)).toBe("abc");
-  expect(read(world, stage.keyspace, "nothing")).toEqual([null]);
+  world.done((done) => incoming.commit(done));
+  expect(incoming.keyspace.appliedIndex).toBe(12);
+  expect(latin1(incoming.keyspace.system("conf") as Uint8Array)).toBe("abc");
+  expect(read(world, incoming.keyspace, "nothing")).toEqual([null]);
 });
 
 test("engine keys sort by keyspace, slot, class and then the bytes of the key", () => {

@@ -39,11 +39,12 @@ test("a snapshot does not grow the key index beyond its limit, and all of its ke
   put(from, 1, keysOf("d", 40_000));
   const world = new World();
   const store = world.open(undefined, undefined, { keyIndexBytesMax: 300_000 });
-  const stage = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(makeKeyspace(world), "snapshot", done));
-  for (const chunk of chunksOf(source, from)) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
-  world.done((done) => stage.commit(done));
+  const incoming = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(makeKeyspace(world), "snapshot", done));
+  for (const chunk of chunksOf(source, from))
+    expect(world.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
+  world.done((done) => incoming.commit(done));
   expect(store.stats.keyIndexBytes).toBeLessThan(600_000);
-  expect(read(world, stage.keyspace, "d0", "d39999", "d")).toEqual(["v", "v", null]);
+  expect(read(world, incoming.keyspace, "d0", "d39999", "d")).toEqual(["v", "v", null]);
 });
 
 test("keys that were left out of a full key index are loaded when it has capacity again", () => {

@@ -1,6 +1,6 @@
 import { coverageProbe, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
-import { KEY_HEADER_BYTES, PREFIX_BYTES, RowClass, readExpiry, rowKey, slotlessStart } from "./engine-format.ts";
+import { KEY_HEADER_BYTES, keySlot, RowClass, readExpiry, rowKey, slotlessStart } from "./engine-format.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
@@ -122,7 +122,7 @@ export class KeyIndexLoader {
     this.#read(scan, from, to, ({ rows, complete }) => {
       let slot = 0;
       for (const [key] of rows) {
-        slot = ((key[PREFIX_BYTES] as number) << 8) | (key[PREFIX_BYTES + 1] as number);
+        slot = keySlot(key);
         this.#rows.currentKey.set(key.subarray(KEY_HEADER_BYTES));
         this.#rows.addCold(keyIndex, slot, false);
       }

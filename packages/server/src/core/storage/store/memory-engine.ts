@@ -107,8 +107,8 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * Makes up to `rowsMax` consecutive rows under one random key prefix unreadable. A compaction meets them soon. Returns
-   * false if no keyspace has rows.
+   * Makes up to `rowsMax` consecutive rows under one random key prefix unreadable. A compaction meets them soon.
+   * Returns false if no keyspace has rows.
    */
   loseRows(random32: () => number, rowsMax: number): boolean {
     this.#sort();

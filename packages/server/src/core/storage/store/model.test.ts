@@ -124,7 +124,7 @@ class Run {
   keyspaces: Keyspace[] = [];
   #pins: Pins[] = [];
   /** Fetches complete in any order. Those of a crashed store never complete. */
-  #generation = 0;
+  #crashCount = 0;
   #pagesOpen = 0;
 
   constructor(choose: (count: number) => number, sizes: StoreOptions, batchesPerLog: number) {
@@ -218,19 +218,19 @@ class Run {
   }
 
   #fetch({ group, needs, urgency, hold }: Extract<Step, { readonly do: "fetch" }>): void {
-    const generation = this.#generation;
+    const crashCount = this.#crashCount;
     const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const { clears } = model;
     keyspace.fetch(
       needs.map(([key, metadataOnly]) => ({ slot: slotOf(key), key, metadataOnly })),
       (pins) => {
-        expect(generation).toBe(this.#generation);
+        expect(crashCount).toBe(this.#crashCount);
         // A row that was fetched before a clear need not be in memory.
         for (const [key, metadataOnly] of clears === model.clears ? needs : []) {
-          const head = keyspace.metadata(slotOf(key), latin1Bytes(key));
+          const metadata = keyspace.metadata(slotOf(key), latin1Bytes(key));
           // While the key index is full, a key's absence can be forgotten. The caller then fetches again.
-          if (head === undefined && model.value(key) === null && this.sizes.keyIndexBytesMax !== PLENTY) continue;
-          expect(head).toBeDefined();
+          if (metadata === undefined && model.value(key) === null && this.sizes.keyIndexBytesMax !== PLENTY) continue;
+          expect(metadata).toBeDefined();
           if (!metadataOnly) expect(peek(keyspace, key)).toBe(model.value(key));
         }
         this.check(group);
@@ -241,9 +241,9 @@ class Run {
     );
   }
 
-  /** Reads one key page, which must show the state at the call or at the start of its read. */
+  /** Reads one step of a key scan, which must show the state at the call or at the start of its read. */
   #keys(group: number, behind: string, keysMax: number): void {
-    const generation = this.#generation;
+    const crashCount = this.#crashCount;
     const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const place = { slot: slotOf(behind), key: behind === "" ? undefined : behind };
     const isBehind = (key: string, { slot, key: other }: KeyCursor): boolean =>
@@ -255,7 +255,7 @@ class Run {
       databaseZero(keyspace),
       { after: place, toSlot: LAST_SLOT, keysMax, withExpiries: false },
       (page) => {
-        expect(generation).toBe(this.#generation);
+        expect(crashCount).toBe(this.#crashCount);
         this.#pagesOpen -= 1;
         if (page === undefined) throw new Error("no space goes");
         const moments = atOnce
@@ -278,16 +278,16 @@ class Run {
     for (const key of KEYS) {
       const found = peek(keyspace, key);
       if (found !== undefined) expect(found).toBe(model.value(key));
-      const head = keyspace.metadata(slotOf(key), latin1Bytes(key));
-      if (head !== undefined) expect(head?.payload.length).toBe(model.value(key)?.length);
-      if (head === undefined) expect(found).toBeUndefined();
+      const metadata = keyspace.metadata(slotOf(key), latin1Bytes(key));
+      if (metadata !== undefined) expect(metadata?.payload.length).toBe(model.value(key)?.length);
+      if (metadata === undefined) expect(found).toBeUndefined();
       const end = keyspace.expiryOf(slotOf(key), latin1Bytes(key));
       if (end !== undefined) expect(end).toBe(model.end(key));
     }
   }
 
   crash(lost = 0): void {
-    this.#generation += 1;
+    this.#crashCount += 1;
     this.#pagesOpen = 0;
     this.#pins = [];
     this.world = this.world.crash(undefined, lost);

@@ -1,15 +1,7 @@
-import {
-  compareBytes,
-  coverageProbe,
-  latin1,
-  type PrefixId,
-  SLOT_COUNT,
-  type Slot,
-  type SlotRange,
-} from "../../base/index.ts";
+import { compareBytes, coverageProbe, latin1, type PrefixId, type Slot, type SlotRange } from "../../base/index.ts";
 import type { EngineSnapshot, Env, RangeOptions, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import { KEY_HEADER_BYTES, keySlot, PAGE_SLOT_OFFSET, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
 import { successor } from "./range-reader.ts";
@@ -125,8 +117,7 @@ export class PinnedRowsReader implements PinnedRows {
     for (const [key, value] of found) {
       const row = this.#rowOf(key, value);
       if (row === undefined) return undefined;
-      const slot = ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot;
-      rows.push({ slot, key: key.subarray(KEY_HEADER_BYTES), row });
+      rows.push({ slot: keySlot(key), key: key.subarray(KEY_HEADER_BYTES), row });
     }
     return rows;
   }

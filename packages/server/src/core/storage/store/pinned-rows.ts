@@ -13,7 +13,7 @@ export interface KeyedRows {
   readonly complete: boolean;
 }
 
-/** A B+tree page. `name` is the value id and the page number. */
+/** Names a page of a large value. `name` is the id of the value, followed by the page number. */
 export interface PageName {
   readonly slot: Slot;
   readonly name: Uint8Array;

@@ -14,10 +14,11 @@ const PREFIX_ID_MAX = 0xffff_fffe;
  * Manages key prefixes. The engine stores each database of each replica under its own 4-byte key prefix. A *prefix
  * record* in the engine says whose rows a prefix holds, and whether they are live or garbage (`prefix-records.ts`).
  *
- * One write batch can therefore replace or delete a whole database atomically, by changing only prefix records. FLUSHDB,
- * installing a snapshot and removing a replica all work this way. `PrefixGc` deletes the old rows afterwards.
+ * One write batch can therefore replace or delete a whole database atomically, by changing only prefix records.
+ * FLUSHDB, installing a snapshot and removing a replica all work this way. `PrefixGc` deletes the old rows afterwards.
  *
- * The `put` methods add records to the caller's write batch. The `on` methods must be called when that batch is durable.
+ * The `put` methods add records to the caller's write batch. After `putFrozen` and `putGarbage`, the caller must call
+ * the matching `on` method once that batch is durable.
  */
 export class Prefixes {
   readonly #codec: RowCodec;

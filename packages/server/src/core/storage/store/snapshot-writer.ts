@@ -1,14 +1,14 @@
-import {
-  assert,
-  ByteReader,
-  coverageProbe,
-  type Index,
-  latin1,
-  type Slot,
-  SNAPSHOT_WINDOW_CHUNKS,
-} from "../../base/index.ts";
+import { assert, ByteReader, coverageProbe, type Index, latin1, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { fillPrefixId, KEY_HEADER_BYTES, keyClass, PREFIX_BYTES, RowClass, type RowCodec } from "./engine-format.ts";
+import {
+  fillPrefixId,
+  KEY_HEADER_BYTES,
+  keyClass,
+  keySlot,
+  PREFIX_BYTES,
+  RowClass,
+  type RowCodec,
+} from "./engine-format.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
@@ -205,6 +205,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     this.#busy = false;
     const waiting = this.#waiting.shift() as QueuedChunk;
     waiting.done(valid);
+    // `done` may have added a chunk, which is then already being processed.
     if (!this.#busy) this.#nextChunk();
     if (this.#busy) return;
     const then = this.#whenIdle;
@@ -255,7 +256,7 @@ class ChunkJob implements WriteJob {
     if (!this.#database.hasPrefixRecord) this.#prefixes.putNew(batch, this.#database, PrefixStatus.incoming);
     while (this.#rows.remaining > 0) {
       if (batch.full) return false;
-      // Stop if earlier chunks have turned out to be corrupt.
+      // Stop if the snapshot was dropped, or if the engine has reported earlier chunks as corrupt.
       this.#valid = this.#keyspace.lifecycle.state === "incoming" && this.#putNextRow(batch);
       if (!this.#valid) return true;
       this.#writtenRows += 1;
@@ -278,8 +279,7 @@ class ChunkJob implements WriteJob {
     const value = this.#rows.take(valueBytes);
     if (!this.#codec.isValid(key, value)) return false;
     if (keyClass(key) === RowClass.primary) {
-      const slot = (((key[PREFIX_BYTES] as number) << 8) | (key[PREFIX_BYTES + 1] as number)) as Slot;
-      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_HEADER_BYTES)), this.#codec.hasExpiry(value));
+      this.#database.addSnapshotKey(keySlot(key), latin1(key.subarray(KEY_HEADER_BYTES)), this.#codec.hasExpiry(value));
     }
     if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
     batch.put(key, value);

@@ -28,12 +28,12 @@ function sender(): { world: World; keyspace: Keyspace } {
   return { world, keyspace };
 }
 
-const stageOf = (world: World, old: Keyspace): IncomingSnapshot =>
+const receiveInto = (world: World, old: Keyspace): IncomingSnapshot =>
   world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(old, "snapshot", done));
-const add = (world: World, stage: IncomingSnapshot, chunk: Uint8Array): boolean =>
-  world.get<boolean>((done) => stage.add(chunk, done));
+const add = (world: World, incoming: IncomingSnapshot, chunk: Uint8Array): boolean =>
+  world.get<boolean>((done) => incoming.add(chunk, done));
 
-/** A receiver whose old generation holds `k0` and `old`. */
+/** A receiver whose old keyspace holds `k0` and `old`. */
 function receiver(world = new World()): { world: World; old: Keyspace } {
   const old = makeKeyspace(world);
   put(old, 5, { k0: "old value", old: "only here" });
@@ -53,11 +53,11 @@ describe("reading a snapshot", () => {
     for (const chunk of chunks) expect(chunk.length).toBeLessThan(SNAPSHOT_CHUNK_BYTES + 2 * VALUE_BYTES);
 
     const { world: other, old } = receiver();
-    const stage = stageOf(other, old);
-    for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
-    other.done((done) => stage.commit(done));
-    expect(read(other, stage.keyspace, "k0", "added")).toEqual([noise(VALUE_BYTES, 0), null]);
-    expect(stage.keyspace.appliedIndex).toBe(100);
+    const incoming = receiveInto(other, old);
+    for (const chunk of chunks) expect(add(other, incoming, chunk)).toBe(true);
+    other.done((done) => incoming.commit(done));
+    expect(read(other, incoming.keyspace, "k0", "added")).toEqual([noise(VALUE_BYTES, 0), null]);
+    expect(incoming.keyspace.appliedIndex).toBe(100);
   });
 
   test("B+tree pages arrive with the keys", () => {
@@ -67,14 +67,14 @@ describe("reading a snapshot", () => {
     keyspace.putPage(slotOf("k"), page, latin1Bytes("its bytes"));
     put(keyspace, 1, { k: "head" });
     const { world: other, old } = receiver();
-    const stage = stageOf(other, old);
-    for (const chunk of chunksOf(world, keyspace)) expect(add(other, stage, chunk)).toBe(true);
-    other.done((done) => stage.commit(done));
-    expect(stage.keyspace.page(slotOf("k"), page, false)).toBeUndefined();
+    const incoming = receiveInto(other, old);
+    for (const chunk of chunksOf(world, keyspace)) expect(add(other, incoming, chunk)).toBe(true);
+    other.done((done) => incoming.commit(done));
+    expect(incoming.keyspace.page(slotOf("k"), page, false)).toBeUndefined();
     const need = { slot: slotOf("k"), key: "page", isPage: true };
-    other.get<Pins>((done) => stage.keyspace.fetch([need], done)).release();
-    expect(latin1(stage.keyspace.page(slotOf("k"), page, false) as Uint8Array)).toBe("its bytes");
-    expect(read(other, stage.keyspace, "page")).toEqual([null]);
+    other.get<Pins>((done) => incoming.keyspace.fetch([need], done)).release();
+    expect(latin1(incoming.keyspace.page(slotOf("k"), page, false) as Uint8Array)).toBe("its bytes");
+    expect(read(other, incoming.keyspace, "page")).toEqual([null]);
   });
 
   test("a reader seeks back and reproduces the same bytes", () => {
@@ -108,20 +108,20 @@ describe("reading a snapshot", () => {
     const chunks = chunksOf(world, keyspace);
     for (const chunk of chunks) expect(chunk.length).toBeLessThan(SNAPSHOT_CHUNK_BYTES_MAX);
     const { world: other, old } = receiver();
-    const stage = stageOf(other, old);
-    for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
-    other.done((done) => stage.commit(done));
-    expect(read(other, stage.keyspace, "a", "c")).toEqual(["1", "3"]);
+    const incoming = receiveInto(other, old);
+    for (const chunk of chunks) expect(add(other, incoming, chunk)).toBe(true);
+    other.done((done) => incoming.commit(done));
+    expect(read(other, incoming.keyspace, "a", "c")).toEqual(["1", "3"]);
   });
 
   test("an empty keyspace has a snapshot too", () => {
     const world = new World();
     const chunks = chunksOf(world, makeKeyspace(world));
     const { world: other, old } = receiver();
-    const stage = stageOf(other, old);
-    for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
-    other.done((done) => stage.commit(done));
-    expect(read(other, stage.keyspace, "k0", "old")).toEqual([null, null]);
+    const incoming = receiveInto(other, old);
+    for (const chunk of chunks) expect(add(other, incoming, chunk)).toBe(true);
+    other.done((done) => incoming.commit(done));
+    expect(read(other, incoming.keyspace, "k0", "old")).toEqual([null, null]);
   });
 
   test("a corrupt row stops the sending replica instead of spreading", () => {
@@ -159,21 +159,21 @@ describe("receiving a snapshot", () => {
 
   test("the old rows serve until the switch, the new ones from there on, with their system rows", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
+    const incoming = receiveInto(world, old);
     for (const chunk of chunks) {
       expect(read(world, old, "k0", "old", "k1")).toEqual(["old value", "only here", null]);
-      expect(add(world, stage, chunk)).toBe(true);
+      expect(add(world, incoming, chunk)).toBe(true);
     }
-    expect(stage.chunks).toBe(chunks.length);
-    stage.keyspace.putSystem("conf", latin1Bytes("of the receiver"));
+    expect(incoming.chunks).toBe(chunks.length);
+    incoming.keyspace.putSystem("conf", latin1Bytes("of the receiver"));
     let inTheEvent: readonly Keyspace[] = [];
-    stage.commit(() => {
+    incoming.commit(() => {
       inTheEvent = world.store?.keyspaces ?? [];
     });
     world.settle();
-    expect(inTheEvent).toEqual([stage.keyspace]);
-    expect(read(world, stage.keyspace, "k0", "old")).toEqual([noise(VALUE_BYTES, 0), null]);
-    put(stage.keyspace, 101, { k0: "written behind the snapshot" });
+    expect(inTheEvent).toEqual([incoming.keyspace]);
+    expect(read(world, incoming.keyspace, "k0", "old")).toEqual([noise(VALUE_BYTES, 0), null]);
+    put(incoming.keyspace, 101, { k0: "written behind the snapshot" });
     flush(world);
 
     const after = world.crash();
@@ -189,27 +189,27 @@ describe("receiving a snapshot", () => {
     expect([...after.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === old.prefix)).toEqual([]);
   });
 
-  test("what the old generation has not flushed does not reach the new one", () => {
+  test("what the old keyspace has not flushed does not reach the new one", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    for (const chunk of chunks) add(world, stage, chunk);
+    const incoming = receiveInto(world, old);
+    for (const chunk of chunks) add(world, incoming, chunk);
     put(old, 6, { k0: "never to be seen again" });
-    stage.commit(() => undefined);
+    incoming.commit(() => undefined);
     put(old, 7, { k1: "nor this" });
     world.settle();
     world.elapse(1_000);
-    expect(read(world, stage.keyspace, "k0", "k1")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1)]);
+    expect(read(world, incoming.keyspace, "k0", "k1")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
   });
 
   test("the key index knows the snapshot's keys, so other keys cause no engine read", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    for (const chunk of chunks) add(world, stage, chunk);
-    world.done((done) => stage.commit(done));
-    expect([peek(stage.keyspace, "k0"), peek(stage.keyspace, "k1")]).toEqual([undefined, undefined]);
-    expect([peek(stage.keyspace, "old"), peek(stage.keyspace, "absent")]).toEqual([null, null]);
-    expect(read(world, stage.keyspace, "k0", "k1", "old")).toEqual([
+    const incoming = receiveInto(world, old);
+    for (const chunk of chunks) add(world, incoming, chunk);
+    world.done((done) => incoming.commit(done));
+    expect([peek(incoming.keyspace, "k0"), peek(incoming.keyspace, "k1")]).toEqual([undefined, undefined]);
+    expect([peek(incoming.keyspace, "old"), peek(incoming.keyspace, "absent")]).toEqual([null, null]);
+    expect(read(world, incoming.keyspace, "k0", "k1", "old")).toEqual([
       noise(VALUE_BYTES, 0),
       noise(VALUE_BYTES, 1),
       null,
@@ -217,20 +217,20 @@ describe("receiving a snapshot", () => {
     expect(world.store?.stats.cacheMisses).toBe(2);
   });
 
-  test("a fetch of the old generation that the switch overtakes completes and loads nothing", () => {
+  test("a fetch of the old keyspace that the switch overtakes completes and loads nothing", () => {
     const forgetful = new World();
     forgetful.open(0);
     const { world, old } = receiver(forgetful);
-    const stage = stageOf(world, old);
-    for (const chunk of chunks) add(world, stage, chunk);
-    // The engine answers with rows of the old generation, but the answer is held back until after the switch.
+    const incoming = receiveInto(world, old);
+    for (const chunk of chunks) add(world, incoming, chunk);
+    // The engine answers with rows of the old keyspace, but the answer is held back until after the switch.
     const getMany = world.engine.getMany.bind(world.engine);
     let deliver: (() => void) | undefined;
     world.engine.getMany = (keys, done) =>
       getMany(keys, (values) => {
         deliver = () => done(values);
       });
-    put(old, 6, { evicted: "from the old generation" });
+    put(old, 6, { evicted: "from the old keyspace" });
     flush(world);
     let seen: unknown = "not answered";
     old.fetch([{ slot: slotOf("evicted"), key: "evicted" }], (pins) => {
@@ -239,13 +239,13 @@ describe("receiving a snapshot", () => {
     });
     world.settle();
     expect(deliver).toBeDefined();
-    world.done((done) => stage.commit(done));
+    world.done((done) => incoming.commit(done));
     deliver?.();
     world.settle();
     expect(seen).toBe(undefined);
     world.engine.getMany = getMany;
     expect(() => old.fetch([], () => undefined)).toThrow("dropped");
-    expect(read(world, stage.keyspace, "evicted", "absent", "k1")).toEqual([null, null, noise(VALUE_BYTES, 1)]);
+    expect(read(world, incoming.keyspace, "evicted", "absent", "k1")).toEqual([null, null, noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
   });
 
@@ -266,18 +266,18 @@ describe("receiving a snapshot", () => {
     return copy;
   };
 
-  test.each(broken)("%s is refused, and the stage can be dropped without a trace", (_, make) => {
+  test.each(broken)("%s is refused, and the incoming snapshot can be dropped without a trace", (_, make) => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    const answers = make().map((chunk) => add(world, stage, chunk));
+    const incoming = receiveInto(world, old);
+    const answers = make().map((chunk) => add(world, incoming, chunk));
     expect(answers).toContain(false);
     expect(answers.at(-1)).toBe(false);
-    expect(() => stage.commit(() => undefined)).toThrow("complete snapshot");
-    stage.drop();
+    expect(() => incoming.commit(() => undefined)).toThrow("complete snapshot");
+    incoming.drop();
     world.elapse(1_000);
-    expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.keyspace.prefix)).toEqual(
-      [],
-    );
+    expect(
+      [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === incoming.keyspace.prefix),
+    ).toEqual([]);
     const after = world.crash();
     expect(read(after, keyspaceOf(after), "k0", "k1")).toEqual(["old value", null]);
   });
@@ -292,26 +292,26 @@ describe("receiving a snapshot", () => {
     const [first, last] = snapshotOf("1");
     const [, otherLast] = snapshotOf("2");
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    expect(add(world, stage, first)).toBe(true);
-    expect(add(world, stage, otherLast)).toBe(false);
-    stage.drop();
-    const again = stageOf(world, old);
+    const incoming = receiveInto(world, old);
+    expect(add(world, incoming, first)).toBe(true);
+    expect(add(world, incoming, otherLast)).toBe(false);
+    incoming.drop();
+    const again = receiveInto(world, old);
     expect([first, last].map((chunk) => add(world, again, chunk))).toEqual([true, true]);
   });
 
   test("duplicate chunks are acknowledged again, and several chunks may be queued", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    expect(add(world, stage, chunks[0] as Uint8Array)).toBe(true);
+    const incoming = receiveInto(world, old);
+    expect(add(world, incoming, chunks[0] as Uint8Array)).toBe(true);
     const answers: boolean[] = [];
-    for (const i of [0, 1, 2, 1]) stage.add(chunks[i] as Uint8Array, (sound) => answers.push(sound));
+    for (const i of [0, 1, 2, 1]) incoming.add(chunks[i] as Uint8Array, (sound) => answers.push(sound));
     world.settle();
     expect(answers).toEqual([true, true, true, true]);
-    expect(stage.chunks).toBe(3);
+    expect(incoming.chunks).toBe(3);
   });
 
-  test("a crash at any step leaves either the old or the new generation intact, and the other is garbage-collected", () => {
+  test("a crash at any step leaves either the old or the new keyspace intact, and the other is garbage-collected", () => {
     const small = new World();
     const source = makeKeyspace(small);
     const rows: Record<string, string> = {};
@@ -331,20 +331,20 @@ describe("receiving a snapshot", () => {
         return steps <= crashAt;
       };
       const script = function* (): Generator<boolean> {
-        let stage: IncomingSnapshot | undefined;
+        let incoming: IncomingSnapshot | undefined;
         world.store?.receiveSnapshot(old, "snapshot", (opened) => {
-          stage = opened;
+          incoming = opened;
         });
-        while (stage === undefined) yield step();
+        while (incoming === undefined) yield step();
         for (const chunk of chunks) {
           let answered = false;
-          stage.add(chunk, () => {
+          incoming.add(chunk, () => {
             answered = true;
           });
           while (!answered) yield step();
         }
         let committed = false;
-        stage.commit(() => {
+        incoming.commit(() => {
           committed = true;
         });
         while (!committed) yield step();
@@ -379,14 +379,14 @@ describe("receiving a snapshot", () => {
 
   test("a partial snapshot survives a crash, and the remaining chunks complete it", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    for (const chunk of chunks.slice(0, 2)) expect(add(world, stage, chunk)).toBe(true);
+    const incoming = receiveInto(world, old);
+    for (const chunk of chunks.slice(0, 2)) expect(add(world, incoming, chunk)).toBe(true);
     const after = world.crash();
     const again = keyspaceOf(after);
     expect(read(after, again, "k0", "k1")).toEqual(["old value", null]);
     expect(after.store?.keptChunks(again, "another")).toBeUndefined();
     expect(after.store?.keptChunks(again, "snapshot")).toBe(2);
-    const rest = stageOf(after, again);
+    const rest = receiveInto(after, again);
     // The acknowledgement of the last chunk was lost.
     for (const chunk of chunks.slice(1)) expect(add(after, rest, chunk)).toBe(true);
     after.done((done) => rest.commit(done));
@@ -403,11 +403,11 @@ describe("receiving a snapshot", () => {
 
   test("an interrupted transfer keeps its chunks, including one in flight, for a limited time and only for the same snapshot", () => {
     const { world, old } = receiver();
-    const stage = stageOf(world, old);
-    stage.add(chunks[0] as Uint8Array, () => {});
-    stage.add(chunks[1] as Uint8Array, () => {});
-    stage.keep();
-    const rest = stageOf(world, old);
+    const incoming = receiveInto(world, old);
+    incoming.add(chunks[0] as Uint8Array, () => {});
+    incoming.add(chunks[1] as Uint8Array, () => {});
+    incoming.keep();
+    const rest = receiveInto(world, old);
     expect(rest.chunks).toBe(2);
     rest.keep();
     const other = world.get<IncomingSnapshot>((done) => world.store?.receiveSnapshot(old, "another", done));

@@ -89,7 +89,7 @@ function checkEmpty(env: Env, engine: Engine, done: () => void): void {
   });
 }
 
-/** Checks that the markers of the last BATCH_MARKERS_KEPT write batches have no gap. Returns the last batch's number. */
+/** Checks that the markers of the last BATCH_MARKERS_KEPT write batches have no gap. Returns the last number. */
 function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
   let last = 0;
   for (const number of markers.values()) last = Math.max(last, number);

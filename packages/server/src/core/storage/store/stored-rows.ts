@@ -1,6 +1,6 @@
 import { type GroupId, type PrefixId, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
-import { fillStoredKey, KEY_HEADER_BYTES, NO_SLOT, RowClass, RowCodec, rowKey } from "./engine-format.ts";
+import { fillStoredKey, KEY_HEADER_BYTES, keySlot, NO_SLOT, RowClass, RowCodec, rowKey } from "./engine-format.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
 import { PrefixStatus } from "./prefix-records.ts";
 import { successor } from "./range-reader.ts";
@@ -56,7 +56,9 @@ export class StoredRows {
     );
   }
 
-  /** Reads a system row, given the key prefix of database 0. The result is undefined if the row is missing or corrupt. */
+  /**
+   * Reads a system row, given the key prefix of database 0. The result is undefined if the row is missing or corrupt.
+   */
   system(prefix: PrefixId, name: string, done: (row: Uint8Array | undefined) => void): void {
     const key = rowKey(prefix, NO_SLOT, RowClass.system, name);
     this.#engine.getMany(
@@ -75,7 +77,7 @@ export class StoredRows {
       const last = rows.at(-1);
       done({
         rows: rows.map(([key, value]) => ({
-          slot: ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot,
+          slot: keySlot(key),
           name: key.subarray(KEY_HEADER_BYTES),
           row: isKeys ? this.#codec.readRow(key, value) : undefined,
         })),

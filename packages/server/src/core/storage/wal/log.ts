@@ -39,6 +39,7 @@ const MIB = 1024 * 1024;
 
 /** The largest entry holds one command with the largest value. */
 const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
+
 /** The size of a segment, which is one file of the WAL. */
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
 /** The maximum size of a frame, which is the data of one disk write. */
@@ -51,9 +52,9 @@ export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * A replica whose stored data is corrupt still acknowledges entries, and on this node only the WAL holds those entries.
- * The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's other
- * replicas keep their disk space.
+ * A vote-only replica, whose rows were corrupt, still acknowledges entries but never flushes them, so the WAL cannot
+ * drop them. The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's
+ * other replicas keep their disk space.
  */
 const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;
 /**

@@ -21,8 +21,8 @@ interface Directory {
 
 /**
  * The hash table of one key index. It maps hash codes to 32-bit values (`key-entry.ts`), and leaves the comparison of
- * keys to its caller. A hash code must end in the bits 01. The caller may use the upper one of these two bits as a
- * flag.
+ * keys to its caller. The two lowest bits of a hash code must be 01. Lookups ignore bit 1, so the caller may use it as
+ * a flag.
  *
  * Each hash slot has its own small table, with open addressing and linear probing. A table doubles until it has 2,048
  * entries, and then splits in two (extendible hashing). No insertion therefore moves more entries than that, however
@@ -36,10 +36,11 @@ export class KeyTable {
    * its value in `words[at + 1]`. This is valid until the next `seek`, `add` or `remove`.
    */
   words: Int32Array = new Int32Array(0);
-  /** The offset in `words` of that table, and its number of entries minus 1. */
+  /** The offset of that table in `words`. */
   #base = 0;
+  /** The capacity of that table minus 1, or 0 if the last `seek` found no table. */
   #mask = 0;
-  /** The number of entries. */
+  /** The number of entries in all tables. */
   size = 0;
   readonly #memory: TableMemory;
   /** For each slot: its table, 0 if it has none, or the bitwise complement of its directory's number. */

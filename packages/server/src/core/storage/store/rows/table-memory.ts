@@ -11,14 +11,15 @@ const NO_WORDS = new Int32Array(0);
 
 /**
  * A slab allocator for the hash tables of all key indexes. Each chunk of 256 KiB holds tables of one size, and an empty
- * chunk can be reused for any size. A reference to a table has the chunk number in its upper 16 bits, and the
- * offset in the chunk in its lower 16 bits.
+ * chunk can be reused for any size.
+ *
+ * A reference to a table has the chunk number in its upper 16 bits, and the offset in the chunk in its lower 16 bits.
  */
 export class TableMemory {
   readonly #chunks: Int32Array[] = [NO_WORDS];
   /**
-   * For each chunk: the log2 of its table size, the number of tables in use, the first table of its free list, and the start
-   * of its unused part.
+   * These four arrays have, for each chunk: the log2 of its table size, the number of tables in use, the first table of
+   * its free list, and the start of its unused part.
    */
   readonly #log2Sizes: number[] = [0];
   readonly #used: number[] = [0];
