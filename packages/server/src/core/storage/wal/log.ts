@@ -14,7 +14,6 @@ import {
 import type { Disk, Env } from "../../env/index.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
 import {
-  ENTRY_HEADER_BYTES,
   entryBytes,
   FrameKind,
   finishFrame,
@@ -326,16 +325,11 @@ class WriteAheadLog implements Log {
     this.#endsWithSyncMarker = false;
   }
 
+  /** Encodes the entries into the frame, and remembers where on disk each of them will be. */
   #writeEntries(state: GroupState, frame: Frame, entries: readonly Entry[], from: number, to: number): void {
     for (let i = from; i < to; i += 1) {
       const entry = entries[i] as Entry;
-      state.push(
-        entry.index,
-        entry.term,
-        frame.segmentNumber,
-        frame.nextOffset,
-        ENTRY_HEADER_BYTES + entry.data.length,
-      );
+      state.push(entry.index, entry.term, frame.segmentNumber, frame.nextOffset, entryBytes(entry));
       writeEntry(frame.writer, entry, this.#env);
     }
     state.newestRecordSegment = frame.segmentNumber;
@@ -358,6 +352,7 @@ class WriteAheadLog implements Log {
 
   // --- writing
 
+  /** This is also called again when a segment has been prepared, in case `#writing` was waiting for that segment. */
   startWrite(): void {
     if (this.#writing === undefined) {
       const frame = this.#frames.take();
@@ -374,6 +369,7 @@ class WriteAheadLog implements Log {
     // until that segment has been prepared.
     const mustWait =
       segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.segmentNumber + 1));
+    // Prepare the missing segment, or otherwise the one that will be needed next.
     this.#segments.prepare(mustWait ? frame.segmentNumber + 1 : this.#frames.segmentNumber + 1);
     if (mustWait) return;
     this.#isSubmitted = true;
@@ -390,6 +386,7 @@ class WriteAheadLog implements Log {
     this.#syncs.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
+    // The frame names the oldest segment that is still needed, so older files can now be recycled.
     this.#segments.release(frame.firstLive);
     this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.

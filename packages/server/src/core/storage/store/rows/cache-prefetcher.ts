@@ -15,7 +15,7 @@ export const PREFETCH_KEYS_MAX = 128;
  */
 export class CpuCachePrefetcher {
   readonly #tables: TableMemory;
-  readonly #arena: BlockPool;
+  readonly #blocks: BlockPool;
   readonly #frequencies: FrequencySketch;
   readonly #keyIndexes: KeyIndex[] = [];
   readonly #slots: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
@@ -26,9 +26,9 @@ export class CpuCachePrefetcher {
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
 
-  constructor(tables: TableMemory, arena: BlockPool, frequencies: FrequencySketch) {
+  constructor(tables: TableMemory, blocks: BlockPool, frequencies: FrequencySketch) {
     this.#tables = tables;
-    this.#arena = arena;
+    this.#blocks = blocks;
     this.#frequencies = frequencies;
   }
 
@@ -44,7 +44,7 @@ export class CpuCachePrefetcher {
 
   run(): void {
     let seen = this.#tables.touch(this.#addresses, this.#findTables());
-    seen ^= this.#arena.touch(this.#addresses, this.#findRows());
+    seen ^= this.#blocks.touch(this.#addresses, this.#findRows());
     this.#seen[0] = seen ^ this.#frequencies.touch(this.#hashCodes, this.#count);
     this.#count = 0;
   }

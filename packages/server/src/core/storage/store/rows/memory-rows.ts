@@ -115,9 +115,9 @@ export class MemoryRows {
 
   constructor({ seeds, smallValueBytesMax, keyIndexBytesMax, spareBytesMax, blockWords }: MemoryRowsOptions) {
     this.currentKey = new KeyHash(...seeds);
-    const arena = new BlockPool(blockWords ?? BLOCK_WORDS, spareBytesMax);
-    this.arena = new RowArena(arena);
-    this.prefetcher = new CpuCachePrefetcher(this.#tables, arena, this.frequencies);
+    const blocks = new BlockPool(blockWords ?? BLOCK_WORDS, spareBytesMax);
+    this.arena = new RowArena(blocks);
+    this.prefetcher = new CpuCachePrefetcher(this.#tables, blocks, this.frequencies);
     this.#smallValueBytesMax = smallValueBytesMax;
     this.#capacityBytesMax = Math.min(this.arena.externalBytesMin - 1, CAPACITY_BYTES_MAX);
     this.#keyIndexBytesMax = keyIndexBytesMax;
@@ -385,7 +385,8 @@ export class MemoryRows {
       keepsExpiry ? Flag.expiryIndexed : 0,
       capacityBytes,
     );
-    // Point the key's index entry to the new row. The entry is new, or held the old row's address, or was cold.
+    // Point the key's index entry to the new row. There are three cases: the key has no entry, its old row is in
+    // memory, or its old row is only in the engine.
     let entry = this.#lastEntry;
     if (entry < 0) entry = table.add(slot, this.currentKey.hashCode);
     else if (oldAddress > 0) this.arena.release(oldAddress);
@@ -461,11 +462,8 @@ export class MemoryRows {
     const { words, flushNumber } = block;
     let at = from;
     for (; at < block.top; at += sizeAt(words, at)) {
-      if (
-        ((words[at + Word.flags] as number) & Flag.dead) === 0 &&
-        this.keyIndexOf(block, at).droppedInFlush > flushNumber
-      )
-        break;
+      const isDead = ((words[at + Word.flags] as number) & Flag.dead) !== 0;
+      if (!isDead && this.keyIndexOf(block, at).droppedInFlush > flushNumber) break;
     }
     return at;
   }

@@ -64,10 +64,10 @@ export class RowArena {
   /** The highest value of `cacheBytes` after a cache block was added. */
   cacheBytesPeak = 0;
 
-  constructor(arena: BlockPool) {
-    this.#blocks = arena;
+  constructor(blocks: BlockPool) {
+    this.#blocks = blocks;
     // Tests use small blocks, in which short payloads must stay inline too.
-    this.externalBytesMin = Math.max(1_024, arena.blockWords * 4 * EXTERNAL_SHARE);
+    this.externalBytesMin = Math.max(1_024, blocks.blockWords * 4 * EXTERNAL_SHARE);
   }
 
   /** The size of the rows that are not durable in the engine. */
@@ -125,6 +125,7 @@ export class RowArena {
     let payloadWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
     if (external) payloadWords = 1;
     else if (metadataOnly) payloadWords = 0;
+    // Round up to an even number of words, because addresses count in 8-byte units.
     const size = (HEADER_WORDS + keyWords + payloadWords + 1) & ~1;
     const address = this.#allocate(target, size);
     const block = this.#blocks.blockAt(address);
