@@ -78,7 +78,7 @@ function headlines(results: Results): string {
     .map((load) => [labelOf(load), rateOf(load, "sherd"), rateOf(load, "valkey"), rateOf(load, "etcd")]);
   const [failover] = results.failovers;
   return [
-    `Three sherd nodes and the load generator share one machine with ${results.machine.processors} cores, and so do the other systems in their turn. Valkey ${results.versions.valkey} syncs every`,
+    `Each system runs in turn on one machine with ${results.machine.processors} cores, which its nodes share with the load generator. sherd has three nodes. Valkey ${results.versions.valkey} syncs every`,
     `write, but replicates it asynchronously. etcd ${results.versions.etcd}, like sherd, waits for a quorum. Clients have 64 requests or pipelines in flight, except with one connection.`,
     "",
     table(["", "sherd", "Valkey", "etcd"], rows),

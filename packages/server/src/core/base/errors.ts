@@ -38,7 +38,7 @@ export const errorCatalogue = {
   SHERD_DISK_HANGS:
     "A write to the write-ahead log timed out and the node has stopped. Check the disk, then start the node again.",
   SHERD_DISK_READ_FAILED:
-    "A read from the data directory failed. Check the disk, then start the node again. If the file is corrupt, see docs/run/operations.md, A damaged node.",
+    "A read from the data directory failed. Check the disk, then start the node again. If the file is corrupt, see docs/run/operations.md, Corrupt data.",
   // --- The store
   SHERD_STORE_DAMAGED:
     "Stored data is missing or corrupt. If the node is running, leave it running: it rebuilds the replica from the other nodes, which serve the shard meanwhile. If the node does not start, keep its directory, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
