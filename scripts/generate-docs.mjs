@@ -40,11 +40,16 @@ export function commandsPage(commands, families) {
     "The pages on [clients](clients.md) and [frameworks](frameworks.md) show which libraries and tools work with them.",
     "",
     "In the syntax, `[x]` is optional, `<x | y>` is a required choice, and `...` repeats what precedes it. *Reply* lists the",
-    "reply types of a successful command with keys. *Since* is the Redis version that introduced the command; it is empty for",
-    "sherd's own commands.",
+    "reply types of a successful command with keys. *Flags* are those that Redis' `COMMAND INFO` reports. *Since* is the Redis",
+    "or Valkey version that introduced the command; it is empty for sherd's own commands.",
     "",
-    "A command with several keys is atomic. On the RESP port they may be any keys, and on the cluster port they must belong to one",
-    "hash slot. For `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH`, atomicity across shards is a",
+    "A cluster divides its keys among *shards*, and every node has two ports for Redis clients. A command with several keys is",
+    "atomic on both:",
+    "",
+    "- The *RESP port* (6379) behaves like a single Redis server, so a command may use any keys.",
+    "- The *cluster port* (7379) behaves like Redis Cluster, so a command's keys must be in one hash slot.",
+    "",
+    "For `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH`, atomicity across shards is a",
     "[setting](redis.md#atomic-multi-key-commands).",
   ];
   for (const [family, { heading }] of Object.entries(families)) {
@@ -83,6 +88,30 @@ export function opcodesPage(commands) {
   return `${lines.join("\n")}\n`;
 }
 
+/** What the codes mean whose advice does not say so, because their message does. */
+const ERROR_MEANINGS = {
+  SHERD_DATA_OWNER: "The data directory cannot be used by the user that runs the node.",
+  SHERD_CONFIG_INVALID: "A setting or an option is invalid.",
+  SHERD_TLS_MISMATCH: "One side of the connection uses TLS, and the other does not.",
+  SHERD_OPERATION_FAILED: "A request to the store failed.",
+  SHERD_REPLAY_STOPPED: "`sherd copy` or `sherd import` has stopped applying the commands of a Redis.",
+  SHERD_MACHINE_UNREACHABLE: "A host agent does not reply.",
+  SHERD_MACHINE_NO_NODE: "The host has no such node or cluster.",
+  SHERD_LOCATION_TAKEN: "The host already has another cluster with this name.",
+  SHERD_LOCATION_KEPT: "A node cannot be removed from its host, because it is running or holds data.",
+  SHERD_PROCESS_STAYS: "A node's process could not be stopped.",
+};
+
+/** The catalogue's texts for these codes can never change, because they are in replies that scripts can store. */
+const REWORDED_ADVICE = {
+  SHERD_VALUES_TOO_LARGE:
+    "The command, script or transaction needs too much data in memory, and had no effect. Use fewer or smaller values " +
+    "at a time ([limits](../use/limits.md#commands)).",
+  SHERD_TRANSACTION_TOO_COSTLY:
+    "The command, script or transaction would keep the node busy for too long, and had no effect. Split it into " +
+    "smaller ones ([limits](../use/limits.md#how-the-cost-is-counted)).",
+};
+
 /** docs/run/errors.md */
 export function errorsPage(catalogue) {
   const lines = [
@@ -90,14 +119,31 @@ export function errorsPage(catalogue) {
     "",
     GENERATED,
     "",
-    "Every error that sherd itself reports starts with one of these codes. It then states what happened, names the shard, file or",
-    "address, and ends with the advice below. Error replies to commands follow Redis: see [commands](../use/commands.md).",
+    "## Error replies",
     "",
-    "| code | what to do |",
+    "Error replies to commands are those of Redis. These are the ones that a cluster can add to any command:",
+    "",
+    "| reply | meaning | what to do |",
+    "|---|---|---|",
+    "| `MOVED` | On the cluster port: another node handles the key. The command had no effect. | Send it to that node, as cluster clients do. |",
+    "| `TRYAGAIN`, `LOADING` | The node cannot run the command just now. The command had no effect. | Retry. |",
+    "| `CLUSTERDOWN` | No node is in charge of the key, because an election is running or too many nodes are down. The command had no effect. | Retry. If the error lasts, run [`sherd status`](watch.md). |",
+    "| `INDETERMINATE` | The write may or may not take effect. | Read the key to find out, or use a client with [exactly-once writes](../use/clients.md). |",
+    "| `MISCONF` | A disk is nearly full, so writes that add data are rejected. | Free disk space, or delete keys. |",
+    "",
+    "## Error codes",
+    "",
+    "Errors of the `sherd` command, and errors in a node's log, start with one of these codes. The message then says what",
+    "happened, names the shard, file or address, and ends with advice. Codes never change, so that scripts can rely on them. In",
+    "a code, `DAMAGED` means corrupt, `NOT_WHOLE` means not healthy, and `MACHINE` is the [host agent](machines.md).",
+    "",
+    "| code | meaning, and what to do |",
     "|---|---|",
   ];
   for (const [code, advice] of Object.entries(catalogue)) {
-    if (advice !== "This code is no longer raised.") lines.push(`| \`${code}\` | ${cell(advice)} |`);
+    if (advice === "This code is no longer raised.") continue;
+    const text = [ERROR_MEANINGS[code], REWORDED_ADVICE[code] ?? advice].filter((part) => part !== undefined).join(" ");
+    lines.push(`| \`${code}\` | ${cell(text)} |`);
   }
   return `${lines.join("\n")}\n`;
 }
@@ -135,7 +181,9 @@ function defaultsOf(name, setting, defaultText) {
   if (setting.default !== undefined) return `\`${setting.default}\``;
   const texts = setting.commands.map((command) => [command, defaultText(name, command)]);
   if (new Set(texts.map(([, text]) => text)).size === 1) return texts[0][1];
-  return texts.map(([command, text]) => `\`${command}\`: ${text}`).join("; ");
+  const commandsByText = new Map();
+  for (const [command, text] of texts) commandsByText.set(text, [...(commandsByText.get(text) ?? []), `\`${command}\``]);
+  return [...commandsByText].map(([text, commands]) => `${commands.join(", ")}: ${text}`).join("; ");
 }
 
 /** docs/run/configuration.md; `settings` is the index of daemon/settings. */
@@ -165,11 +213,16 @@ export function configurationPage(settings) {
     "The file must be UTF-8 or UTF-16, with any line endings. A path that starts with `~/` is in the home directory. A numeric",
     "password needs no quotes. Put a password with special YAML characters in single quotes.",
     "",
-    "A misspelled name or an invalid value is an error, which gives the file, line and column and suggests the closest name.",
-    "An empty variable counts as unset. An unknown variable that starts with `SHERD_` is ignored with a warning, which `sherd node`",
-    "writes to its log and the other commands print. The variables that Kubernetes creates for services cause no warning. However, a",
-    "service named `sherd-resp` would set `SHERD_RESP_PORT`, so avoid service names that start with `sherd-`, or set",
-    "`enableServiceLinks: false`. `sherd start` and `sherd machine` pass the settings that apply to every node on to their nodes.",
+    "- A misspelled name or an invalid value is an error, which gives the file, line and column and suggests the closest name.",
+    "- An empty variable counts as unset.",
+    "- An unknown variable that starts with `SHERD_` is ignored with a warning. `sherd node` writes the warning to its log, and",
+    "  the other commands print it.",
+    "- Kubernetes creates variables for each service. They cause no warning, but a service named `sherd-resp` would set",
+    "  `SHERD_RESP_PORT`. So avoid service names that start with `sherd-`, or set `enableServiceLinks: false`.",
+    "",
+    "In the tables, *commands* says which of the three commands accept a setting. `sherd node` runs one node, `sherd start` runs a",
+    "whole cluster on one host, and `sherd machine` is the [host agent](machines.md). The last two pass the settings that apply to",
+    "every node on to their nodes.",
   ];
   for (const group of GROUPS) {
     const names = settingNames().filter((name) => SETTINGS[name].group === group);
@@ -210,7 +263,12 @@ export function metricsPage(definitions) {
     "",
     "Every node serves its metrics at `/metrics` on its HTTP port, in the Prometheus text format. The standard `process_...` and",
     "`nodejs_...` metrics are included. Counters start at 0 when the process starts and never decrease: `CONFIG RESETSTAT` does",
-    "not reset them. The label `shard` is the shard's number, or `meta` for the cluster map.",
+    "not reset them.",
+    "",
+    "A *shard* is a part of the keys, and a *replica* is one node's copy of a shard. The label `shard` is the shard's number, or",
+    "`meta` for the *cluster map* (the replicated list of nodes, shards and users), or `coordinator` for the Raft group whose leader",
+    "runs the requests that span shards. A *row* is a key with its value, or a part of a large value. `pass` in a metric's name",
+    "is one iteration of the node's event loop, and `damaged` means corrupt.",
     "",
     "[grafana/sherd.json](grafana/sherd.json) is a Grafana dashboard: import it and choose the data source.",
     "[prometheus/sherd.rules.yml](prometheus/sherd.rules.yml) contains alerting rules.",

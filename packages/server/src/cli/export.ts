@@ -23,12 +23,12 @@ export function register(program: Command): void {
     .addOption(
       new Option(
         "--rdb-target <server>",
-        "who loads the RDB file; TTLs of hash fields need redis or valkey (default: any)",
+        "the server that will load the RDB file; TTLs of hash fields need redis or valkey (default: any)",
       ).choices(RDB_TARGETS),
     )
     .addOption(usersOption())
-    .addOption(compressOption("(default: by the end of the file's name, such as .gz or .zst)"))
-    .option("--require-snapshot", "fail if the store gives no snapshot, instead of reading its keys one by one")
+    .addOption(compressOption("(default: by the file extension, such as .gz or .zst)"))
+    .option("--require-snapshot", "fail if no snapshot is available, instead of reading the keys one by one")
     .addOption(new Option("--only-this-address").hideHelp())
     .addOption(
       new Option(
@@ -88,7 +88,7 @@ async function exportStore(file: string, options: ExportOptions): Promise<ExitCo
     if (isRdbExport(options) && store.topology.kind !== "sherd")
       throw new SherdError(
         "SHERD_CONFIG_INVALID",
-        `${store.name} is not a sherd. Get its RDB file with \`redis-cli --rdb\`.`,
+        `${store.name} is not a sherd node. Get its RDB file with \`redis-cli --rdb\`.`,
       );
     return exportSource(() => data.openSource(store, { users: options.users, requiresSnapshot }), file, options);
   });

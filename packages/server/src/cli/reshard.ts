@@ -52,7 +52,7 @@ function addMoveOptions(command: Command): Command {
 
 export function registerReshard(cluster: Command): void {
   addMoveOptions(cluster.command("reshard"))
-    .description("change the number of shards while clients go on")
+    .description("change the number of shards without interrupting clients")
     .option("--shards <number>", "new number of shards", integerIn(1, SLOT_COUNT))
     .addOption(
       new Option("--cancel", "stop moving slots; those that have moved stay").conflicts([
@@ -77,7 +77,7 @@ export function registerReshard(cluster: Command): void {
     );
   addMoveOptions(cluster.command("rebalance"))
     .description("move slots so that the shards have about the same size and load")
-    .addOption(new Option("--by <measure>", "even out only this measure").choices(["bytes", "load"]))
+    .addOption(new Option("--by <measure>", "balance only the size, or only the load").choices(["bytes", "load"]))
     .action((options: MoveOptions & { readonly by?: string }) => {
       const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
       return runSubcommand(() => move(options, command, "Moving slots would not make the shards much more even."));

@@ -28,7 +28,7 @@ test.each([
   ["there is no quorum", [OLDER, undefined, undefined]],
   ["the cluster runs, and the level waits for a node that is away", [NEW, NEW, NEW, NEW, undefined]],
 ])("status urges the operator to finish the upgrade when %s", (_, marked) => {
-  expect(statusText(OLDER, marked)).toMatch(/^WARNING: .*bugs that lose data.*\n.*`sherd cluster upgrade --finish`/m);
+  expect(statusText(OLDER, marked)).toMatch(/^WARNING: .*fixes for data loss.*\n.*`sherd cluster upgrade --finish`/m);
 });
 
 test.each([

@@ -57,7 +57,7 @@ export async function clusterStatus(options: StatusOptions, withUsage = false): 
 }
 
 const UPGRADE_WARNING = [
-  `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, and fixes of bugs that lose data take effect only when it is.`,
+  `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, so the fixes for data loss are not in effect yet.`,
   "Start this version on every node, then run `sherd cluster upgrade --finish`. `sherd cluster upgrade` shows what is missing.",
 ].join("\n");
 

@@ -58,7 +58,7 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
     }
   }
   if (requiresSnapshot === "always" || (requiresSnapshot === "if-possible" && snapshot.isAvoidable))
-    throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} gives no snapshot: ${snapshot.reason}`);
+    throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${snapshot.reason}`);
   const total = totalKeys(await databasesOf(store));
   const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
   return {

@@ -63,7 +63,7 @@ export class Pager {
     if (outageOf(reply) !== undefined || ["MOVED", "ASK", "EXECABORT"].includes(reply.kind)) {
       throw new Abandoned("disconnected");
     }
-    if (isTooLarge(reply)) throw new Unreadable(`the server refused a page: ${reply.message}`);
+    if (isTooLarge(reply)) throw new Unreadable(`the server refused to return a part of the value: ${reply.message}`);
     throw this.#store.failure("reading", this.key, reply);
   }
 }

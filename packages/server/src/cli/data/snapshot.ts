@@ -59,12 +59,12 @@ export class Snapshot {
   }
 
   static async open(store: Store): Promise<Snapshot | NoSnapshot> {
-    if (store.topology.kind !== "sherd") return { reason: "Only sherd gives snapshots.", isAvoidable: false };
+    if (store.topology.kind !== "sherd") return { reason: "Only sherd provides snapshots.", isAvoidable: false };
     const reply = await store.call(ANY_KEY, ["SHERD.SNAPSHOT", "OPEN"]);
     if (reply instanceof RespError) {
       if (reply.kind === "NOPERM") return { reason: sentence(reply.message), isAvoidable: true };
       if (isUnknownCommand(reply) || reply.message.includes("SHERD_LEVEL_NOT_YET"))
-        return { reason: "The cluster is below format level 3 (docs/run/upgrade.md).", isAvoidable: false };
+        return { reason: "The cluster's upgrade is not finished (docs/run/upgrade.md).", isAvoidable: false };
       throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
     }
     const snapshot = new Snapshot(store, listOf(reply));

@@ -140,7 +140,7 @@ async function claimAll(target: Store): Promise<CheckpointKey[]> {
   const first = new CheckpointKey(target, "0");
   const masters = (await first.claim())?.source?.masters;
   if (masters === undefined)
-    throw stopped(`${target.name} has no copy to finish. It is finished already, or --follow has not begun it.`);
+    throw stopped(`${target.name} has no copy to finish. It is finished already, or was never started with --follow.`);
   const others = Array.from({ length: masters - 1 }, (_, at) => new CheckpointKey(target, String(at + 1)));
   for (const key of others) await key.claim();
   return [first, ...others];
@@ -184,7 +184,7 @@ function followerOf(options: FollowOptions, key: CheckpointKey, index: number, m
   const recorded = key.current?.source;
   const databases = only === undefined ? "all databases" : `database ${only.from} to database ${only.to}`;
   if (recorded !== undefined && recorded.databases !== databases)
-    throw stopped(`The copy was begun for ${recorded.databases}. Give the same database numbers in --from and --to.`);
+    throw stopped(`The copy was started for ${recorded.databases}. Give the same database numbers in --from and --to.`);
   const source =
     masters === undefined
       ? (recorded as NonNullable<typeof recorded>)
@@ -229,5 +229,5 @@ async function catchUp(
   const after = await reach();
   await masters.refresh();
   if (watches.some((watch, at) => watch.hasClientWrites(before[at] as MasterState, after[at] as MasterState)))
-    throw stopped("Clients still write to the source. Stop them and run the command again, or go on with --follow.");
+    throw stopped("Clients still write to the source. Stop them and run the command again, or continue with --follow.");
 }

@@ -56,7 +56,7 @@ export class Masters {
   constructor(store: Store) {
     const { kind, slots } = store.topology;
     if (kind === "sherd")
-      throw new SherdError("SHERD_FOLLOW_REFUSED", `${store.name} is a sherd, which has no replication stream.`);
+      throw new SherdError("SHERD_FOLLOW_REFUSED", `${store.name} is a sherd node, which has no replication stream.`);
     this.store = store;
     this.list = kind === "single" ? [{ address: store.address, slots: undefined }] : mastersIn(slots);
   }

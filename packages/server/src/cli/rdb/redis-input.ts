@@ -72,7 +72,7 @@ function manifestIn(directory: string): string {
   if (names.length === 1) return join(directory, names[0] as string);
   const detail =
     names.length === 0
-      ? `${directory} is a directory, but not the append-only directory of a Redis. ${adviceFor(directory)}`
+      ? `${directory} is a directory, but not an append-only directory of Redis. ${adviceFor(directory)}`
       : `The directory ${directory} has several manifests (${names.join(", ")}). Name one of them.`;
   throw new SherdError("SHERD_EXPORT_FILE", detail);
 }

@@ -99,7 +99,7 @@ export class CheckpointKey {
       if (result instanceof RespError) throw this.#refused(result);
       if (result !== "changed") return found;
     }
-    throw new SherdError("SHERD_REPLAY_STOPPED", `${this.#where} keeps changing, so another process is at work.`);
+    throw new SherdError("SHERD_REPLAY_STOPPED", `${this.#where} keeps changing, so another process is writing it.`);
   }
 
   /** Runs the commands and stores the checkpoint, atomically. Undefined deletes it. */

@@ -150,7 +150,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   name: {
     type: "text",
     group: "Cluster",
-    help: "the name of this node in the cluster file, or the name of the new node with join",
+    help: "the name of this node in the cluster file, or any unused name for a node that joins",
     commands: ["node"],
     requiredBy: "node",
   },
@@ -172,7 +172,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   joinToken: {
     type: "text",
     group: "Cluster",
-    help: "the token from `sherd cluster token`, for the first start with join; not needed if nodes have certificates",
+    help: "the token from `sherd cluster token`, for the first start of a node that joins; not needed if nodes have certificates",
     commands: ["node"],
     defaultText: "none",
     secret: true,
@@ -208,7 +208,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   replicas: {
     type: "integer",
     group: "Cluster",
-    help: "number of replicas per shard; fixed at the first start",
+    help: "number of replicas per shard at the first start",
     commands: ["start"],
     min: 1,
     max: REPLICAS_PER_GROUP_MAX,
@@ -231,8 +231,8 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["node"],
     defaultText: "the same as host",
   },
-  respPort: port("RESP port that forwards commands to the right node", DEFAULT_PORTS.respPort),
-  clusterPort: port("RESP port that redirects clients, like Redis Cluster", DEFAULT_PORTS.clusterPort),
+  respPort: port("port for plain Redis clients, which forwards commands to the right node", DEFAULT_PORTS.respPort),
+  clusterPort: port("port for Redis Cluster clients, which redirects them with MOVED", DEFAULT_PORTS.clusterPort),
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
   peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
   httpPort: port("HTTP port for the console, health checks, status and metrics", DEFAULT_PORTS.httpPort),
@@ -258,12 +258,12 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   cacheMib: {
     type: "integer",
     group: "Memory",
-    help: "upper limit of the row cache; at most 12288 MiB are used",
+    help: "upper limit of the cache for keys and values; at most 12288 MiB are used",
     commands: NODES_AND_SUPERVISORS,
     unit: "MiB",
     min: 1,
     max: 65_536,
-    defaultText: "what the memory budget leaves",
+    defaultText: "the unused part of the memory budget",
   },
   grpcDeadlineMs: {
     type: "integer",

@@ -246,7 +246,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
   {
     name: "renamenx",
     syntax: "RENAMENX key newkey",
-    summary: "Renames a key within its shard, but only if the new name is unused.",
+    summary: "Renames a key, but only if the new name is unused.",
     since: "1.0.0",
     complexity: "O(1)",
     opcode: 77,
