@@ -68,7 +68,7 @@ function conditions({ versions, machine, seconds, loads }: Results): string {
   return [
     `These figures come from one run of sherd ${versions.sherd} on Node ${machine.node}, Valkey ${versions.valkey} and etcd ${versions.etcd}.`,
     `The machine has ${machine.processors} cores (${machine.model}). Each figure is the median of ${loads[0]?.rounds.length} rounds of ${seconds} s.`,
-    `The rounds are noisy: a load's highest and lowest ratio differ by a factor of ${median(loads.map(spreadOf)).toFixed(1)} in the median, and of ${Math.max(...loads.map(spreadOf)).toFixed(1)} at most.`,
+    `The rounds are noisy: for a typical load, the ratio of sherd's rate to Valkey's varies between rounds by a factor of ${median(loads.map(spreadOf)).toFixed(1)}, and for the noisiest load by ${Math.max(...loads.map(spreadOf)).toFixed(1)}.`,
   ].join("\n");
 }
 
