@@ -183,7 +183,8 @@ function defaultsOf(name, setting, defaultText) {
   const texts = setting.commands.map((command) => [command, defaultText(name, command)]);
   if (new Set(texts.map(([, text]) => text)).size === 1) return texts[0][1];
   const commandsByText = new Map();
-  for (const [command, text] of texts) commandsByText.set(text, [...(commandsByText.get(text) ?? []), `\`${command}\``]);
+  for (const [command, text] of texts)
+    commandsByText.set(text, [...(commandsByText.get(text) ?? []), `\`${command}\``]);
   return [...commandsByText].map(([text, commands]) => `${commands.join(", ")}: ${text}`).join("; ");
 }
 

@@ -27,9 +27,7 @@ const NOTICE_MS = 5_000;
 
 export function registerRecover(cluster: Command): void {
   addStatusOptions(cluster.command("recover"))
-    .description(
-      "bring the cluster back after a shard has lost its quorum for good; writes may be lost",
-    )
+    .description("bring the cluster back after a shard has lost its quorum for good; writes may be lost")
     .option("--lost <names>", "the nodes that will never return, separated by commas", parseNames)
     .option("--yes", "carry out the plan without asking")
     .addOption(new Option("--cancel", "resume the nodes that an interrupted recovery has frozen").conflicts("lost"))

@@ -325,7 +325,8 @@ class TreeCheck {
     for (const [at, child] of children.entries()) {
       const childPage = below[at] as Uint8Array;
       const found = inspectPage(childPage).height === height - 1 ? await this.#subtree(child.page, childPage) : -1;
-      if (found < 0) throw new CorruptValue(`its page ${child.page} has the wrong height for a child of page ${number}`);
+      if (found < 0)
+        throw new CorruptValue(`its page ${child.page} has the wrong height for a child of page ${number}`);
       if (found !== child.elementCount) {
         throw new CorruptValue(
           `page ${number} records ${child.elementCount} elements for page ${child.page}, which has ${found}`,
