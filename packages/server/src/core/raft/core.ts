@@ -35,9 +35,9 @@ const Command = {
   provideSnapshot: 18,
   stepSnapshot: 19,
   abstain: 20,
-  proposeKept: 21,
-  stepKept: 22,
-  kept: 23,
+  proposeExternal: 21,
+  stepExternal: 22,
+  payloadsAdded: 23,
 } as const;
 
 /** A flag in an entry's kind, which means that the payload is in the `PayloadStore`. */
@@ -125,7 +125,7 @@ export class WasmRaftCore implements RaftCore {
     // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
     assert(data.length > 0, "a proposal is not empty");
     const large = this.#payloads.isLarge(data.length);
-    const out = this.#command(large ? Command.proposeKept : Command.propose, group);
+    const out = this.#command(large ? Command.proposeExternal : Command.propose, group);
     out.u64(proposalId);
     if (large) this.#writeExternalPayload(out, data);
     else out.block(data);
@@ -143,15 +143,17 @@ export class WasmRaftCore implements RaftCore {
 
   step(group: GroupId, message: Uint8Array): void {
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
-    const taken = this.#payloads.isLarge(message.length) ? this.#payloads.extractPayloads(message) : undefined;
-    if (taken === undefined) this.#command(Command.step, group).block(message);
-    else this.#command(Command.stepKept, group).block(taken);
+    const withPlaceholders = this.#payloads.isLarge(message.length)
+      ? this.#payloads.extractPayloads(message)
+      : undefined;
+    if (withPlaceholders === undefined) this.#command(Command.step, group).block(message);
+    else this.#command(Command.stepExternal, group).block(withPlaceholders);
     if (idle !== undefined) this.#idleTicks.set(group, idle);
   }
 
-  stepSnapshot(group: GroupId, staged: Index, message: Uint8Array): void {
+  stepSnapshot(group: GroupId, receivedIndex: Index, message: Uint8Array): void {
     const out = this.#command(Command.stepSnapshot, group);
-    out.u64(staged);
+    out.u64(receivedIndex);
     out.block(message);
   }
 
@@ -249,7 +251,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   #writeExternalPayload(out: ByteWriter, data: Uint8Array): void {
-    out.u64(this.#payloads.keep(data));
+    out.u64(this.#payloads.add(data));
     out.u32(data.length);
   }
 
@@ -260,7 +262,7 @@ export class WasmRaftCore implements RaftCore {
     const added = this.#payloads.takeNew();
     if (added === undefined) return;
     const out = this.#commands;
-    out.u8(Command.kept);
+    out.u8(Command.payloadsAdded);
     out.u32(NO_GROUP);
     out.u64(added.first);
     out.u64(added.end);

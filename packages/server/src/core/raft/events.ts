@@ -21,10 +21,10 @@ const EventKind = {
   readReady: 6,
   readDropped: 7,
   role: 8,
-  entriesWanted: 9,
-  snapshotWanted: 10,
+  entriesNeeded: 9,
+  snapshotNeeded: 10,
   confState: 11,
-  needless: 12,
+  payloadsReleased: 12,
 } as const;
 
 /** A flag in an entry's kind or a message's type, which means that a payload is in the `PayloadStore`. */
@@ -119,7 +119,7 @@ export class EventReader {
       case EventKind.role:
         events.onRole(group, this.#u8() as Role, this.#u64() as ReplicaId, this.#u64() as Term);
         return;
-      case EventKind.entriesWanted:
+      case EventKind.entriesNeeded:
         events.onEntriesNeeded(
           group,
           this.#u64() as ReplicaId,
@@ -128,13 +128,13 @@ export class EventReader {
           this.#u64(),
         );
         return;
-      case EventKind.snapshotWanted:
+      case EventKind.snapshotNeeded:
         events.onSnapshotNeeded(group, this.#u64() as ReplicaId, this.#u64() as Index);
         return;
       case EventKind.confState:
         events.onConfState(group, this.#confState());
         return;
-      case EventKind.needless:
+      case EventKind.payloadsReleased:
         for (let left = this.#u32(); left > 0; left -= 1) this.#payloads.drop(this.#u64());
         return;
       default:

@@ -20,12 +20,12 @@ interface Exports {
   used(): number;
 }
 
-const LEVELS = ["panic", "error", "warn"] as const;
+const LOG_LEVELS = ["panic", "error", "warn"] as const;
 
 /** Small outputs share a buffer of this size, because allocating one for each would cost more than the call itself. */
-const CHUNK_BYTES = 64 * 1024;
+const SHARED_BUFFER_BYTES = 64 * 1024;
 /** An output above this size gets its own buffer. */
-const CHUNKED_BYTES_MAX = 8 * 1024;
+const SHARED_OUTPUT_BYTES_MAX = 8 * 1024;
 
 /** The output of the last call is the range [from, to) of `bytes`. That range is never written again. */
 export interface CoreOutput {
@@ -53,7 +53,7 @@ export class CoreInstance {
       random: (): number => imports.random() >>> 0,
       log: (level: number, at: number, length: number): void => {
         const text = utf8(new Uint8Array(this.#exports.memory.buffer, at >>> 0, length >>> 0).slice());
-        const name = LEVELS[level];
+        const name = LOG_LEVELS[level];
         assert(name !== undefined, "the Raft core logs at a known level");
         if (name === "panic") this.#panic = text;
         else imports.log(name, text);
@@ -103,8 +103,8 @@ export class CoreInstance {
   #copy(at: number, length: number): CoreOutput {
     const output = this.#output;
     output.from = output.to;
-    if (length > CHUNKED_BYTES_MAX || output.from + length > output.bytes.length) {
-      output.bytes = new Uint8Array(length > CHUNKED_BYTES_MAX ? length : CHUNK_BYTES);
+    if (length > SHARED_OUTPUT_BYTES_MAX || output.from + length > output.bytes.length) {
+      output.bytes = new Uint8Array(length > SHARED_OUTPUT_BYTES_MAX ? length : SHARED_BUFFER_BYTES);
       output.view = new DataView(output.bytes.buffer);
       output.from = 0;
     }

@@ -39,7 +39,7 @@ export class PayloadStore {
   }
 
   /** Stores a payload and returns its id. The caller must never modify the payload. */
-  keep(data: Uint8Array): number {
+  add(data: Uint8Array): number {
     const id = this.#next;
     this.#next = id + 1;
     markImmutable(data);
@@ -90,7 +90,7 @@ export class PayloadStore {
       out.bytes(message.subarray(copiedTo, from));
       copiedTo = entry.dataTo;
       const data = message.subarray(entry.dataFrom, entry.dataTo);
-      const id = this.keep(data.length > UNSHARED_MESSAGE_BYTES_MIN ? data : data.slice());
+      const id = this.add(data.length > UNSHARED_MESSAGE_BYTES_MIN ? data : data.slice());
       out.u8(Tag.entries);
       writeVarint(out, entry.dataAt - entry.from + PLACEHOLDER_FIELDS_BYTES);
       out.bytes(message.subarray(entry.from, entry.dataAt));

@@ -239,7 +239,7 @@ export interface RaftCore {
    * counted if it has another index or type. The Raft core resets its in-memory log for a snapshot, so the caller must
    * be able to install the snapshot when the Ready arrives.
    */
-  stepSnapshot(group: GroupId, staged: Index, message: Uint8Array): void;
+  stepSnapshot(group: GroupId, receivedIndex: Index, message: Uint8Array): void;
   /** Reports that the writes of a Ready are durable. Call it before sending the Ready's messages. */
   persisted(group: GroupId, readyNumber: number): void;
   /** Reports the applied index, which must not exceed the entries that have been delivered and are durable. */

@@ -2,13 +2,13 @@ import { type GroupId, type Index, index, NO_REPLICA } from "../../base/index.ts
 import type { Replica } from "../replica/index.ts";
 
 /** The last log indexes that a group's leader has reported. */
-interface Heard {
+interface ReportedIndexes {
   /**
    * The index that the local replica must reach. Undefined if the replica lost its leader and has had no hint since.
    */
-  wanted: Index | undefined;
+  target: Index | undefined;
   latest: Index;
-  beforeLatest: Index;
+  previous: Index;
 }
 
 /**
@@ -20,41 +20,41 @@ interface Heard {
  * the index in the second-to-last hint.
  */
 export class CatchUp {
-  readonly #heard: Map<GroupId, Heard> = new Map();
+  readonly #reported: Map<GroupId, ReportedIndexes> = new Map();
 
   /**
    * Records a leader's hint. `last` is undefined if the leader's version does not report it, and is then treated as 0.
    */
   heard(group: GroupId, last: Index | undefined): void {
-    const said = last ?? index(0);
-    const known = this.#heard.get(group);
+    const reported = last ?? index(0);
+    const known = this.#reported.get(group);
     if (known === undefined) {
-      this.#heard.set(group, { wanted: said, latest: said, beforeLatest: said });
+      this.#reported.set(group, { target: reported, latest: reported, previous: reported });
       return;
     }
-    known.beforeLatest = known.latest;
-    known.latest = said;
-    known.wanted ??= said;
+    known.previous = known.latest;
+    known.latest = reported;
+    known.target ??= reported;
   }
 
   /** Resets the target when the replica loses its leader, because the next leader may be far ahead. */
   roleChanged({ group, leader }: Pick<Replica, "group" | "leader">): void {
-    const known = this.#heard.get(group);
-    if (known !== undefined && leader === NO_REPLICA) known.wanted = undefined;
+    const known = this.#reported.get(group);
+    if (known !== undefined && leader === NO_REPLICA) known.target = undefined;
   }
 
   isCaughtUp(replica: Replica): boolean {
     // A leader has all committed entries, and has applied them once it has applied an entry of its own term.
     if (replica.leads) return replica.stateMachine.applied.term === replica.term;
-    const wanted = this.#heard.get(replica.group)?.wanted;
-    return wanted !== undefined && replica.applied >= wanted;
+    const target = this.#reported.get(replica.group)?.target;
+    return target !== undefined && replica.applied >= target;
   }
 
   /** Returns the number of entries that the replica lacks, or 0 if its lag is normal for a follower. */
   entriesBehind(replica: Replica): number {
-    const known = this.#heard.get(replica.group);
+    const known = this.#reported.get(replica.group);
     if (replica.leads || known === undefined) return 0;
-    const due = Math.max(known.wanted ?? 0, known.beforeLatest);
+    const due = Math.max(known.target ?? 0, known.previous);
     return replica.applied < due ? known.latest - replica.applied : 0;
   }
 }

@@ -91,8 +91,8 @@ export class LeaderHints {
   #hosts: ReadonlySet<NodeId> = new Set();
   #hostsOf: ClusterMap | undefined;
 
-  constructor(at: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
-    this.#deps = at;
+  constructor(deps: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
+    this.#deps = deps;
     this.#leaderFound = leaderFound;
   }
 
@@ -192,18 +192,27 @@ export class LeaderHints {
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves) abstains.push(replica.group);
       if (!replica.leads) continue;
-      replica.heldByAll = this.#heldByAll(replica);
+      replica.minMatchIndex = this.#minMatchIndex(replica);
       replica.release();
-      const { group, term, id, heldByAll } = replica;
+      const { group, term, id, minMatchIndex } = replica;
       const { keyspace, level } = replica.stateMachine;
       const databases = databasesOf(replica);
-      groups.push({ group, term, leader: id, heldByAll, keys: keyspace.keys, last: log.last(group), databases, level });
+      groups.push({
+        group,
+        term,
+        leader: id,
+        minMatchIndex,
+        keys: keyspace.keys,
+        last: log.last(group),
+        databases,
+        level,
+      });
     }
     const map = this.#deps.map.current;
-    const draining = this.eligibility.isIneligible;
+    const isIneligible = this.eligibility.isIneligible;
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
-    const state = { mapVersion: map.version, draining, isOverloaded: this.load.isOverloaded, wallMs };
+    const state = { mapVersion: map.version, isIneligible, isOverloaded: this.load.isOverloaded, wallMs };
     const message = encodeHints({ ...state, groups, abstains, levels, hashSeeds });
     for (const node of map.nodes.keys()) {
       // Each link gets its own copy of the message.
@@ -212,16 +221,16 @@ export class LeaderHints {
   }
 
   /** Returns the highest index that every member has. Later entries are kept for lagging members. */
-  #heldByAll(replica: Replica): Index {
-    let held = replica.applied as number;
+  #minMatchIndex(replica: Replica): Index {
+    let lowest = replica.applied as number;
     for (const peer of this.#deps.raft.progress(replica.group)) {
-      if (peer.peer !== replica.id) held = Math.min(held, peer.matched);
+      if (peer.peer !== replica.id) lowest = Math.min(lowest, peer.matched);
     }
-    return toIndex(held);
+    return toIndex(lowest);
   }
 
   receive(from: NodeId, hints: Hints): void {
-    if (hints.draining) this.#ineligible.add(from);
+    if (hints.isIneligible) this.#ineligible.add(from);
     else this.#ineligible.delete(from);
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
@@ -242,7 +251,7 @@ export class LeaderHints {
       // The first hint may arrive before the replica knows its leader.
       if (hint.term >= replica.term) this.catchUp.heard(hint.group, hint.last);
       if (replica.leader === hint.leader && replica.term === hint.term) {
-        replica.heldByAll = hint.heldByAll;
+        replica.minMatchIndex = hint.minMatchIndex;
         replica.leaderHeardMs = nowMs;
         replica.release();
       }

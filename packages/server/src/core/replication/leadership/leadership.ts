@@ -88,9 +88,9 @@ export class Leadership {
    * Returns the replica's position in the campaign order. The order is rotated by group, so that one survivor does not
    * lead all groups.
    */
-  #rank(members: readonly ReplicaInfo[], replica: Replica, gone: NodeId): number {
+  #rank(members: readonly ReplicaInfo[], replica: Replica, deadNode: NodeId): number {
     const living = members.filter(
-      ({ node }) => node !== gone && this.#deps.hints.isUp(node) && !this.#deps.hints.abstains(node, replica.group),
+      ({ node }) => node !== deadNode && this.#deps.hints.isUp(node) && !this.#deps.hints.abstains(node, replica.group),
     );
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
@@ -109,9 +109,9 @@ export class Leadership {
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
       const members = membersOf(this.#deps.map.current, replica.group);
-      const here = members.filter((member) => this.#deps.hints.isUp(member.node)).length;
+      const reachable = members.filter((member) => this.#deps.hints.isUp(member.node)).length;
       const preferred = preferredLeader(this.#deps.map.current, replica.group);
-      if (preferred?.replica === replica.id && here * 2 > members.length) this.#deps.raft.campaign(replica.group);
+      if (preferred?.replica === replica.id && reachable * 2 > members.length) this.#deps.raft.campaign(replica.group);
     }
   }
 
@@ -147,7 +147,7 @@ export class Leadership {
   #eligibleMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
     const { map, hints } = this.#deps;
     if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
-    if (map.current.membership?.leaving.some((gone) => gone.node === node) === true) return undefined;
+    if (map.current.membership?.leaving.some((leaving) => leaving.node === node) === true) return undefined;
     return membersOf(map.current, group).find((member) => member.node === node && member.leaves === undefined);
   }
 
@@ -212,11 +212,11 @@ export class Leadership {
    * number of transfers started, which excludes groups without an eligible member.
    */
   transferAll(): number {
-    let led = 0;
+    let started = 0;
     for (const replica of this.#deps.replicas.values()) {
-      if (replica.leads && this.#handOver(replica)) led += 1;
+      if (replica.leads && this.#handOver(replica)) started += 1;
     }
-    return led;
+    return started;
   }
 
   /** Returns false if no member can take over. */

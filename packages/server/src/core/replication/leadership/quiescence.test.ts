@@ -11,7 +11,7 @@ const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(
 const leader: QuiescenceState = {
   leads: true,
   leaderHeardMs: Number.NEGATIVE_INFINITY,
-  heldByAll: index(5),
+  minMatchIndex: index(5),
   applied: index(5),
   transfers: { running: false },
 };

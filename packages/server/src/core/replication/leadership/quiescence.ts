@@ -13,7 +13,7 @@ const LEADER_IDLE_TICKS: number = 2 * FOLLOWER_IDLE_TICKS;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The state of a replica that decides whether it may become quiescent. */
-export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "heldByAll" | "applied"> & {
+export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "minMatchIndex" | "applied"> & {
   readonly transfers: Pick<Replica["transfers"], "running">;
 };
 
@@ -55,7 +55,7 @@ export class Quiescence {
     if (replica.transfers.running) return NEVER;
     if (!replica.leads) return nowMs - replica.leaderHeardMs <= HINT_TIMEOUT_MS ? FOLLOWER_IDLE_TICKS : NEVER;
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
-    const isQuiescent = nowMs - this.#sinceMs > LEADER_IDLE_TICKS * TICK_MS && replica.heldByAll >= replica.applied;
+    const isQuiescent = nowMs - this.#sinceMs > LEADER_IDLE_TICKS * TICK_MS && replica.minMatchIndex >= replica.applied;
     return isQuiescent ? LEADER_IDLE_TICKS : NEVER;
   }
 }

@@ -81,22 +81,22 @@ const CLIENTS_MAX = 2 ** 32;
 const REPLY_OVERHEAD_BYTES = 32;
 
 /** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
-const ForwardReplyKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3, offer: 4, lateOffer: 5 } as const;
+const ForwardReplyKind = { returned: 0, reply: 1, lateReply: 2, tooLarge: 3, offer: 4, lateOffer: 5 } as const;
 
 /**
  * Commands and replies up to this size share one writer, because allocating a writer would cost more than the command.
  */
 const SHORT_BYTES_MAX = 8 * 1024;
-const short = new ByteWriter(SHORT_BYTES_MAX);
+const sharedWriter = new ByteWriter(SHORT_BYTES_MAX);
 
 /** Returns a writer for a message of about this size. Pass the writer to `written` to get the message. */
 function writerFor(bytes: number): ByteWriter {
   if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
-  short.reset();
-  return short;
+  sharedWriter.reset();
+  return sharedWriter;
 }
 
-const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
+const messageOf = (out: ByteWriter): Uint8Array => (out === sharedWriter ? smallCopy(out.view()) : out.view());
 
 /** The bits of the optional flags byte at the end of a forwarded command. */
 const FORWARD_TRACED = 1;
@@ -134,7 +134,7 @@ export function encodeForward(forward: Forward): Uint8Array {
     out.u64(confirmation.term);
   }
   if (writer !== undefined) out.block(latin1Bytes(writer));
-  return written(out);
+  return messageOf(out);
 }
 
 const copyOf = (bytes: Uint8Array): Uint8Array =>
@@ -152,8 +152,8 @@ export function decodeForward(input: ByteReader): Forward {
   const sessionHeader =
     session === NO_SESSION ? undefined : { session, sequence: 0, ackedBelow: 0, isFromClient: false };
   if (sessionHeader !== undefined) decodeSequence(input, sessionHeader);
-  const given = sessionHeader === undefined ? input.u32() : NO_CLIENT;
-  const client = given === NO_CLIENT ? undefined : given;
+  const clientField = sessionHeader === undefined ? input.u32() : NO_CLIENT;
+  const client = clientField === NO_CLIENT ? undefined : clientField;
   const args = copiesOf(input);
   const slot = decodeDatabase(input, field);
   const flags = input.remaining > 0 ? input.u8() : 0;
@@ -176,13 +176,13 @@ export function encodeForwardReply(message: ForwardReply): Uint8Array {
   } else if (largeBytes !== undefined) {
     out.u8(message.late === true ? ForwardReplyKind.lateOffer : ForwardReplyKind.offer);
     out.u64(largeBytes);
-  } else if (reply === undefined) out.u8(ForwardReplyKind.givenBack);
+  } else if (reply === undefined) out.u8(ForwardReplyKind.returned);
   else {
     out.u8(message.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
     encodeReply(out, reply);
   }
   if (scriptCalls !== undefined) encodeScriptCalls(out, scriptCalls);
-  return written(out);
+  return messageOf(out);
 }
 
 /**
@@ -192,7 +192,7 @@ export function encodeForwardReply(message: ForwardReply): Uint8Array {
 export function decodeForwardReply(input: ByteReader): ForwardReply {
   const id = input.u64();
   const kind = input.u8();
-  if (kind === ForwardReplyKind.givenBack) return { id, reply: undefined };
+  if (kind === ForwardReplyKind.returned) return { id, reply: undefined };
   if (kind === ForwardReplyKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
   if (kind === ForwardReplyKind.offer || kind === ForwardReplyKind.lateOffer) {
     const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateOffer, largeBytes: input.u64() };

@@ -97,9 +97,9 @@ test("a forwarded read identifies its client in 32 bits", () => {
 const asHex = (bytes: Uint8Array): string => `${Buffer.from(bytes).toString("hex")}\n`;
 
 test("hints match their golden bytes, and hints without a clock or last index are decoded", async () => {
-  const group = { group: groupId(3), term: term(7), leader: replicaId(2), heldByAll: index(99), keys: 12 };
+  const group = { group: groupId(3), term: term(7), leader: replicaId(2), minMatchIndex: index(99), keys: 12 };
   const groups = [{ ...group, last: undefined }];
-  const hints: Hints = { mapVersion: 5, draining: true, groups, wallMs: 1_790_000_000_123 };
+  const hints: Hints = { mapVersion: 5, isIneligible: true, groups, wallMs: 1_790_000_000_123 };
   await expect(asHex(encodeHints(hints))).toMatchFileSnapshot("golden/hints.hex");
   expect(received(encodeHints(hints), decodeHints)).toEqual(hints);
   const two = [index(101), index(2 ** 40)].map((last) => ({ ...group, last }));

@@ -56,7 +56,7 @@ export interface GroupHint {
   readonly group: GroupId;
   readonly term: Term;
   readonly leader: ReplicaId;
-  readonly heldByAll: Index;
+  readonly minMatchIndex: Index;
   readonly keys: number;
   /** The leader's last log index. Undefined if the sender's version does not report it. */
   readonly last: Index | undefined;
@@ -69,7 +69,7 @@ export interface GroupHint {
 export interface Hints {
   readonly mapVersion: number;
   /** True if the sender should not be given leadership, for example because it is shutting down. */
-  readonly draining: boolean;
+  readonly isIneligible: boolean;
   readonly groups: readonly GroupHint[];
   /** The sender's clock at the time of sending. Undefined if the sender's version does not report it. */
   readonly wallMs: number | undefined;
@@ -185,13 +185,13 @@ export function encodeHints(hints: Hints): Uint8Array {
   const out = new ByteWriter(24 + hints.groups.length * 44);
   out.u8(MessageTag.hints);
   out.u64(hints.mapVersion);
-  out.u8(hints.draining ? 1 : 0);
+  out.u8(hints.isIneligible ? 1 : 0);
   out.u32(hints.groups.length);
   for (const hint of hints.groups) {
     out.u32(hint.group);
     out.u64(hint.term);
     out.u64(hint.leader);
-    out.u64(hint.heldByAll);
+    out.u64(hint.minMatchIndex);
     out.u64(hint.keys);
   }
   if (hints.wallMs === undefined) return out.view();
@@ -248,27 +248,27 @@ function decodeLevels(input: ByteReader): NodeLevels {
 
 export function decodeHints(input: ByteReader): Hints {
   const mapVersion = input.u64();
-  const draining = input.u8() === 1;
+  const isIneligible = input.u8() === 1;
   const groups: { -readonly [Field in keyof GroupHint]: GroupHint[Field] }[] = [];
   for (let left = input.u32(); left > 0; left -= 1) {
     groups.push({
       group: groupId(input.u32()),
       term: toTerm(input.u64()),
       leader: replicaId(input.u64()),
-      heldByAll: toIndex(input.u64()),
+      minMatchIndex: toIndex(input.u64()),
       keys: input.u64(),
       last: undefined,
     });
   }
   const wallMs = input.remaining === 0 ? undefined : input.u64();
   if (input.remaining > 0) for (const hint of groups) hint.last = toIndex(input.u64());
-  if (input.remaining === 0) return { mapVersion, draining, groups, wallMs };
+  if (input.remaining === 0) return { mapVersion, isIneligible, groups, wallMs };
   const abstains: GroupId[] = [];
   for (let left = input.u32(); left > 0; left -= 1) abstains.push(groupId(input.u32()));
   const levels = input.remaining === 0 ? undefined : decodeLevels(input);
   if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
   if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
-  const hints = { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels }) };
+  const hints = { mapVersion, isIneligible, groups, wallMs, abstains, ...(levels && { levels }) };
   if (levels === undefined || input.remaining === 0) return hints;
   const created = input.u16();
   const hashSeeds = [input.u32(), input.u32()] as const;
@@ -298,13 +298,13 @@ export function encodeMembers(message: MembersMessage): Uint8Array {
 
 function decodeMembers(bytes: Uint8Array): MembersMessage {
   const { reports, step, damaged } = JSON.parse(utf8(bytes)) as MembersMessage;
-  const whole =
+  const isValid =
     Array.isArray(damaged ?? []) &&
     (reports ?? []).every(({ voters, learners, active, caughtUp }) =>
       [voters, learners, active, caughtUp].every(Array.isArray),
     ) &&
     (step === undefined || (step.mark !== undefined && (step.kind === "transfer" || step.change !== undefined)));
-  if (!whole) throw new RangeError("an invalid membership message");
+  if (!isValid) throw new RangeError("an invalid membership message");
   return { ...(reports && { reports }), ...(step && { step }), ...(damaged && { damaged }) };
 }
 

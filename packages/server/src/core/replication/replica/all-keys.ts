@@ -7,7 +7,7 @@ const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
  * These pages are larger than those of SCAN, because each page costs a visit to all unflushed rows while the shard's
  * writes wait.
  */
-const PAGE_KEYS = 10_000;
+const STEP_KEYS = 10_000;
 
 /**
  * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
@@ -24,21 +24,17 @@ export function readAllKeys(
   }: { readonly database: number; readonly withExpiries: boolean; readonly isOver: () => boolean },
   done: (keys: readonly ScannedKey[]) => void,
 ): void {
-  const own = keyspace.database(database);
-  assert(own !== undefined, "a database that has keys has a space for them");
+  const stored = keyspace.database(database);
+  assert(stored !== undefined, "a database that has keys has a space for them");
   const all: ScannedKey[] = [];
   let longKeyBytes = 0;
-  const readOn = (behind: KeyCursor): void =>
-    store.scanKeys(
-      own,
-      { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: withExpiries },
-      (page) => {
-        if (page === undefined || isOver()) return;
-        for (const key of page.keys) all.push(key);
-        longKeyBytes += longKeyBytesOf(page.keys);
-        if (page.complete || longKeyBytes > LISTED_LONG_KEYS_BYTES_MAX) done(all);
-        else readOn(page.upTo);
-      },
-    );
-  readOn({ slot: 0 as Slot, key: undefined });
+  const scanFrom = (after: KeyCursor): void =>
+    store.scanKeys(stored, { after, toSlot: LAST_SLOT, keysMax: STEP_KEYS, withExpiries }, (scanned) => {
+      if (scanned === undefined || isOver()) return;
+      for (const key of scanned.keys) all.push(key);
+      longKeyBytes += longKeyBytesOf(scanned.keys);
+      if (scanned.complete || longKeyBytes > LISTED_LONG_KEYS_BYTES_MAX) done(all);
+      else scanFrom(scanned.upTo);
+    });
+  scanFrom({ slot: 0 as Slot, key: undefined });
 }

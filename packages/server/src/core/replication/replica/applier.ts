@@ -124,7 +124,7 @@ export class Applier {
       }
       // A cluster snapshot, such as a backup, needs the next flush to capture the rows exactly as they are now. That
       // flush wakes this replica when it begins.
-      if (this.#replica.pinnedSnapshots.awaitsFlush) return false;
+      if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
       if (this.#replica.lease.delaysApplying) {
@@ -188,9 +188,9 @@ export class Applier {
     this.#proposal = undefined;
     this.#queue.applied(entry.index);
     this.#keyspace.setAppliedIndex(entry.index);
-    this.#proposals.applied();
+    this.#proposals.onEntryApplied();
     const steps = this.#stateMachine.takeClusterSnapshotSteps?.();
-    if (steps !== undefined) for (const step of steps) this.#replica.pinnedSnapshots.follow(step, this.#stateMachine);
+    if (steps !== undefined) for (const step of steps) this.#replica.clusterSnapshots.follow(step, this.#stateMachine);
   }
 
   #proposalOf(entry: Entry): Proposal | undefined {

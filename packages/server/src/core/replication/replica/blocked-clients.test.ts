@@ -64,7 +64,7 @@ class Leader {
   run(...lines: readonly string[]): string[] {
     for (const line of lines) this.rows.ask(line);
     if (this.waits.hasReadyKeys) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
-    this.waits.applied();
+    this.waits.sendHeldReplies();
     return this.said;
   }
 }
@@ -176,7 +176,7 @@ test("a node gets a reply before its timeout, and when the leader steps down", (
   leader.ask("new", "blpop k 0");
   leader.waits.tick(leader.nowMs);
   expect(leader.said).toEqual(["late: again"]);
-  leader.waits.giveUp();
+  leader.waits.onStepDown();
   expect(leader.said).toEqual(["new: again"]);
 });
 

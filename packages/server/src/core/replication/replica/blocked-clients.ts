@@ -43,26 +43,26 @@ interface Waiter extends QueuedClient {
    * The key that has elements for this client once earlier clients have taken theirs. Until then no other key is
    * offered to it.
    */
-  from: WaitedKey | undefined;
+  assignedKey: WaitedKey | undefined;
 }
 
 /** Elements that have been offered to one client. They are offered to no other until they are taken. */
 interface Offer {
   readonly pollId: number;
   countMax: number;
-  readonly toldMs: number;
+  readonly offeredMs: number;
 }
 
 interface WaitedKey extends BlockingKey {
   readonly name: string;
   readonly kind: number;
   /** The clients for which none of their keys has an element yet. */
-  readonly waiters: WaitQueue<Waiter>;
+  readonly unassigned: WaitQueue<Waiter>;
   /** The clients for which this key has elements once earlier clients have taken theirs. */
-  readonly next: WaitQueue<Waiter>;
+  readonly assigned: WaitQueue<Waiter>;
   /** The open offers in the order in which they are taken, and their sum. */
-  readonly shares: Offer[];
-  shared: number;
+  readonly offers: Offer[];
+  offeredCount: number;
   /** The number of elements that the key had when it was last checked. */
   count: number;
 }
@@ -95,9 +95,9 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#stateMachine = stateMachine;
   }
 
-  add(given: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
+  add(pollSlot: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();
-    const { kind, waitedMs, leftMs, pollId, countMax, keys } = decodeKeyWait(given, args);
+    const { kind, waitedMs, leftMs, pollId, countMax, keys } = decodeKeyWait(pollSlot, args);
     const waited = keys.map((key) => this.#keyOf(key, kind));
     this.#stateMachine().trackReadyKeys(this);
     if (leftMs === 0) {
@@ -116,15 +116,15 @@ export class BlockedClients implements ReadyKeyTracker {
         untilMs,
         keys: waited,
         done,
-        from: undefined,
+        assignedKey: undefined,
       };
       this.#waiters.add(waiter);
       if (pollId !== NO_POLL_ID) this.#waitersById.set(pollId, waiter);
-      for (const { waiters } of waited) waiters.add(waiter);
+      for (const { unassigned } of waited) unassigned.add(waiter);
     }
     for (const key of waited) this.#toRecheck.add(key);
     this.#recheckKeys(nowMs);
-    this.#sendReplies();
+    this.sendHeldReplies();
   }
 
   /** The client has gone, or is done with its offer. Whatever was meant for it goes to the next client. */
@@ -132,8 +132,8 @@ export class BlockedClients implements ReadyKeyTracker {
     const waiter = this.#waitersById.get(pollId);
     if (waiter !== undefined) this.#endPoll(waiter, NOT_YET);
     for (const key of keys) {
-      const at = pollId === NO_POLL_ID ? 0 : key.shares.findIndex((share) => share.pollId === pollId);
-      if (at >= 0) key.shared -= key.shares.splice(at, 1)[0]?.countMax ?? 0;
+      const at = pollId === NO_POLL_ID ? 0 : key.offers.findIndex((offer) => offer.pollId === pollId);
+      if (at >= 0) key.offeredCount -= key.offers.splice(at, 1)[0]?.countMax ?? 0;
     }
   }
 
@@ -143,8 +143,8 @@ export class BlockedClients implements ReadyKeyTracker {
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
     const kept = { slot, key: key.slice(), condition: condition?.slice() };
-    const queues = { waiters: new WaitQueue<Waiter>(), next: new WaitQueue<Waiter>() };
-    const waited: WaitedKey = { ...kept, name, kind, ...queues, shares: [], shared: 0, count: 0 };
+    const queues = { unassigned: new WaitQueue<Waiter>(), assigned: new WaitQueue<Waiter>() };
+    const waited: WaitedKey = { ...kept, name, kind, ...queues, offers: [], offeredCount: 0, count: 0 };
     this.#keys.set(name, waited);
     const named = this.#keysByName.get(mapKey);
     if (named === undefined) this.#keysByName.set(mapKey, new Set([waited]));
@@ -201,7 +201,7 @@ export class BlockedClients implements ReadyKeyTracker {
    * runs for every element taken.
    */
   #offerElements(key: WaitedKey, isBlockingCommand: boolean, nowMs: number): void {
-    const { waiters, next, shares } = key;
+    const { unassigned, assigned, offers } = key;
     const count = this.#countOf(key);
     // BLMOVE may push the element back onto the same list.
     if (isBlockingCommand && (count < key.count || (count === key.count && key.kind === RowKind.list)))
@@ -209,50 +209,54 @@ export class BlockedClients implements ReadyKeyTracker {
     key.count = count;
     if (count === FOR_ALL || (key.condition !== undefined && servesAllWaiters(key.condition))) {
       // Every XREAD client gets all new entries.
-      for (let { first } = waiters; first !== undefined && count > 0; { first } = waiters)
+      for (let { first } = unassigned; first !== undefined && count > 0; { first } = unassigned)
         this.#sendOffer(first, key, count);
       return;
     }
     this.#shrinkOffers(key);
-    const left = count - key.shared;
-    for (let { first } = waiters; first !== undefined; { first } = waiters) {
+    const available = count - key.offeredCount;
+    for (let { first } = unassigned; first !== undefined; { first } = unassigned) {
       // A client may have arrived that has waited longer than those that are next.
-      if (next.countMax >= left && (next.last === undefined || isBefore(next.last, first))) break;
-      for (const { waiters: others } of first.keys) others.delete(first);
-      first.from = key;
-      next.add(first);
+      if (assigned.countMax >= available && (assigned.last === undefined || isBefore(assigned.last, first))) break;
+      for (const { unassigned: others } of first.keys) others.delete(first);
+      first.assignedKey = key;
+      assigned.add(first);
     }
-    for (let { last } = next; last !== undefined && next.countMax - last.countMax >= left; { last } = next) {
-      next.delete(last);
-      last.from = undefined;
+    for (
+      let { last } = assigned;
+      last !== undefined && assigned.countMax - last.countMax >= available;
+      { last } = assigned
+    ) {
+      assigned.delete(last);
+      last.assignedKey = undefined;
       for (const other of last.keys) {
-        other.waiters.add(last);
+        other.unassigned.add(last);
         if (other !== key && other.count > 0) this.#toRecheck.add(other);
       }
     }
-    for (let { first } = next; first !== undefined; { first } = next) {
+    for (let { first } = assigned; first !== undefined; { first } = assigned) {
       // A list's elements are ordered, so they are offered to one client at a time. Consumers of a group may take
       // theirs concurrently.
-      if (shares.length > 0 && key.kind !== RowKind.stream) return;
-      const countMax = Math.min(first.countMax, count - key.shared);
-      shares.push({ pollId: first.pollId, countMax, toldMs: nowMs });
-      key.shared += countMax;
+      if (offers.length > 0 && key.kind !== RowKind.stream) return;
+      const countMax = Math.min(first.countMax, count - key.offeredCount);
+      offers.push({ pollId: first.pollId, countMax, offeredMs: nowMs });
+      key.offeredCount += countMax;
       this.#sendOffer(first, key, countMax);
     }
   }
 
   /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
   #shrinkOffers(key: WaitedKey): void {
-    for (let last = key.shares.at(-1); last !== undefined && key.shared > key.count; last = key.shares.at(-1)) {
-      const less = Math.min(last.countMax, key.shared - key.count);
+    for (let last = key.offers.at(-1); last !== undefined && key.offeredCount > key.count; last = key.offers.at(-1)) {
+      const less = Math.min(last.countMax, key.offeredCount - key.count);
       last.countMax -= less;
-      key.shared -= less;
-      if (last.countMax === 0) key.shares.pop();
+      key.offeredCount -= less;
+      if (last.countMax === 0) key.offers.pop();
     }
   }
 
   #dropFirstOffer(key: WaitedKey): void {
-    key.shared -= key.shares.shift()?.countMax ?? 0;
+    key.offeredCount -= key.offers.shift()?.countMax ?? 0;
   }
 
   /**
@@ -263,15 +267,15 @@ export class BlockedClients implements ReadyKeyTracker {
     const spec = condition !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = condition === undefined ? [key] : [key, condition];
     const reply = this.#stateMachine().reads.run(spec, slot, args, 0, Number.POSITIVE_INFINITY, 0);
-    const isShared = condition === undefined || !servesAllWaiters(condition);
+    const isExclusive = condition === undefined || !servesAllWaiters(condition);
     // A value that is not in memory may have elements. The woken client finds out.
-    if (reply === ABORTED) return isShared ? 1 : FOR_ALL;
+    if (reply === ABORTED) return isExclusive ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
     // The key has moved. Its clients try their commands again, and then wait at the new owner.
     if (needsCoordinator(reply)) return FOR_ALL;
     // If the group or the stream is gone, its consumers are woken. Other clients stay blocked while the key has another
     // type.
-    return condition !== undefined && isShared ? FOR_ALL : 0;
+    return condition !== undefined && isExclusive ? FOR_ALL : 0;
   }
 
   #sendOffer(waiter: Waiter, key: WaitedKey, countMax: number): void {
@@ -279,23 +283,19 @@ export class BlockedClients implements ReadyKeyTracker {
   }
 
   #endPoll(waiter: Waiter, reply: Reply): void {
-    for (const { waiters } of waiter.keys) waiters.delete(waiter);
-    waiter.from?.next.delete(waiter);
+    for (const { unassigned } of waiter.keys) unassigned.delete(waiter);
+    waiter.assignedKey?.assigned.delete(waiter);
     this.#waiters.delete(waiter);
     this.#waitersById.delete(waiter.pollId);
     this.#heldReplies.push({ waiter, reply });
   }
 
-  #sendReplies(): void {
+  /** Call this after applying entries, during which replies are held back. */
+  sendHeldReplies(): void {
     if (this.#heldReplies.length === 0) return;
-    const answers = this.#heldReplies;
+    const replies = this.#heldReplies;
     this.#heldReplies = [];
-    for (const { waiter, reply } of answers) waiter.done(reply);
-  }
-
-  /** Sends the replies that were held back while entries were applied. */
-  applied(): void {
-    this.#sendReplies();
+    for (const { waiter, reply } of replies) waiter.done(reply);
   }
 
   tick(nowMs: number): void {
@@ -303,13 +303,13 @@ export class BlockedClients implements ReadyKeyTracker {
     for (const waiter of this.#waiters) {
       if (nowMs < waiter.untilMs) continue;
       this.#endPoll(waiter, NOT_YET);
-      if (waiter.from !== undefined) this.#toRecheck.add(waiter.from);
+      if (waiter.assignedKey !== undefined) this.#toRecheck.add(waiter.assignedKey);
     }
     for (const key of this.#keys.values()) {
       for (
-        let [first] = key.shares;
-        first !== undefined && nowMs - first.toldMs >= OFFER_TIMEOUT_MS;
-        [first] = key.shares
+        let [first] = key.offers;
+        first !== undefined && nowMs - first.offeredMs >= OFFER_TIMEOUT_MS;
+        [first] = key.offers
       ) {
         this.#dropFirstOffer(key);
         this.#toRecheck.add(key);
@@ -317,18 +317,19 @@ export class BlockedClients implements ReadyKeyTracker {
     }
     this.#recheckKeys(nowMs);
     for (const key of this.#keys.values()) {
-      if (key.shares.length === 0 && key.next.first === undefined && key.waiters.first === undefined) this.#forget(key);
+      if (key.offers.length === 0 && key.assigned.first === undefined && key.unassigned.first === undefined)
+        this.#forget(key);
     }
     if (this.#keys.size === 0) this.#stateMachine().trackReadyKeys(undefined);
-    this.#sendReplies();
+    this.sendHeldReplies();
   }
 
   /** The replica no longer leads. All polls end, and the nodes poll the new leader. */
-  giveUp(): void {
+  onStepDown(): void {
     this.#stateMachine().trackReadyKeys(undefined);
     for (const waiter of this.#waiters) this.#endPoll(waiter, NOT_YET);
     for (const waited of this.#keys.values()) this.#forget(waited);
     this.#written.clear();
-    this.#sendReplies();
+    this.sendHeldReplies();
   }
 }

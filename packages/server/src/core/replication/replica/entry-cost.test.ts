@@ -209,7 +209,7 @@ class Leader {
 
   /** The core takes the next batch. */
   propose(): void {
-    if (!this.proposals.isNextDue(TERM)) return;
+    if (!this.proposals.canPropose(TERM)) return;
     const data = this.proposals.next(++this.#proposalId, TERM, this.#clocks);
     this.#last += 1;
     this.log.push({ index: index(this.#last), term: TERM, kind: EntryKind.normal, data });
@@ -218,7 +218,7 @@ class Leader {
 
   /** The core refuses the next batch; it and what waits behind it come again. */
   refuse(): void {
-    if (!this.proposals.isNextDue(TERM)) return;
+    if (!this.proposals.canPropose(TERM)) return;
     this.proposals.next(++this.#proposalId, TERM, this.#clocks);
     const lost = this.proposals.dropped(this.#proposalId);
     this.gather(...lost.map(({ request, args }) => ({ spec: request.spec, slot: request.slot, args })));
@@ -241,7 +241,7 @@ class Leader {
     applyEntry(this.machine, this.keyspace, entry, replies, (rows) =>
       this.world.get<Pins>((done) => this.keyspace.fetch(rows, done)),
     );
-    this.proposals.applied();
+    this.proposals.onEntryApplied();
     return { batch, cost: this.cost };
   }
 

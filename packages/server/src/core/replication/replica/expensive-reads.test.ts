@@ -46,9 +46,9 @@ test("a cheap read overtakes the reads of other clients, but not those of its ow
   const world = new World("a");
   world.serve(...world.of(1, ["get small", "bitcount a", "get small"]), ...world.of(2, ["get small"]));
   expect(world.answered).toEqual(["small=v", "small=v"]);
-  expect(world.serving.open).toBe(2);
+  expect(world.serving.size).toBe(2);
   expect(world.pass()).toEqual(["a=3", "small=v"]);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
   // Nothing of its client waits any more.
   world.serve(...world.of(1, ["get small"]));
   expect(world.answered).toHaveLength(5);
@@ -160,7 +160,7 @@ test("an EXEC that reads much runs in time slices, and all its replies come from
     world.write("set a \x01");
   }
   expect(changing).toEqual(["1 3 1 3"]);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
 });
 
 test("a deposed leader returns its queued reads, except those that may be stale", () => {
@@ -169,9 +169,9 @@ test("a deposed leader returns its queued reads, except those that may be stale"
   world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
   const given = world.serving.takeLinearizable();
   expect(given.map(({ request }) => request.spec.name)).toEqual(["bitcount", "get"]);
-  expect(world.serving.open).toBe(1);
+  expect(world.serving.size).toBe(1);
   expect(world.pass()).toEqual(["a=3"]);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
 });
 
 test("a replica that stops returns all reads and unpins their rows", () => {
@@ -182,7 +182,7 @@ test("a replica that stops returns all reads and unpins their rows", () => {
   expect(world.pinned).toBe(1);
   expect(world.serving.takeAll()).toHaveLength(1);
   expect(world.pinned).toBe(0);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
   expect(world.pass()).toEqual([]);
 });
 
@@ -200,7 +200,7 @@ test("reads that a reply's callback causes to be returned in mid-iteration are n
   world.serve({ ...first, request: { ...first.request, complete } }, ...others);
   expect(world.pass()).toEqual(["a=3"]);
   expect(given).toHaveLength(2);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
 });
 
 test("an abandoned read is not run", () => {
@@ -210,7 +210,7 @@ test("an abandoned read is not run", () => {
   world.serve(...world.of(1, ["bitcount a", "get small"], unwanted), ...world.of(2, ["bitcount a"]));
   expect(world.pass()).toEqual(["a=3"]);
   expect(postponed).toEqual(["unwanted", "unwanted"]);
-  expect(world.serving.open).toBe(0);
+  expect(world.serving.size).toBe(0);
 });
 
 test("forwarded reads are returned in batches before their node considers them lost", () => {
@@ -224,7 +224,7 @@ test("forwarded reads are returned in batches before their node considers them l
   world.serving.tick(FORWARD_RETRY_MS - 1);
   expect(postponed).toHaveLength(2);
   expect(CONNECTION_OUTPUT_BYTES_MAX / (postponed[0] as number)).toBeGreaterThan(100);
-  expect(world.serving.open).toBe(1);
+  expect(world.serving.size).toBe(1);
   expect(world.pass()).toEqual(["a=3"]);
 });
 
@@ -243,7 +243,7 @@ test("cheap reads have a time budget too: those that do not fit into an iteratio
   });
   world.serve(...reads);
   expect(answered).toHaveLength(2 * READS_PER_CLOCK_CHECK);
-  for (let passes = 0; world.serving.open > 0; passes += 1) {
+  for (let passes = 0; world.serving.size > 0; passes += 1) {
     expect(passes).toBeLessThan(4);
     world.pass();
   }

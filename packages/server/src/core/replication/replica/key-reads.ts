@@ -50,7 +50,7 @@ const RANDOM_KEY_STEPS_MAX = 10_000;
 interface ReadReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
-  readonly pinnedSnapshots: ClusterSnapshotPins;
+  readonly clusterSnapshots: ClusterSnapshotPins;
 }
 
 /** The times by which a read judges whether a key has expired. */
@@ -76,7 +76,7 @@ export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
   readonly #cursors: ScanCursors;
-  readonly waits: BlockedClients;
+  readonly blockedClients: BlockedClients;
   readonly exports: SlotExports;
 
   constructor(node: NodeServices, replica: ReadReplica) {
@@ -84,7 +84,7 @@ export class KeyReads {
     this.#replica = replica;
     this.exports = new SlotExports(node, replica);
     this.#cursors = new ScanCursors(node.env);
-    this.waits = new BlockedClients(node.env, () => replica.stateMachine);
+    this.blockedClients = new BlockedClients(node.env, () => replica.stateMachine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */
@@ -98,9 +98,9 @@ export class KeyReads {
     if (spec === SNAPSHOT_FLUSH) return this.#node.store.flush(() => done(OK, false));
     if (spec === SNAPSHOT_READ) {
       const read = SNAPSHOT_READ_CODEC.decode(args[0] as Uint8Array);
-      return this.#replica.pinnedSnapshots.read(read, (reply) => done(reply, false));
+      return this.#replica.clusterSnapshots.read(read, (reply) => done(reply, false));
     }
-    if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
+    if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;
     const { logTimeMs } = stateMachine.applied;
     const now: Now = { logTimeMs, clockMs: Math.max(logTimeMs, clockMs) };
@@ -133,7 +133,7 @@ export class KeyReads {
   }
 
   /** Returns undefined if the database has no keys. */
-  #keysOf(database: number): Database | undefined {
+  #databaseOf(database: number): Database | undefined {
     const { stateMachine, keyspace } = this.#replica;
     return keyspace.database(stateMachine.keyspace.database(database).number);
   }
@@ -142,21 +142,21 @@ export class KeyReads {
     const request = decodeKeyScanRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#cursorOf(slot, request.cursorId);
-    const keyspace = this.#keysOf(database);
+    const stored = this.#databaseOf(database);
     const toSlot = this.#ownedUpTo(slot, request.toSlot);
     if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
     // The rest of the range has moved, so the scan continues at its new owner.
     const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
-    if (keyspace === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
+    if (stored === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
-    this.#node.store.scanKeys(keyspace, range, (page) => {
+    this.#node.store.scanKeys(stored, range, (scanned) => {
       // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
-      if (page === undefined || slotsVersion !== this.#slotsVersion)
+      if (scanned === undefined || slotsVersion !== this.#slotsVersion)
         return this.#scanStep(database, slot, args, now, done);
-      const { keys, examined, next, awaitsLogTime } = this.#selectKeys(database, page, after, request, now);
+      const { keys, examined, next, awaitsLogTime } = this.#selectKeys(database, scanned, after, request, now);
       const cursorId = next?.key === undefined ? 0 : this.#cursors.add(next, request.cursorId);
       done(
         encodeKeyScanReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),
@@ -188,31 +188,31 @@ export class KeyReads {
   /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
   #selectKeys(
     database: number,
-    page: ScannedKeys,
+    scanned: ScannedKeys,
     after: KeyCursor,
     request: KeyScanRequest,
     { logTimeMs, clockMs }: Now,
   ): ScanResult {
-    const { upTo, complete } = page;
+    const { upTo, complete } = scanned;
     // If the page ends within a small slot, that whole slot is left for the next read.
     const defersLastSlot = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
-    const keys = defersLastSlot ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
+    const keys = defersLastSlot ? scanned.keys.filter(({ slot }) => slot !== upTo.slot) : scanned.keys;
     const end = defersLastSlot ? { slot: upTo.slot, key: undefined } : upTo;
     const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
-    const taken: Uint8Array[] = [];
-    let takenBytes = 0;
+    const selected: Uint8Array[] = [];
+    let selectedBytes = 0;
     let awaitsLogTime = false;
     for (const [at, { key, expiresAtMs }] of keys.entries()) {
-      const isAtLimit = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
+      const isAtLimit = selectedBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
       const next = at >= request.keysMax || isAtLimit ? this.#endBefore(database, keys, at, isAtLimit) : undefined;
-      if (next !== undefined) return { keys: taken, examined: at, next, awaitsLogTime };
+      if (next !== undefined) return { keys: selected, examined: at, next, awaitsLogTime };
       this.#node.meter.add(handlingWorkOf(key.length));
       if (glob?.matches(key) === false) continue;
-      takenBytes += key.length;
-      if (expiresAtMs === 0 || expiresAtMs > clockMs) taken.push(latin1Bytes(key));
+      selectedBytes += key.length;
+      if (expiresAtMs === 0 || expiresAtMs > clockMs) selected.push(latin1Bytes(key));
       else if (expiresAtMs > logTimeMs) awaitsLogTime = true;
     }
-    return { keys: taken, examined: keys.length, next: complete ? undefined : end, awaitsLogTime };
+    return { keys: selected, examined: keys.length, next: complete ? undefined : end, awaitsLogTime };
   }
 
   /**
@@ -235,30 +235,31 @@ export class KeyReads {
     const { keys } = stateMachine.keyspace.database(database);
     if (keys === 0) return done(NIL, false);
     const slot = stateMachine.keyspace.slotOfKey(this.#randomBelow(keys), database);
-    const steps = this.#randomBelow(
+    const toSkip = this.#randomBelow(
       Math.min(stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot)), RANDOM_KEY_STEPS_MAX),
     );
     const after = { slot, key: undefined };
-    this.#skipKeys(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
+    this.#skipKeys(database, after, toSkip, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
   }
 
   #skipKeys(
     database: number,
     after: KeyCursor,
-    steps: number,
+    toSkip: number,
     clockMs: number,
     done: (key: Uint8Array | undefined) => void,
   ): void {
-    const keyspace = this.#keysOf(database);
-    if (keyspace === undefined) return done(undefined);
+    const stored = this.#databaseOf(database);
+    if (stored === undefined) return done(undefined);
     const withExpiries = this.#hasExpiries(database);
     const range = { after, toSlot: after.slot, keysMax: SCAN_STEP_KEYS_MAX, withExpiries, meter: this.#node.meter };
-    this.#node.store.scanKeys(keyspace, range, (page) => {
-      if (page === undefined) return this.#skipKeys(database, after, steps, clockMs, done);
-      const { keys, complete, upTo } = page;
-      if (steps >= keys.length && !complete) return this.#skipKeys(database, upTo, steps - keys.length, clockMs, done);
+    this.#node.store.scanKeys(stored, range, (scanned) => {
+      if (scanned === undefined) return this.#skipKeys(database, after, toSkip, clockMs, done);
+      const { keys, complete, upTo } = scanned;
+      if (toSkip >= keys.length && !complete)
+        return this.#skipKeys(database, upTo, toSkip - keys.length, clockMs, done);
       const unexpired = keys.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > clockMs);
-      const chosen = unexpired[steps % Math.max(1, unexpired.length)];
+      const chosen = unexpired[toSkip % Math.max(1, unexpired.length)];
       done(chosen && latin1Bytes(chosen.key));
     });
   }

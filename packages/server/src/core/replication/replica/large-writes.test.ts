@@ -44,13 +44,13 @@ class Leader {
 
   /** Logs and commits up to `count` entries. */
   commit(count = Number.POSITIVE_INFINITY): void {
-    for (let left = count; left > 0 && this.proposals.isNextDue(this.term); left -= 1) {
+    for (let left = count; left > 0 && this.proposals.canPropose(this.term); left -= 1) {
       const at = index(this.log.all.at(-1)!.index + 1);
       const entry = { index: at, term: this.term, kind: EntryKind.normal, data: this.next() };
       this.log.all.push(entry);
       this.proposals.accepted(1, this.term, at);
       this.proposals.matchCommitted(entry);
-      this.proposals.applied();
+      this.proposals.onEntryApplied();
     }
   }
 }
@@ -134,7 +134,7 @@ test("ordinary writes wait for a few parts at most", () => {
   leader.write(`append key ${VALUE}`);
   leader.write("set small 1");
   let entries = 0;
-  for (; leader.proposals.isNextDue(leader.term); entries += 1) {
+  for (; leader.proposals.canPropose(leader.term); entries += 1) {
     leader.next();
     leader.proposals.accepted(1, leader.term, index(100 + entries));
   }

@@ -54,7 +54,7 @@ export class LargeWrites {
     return this.#waiting.length === 0;
   }
 
-  get isNextDue(): boolean {
+  get canPropose(): boolean {
     return this.#waiting.length > 0 && this.inFlight < PARTS_IN_FLIGHT_MAX;
   }
 
@@ -66,7 +66,7 @@ export class LargeWrites {
     this.#waiting.push({ ...write, bytes });
   }
 
-  /** Returns the next batch to propose. `isNextDue` must be true. */
+  /** Returns the next batch to propose. `canPropose` must be true. */
   next(term: Term, logTimeMs: number, nowMs: number): Proposal {
     const write = this.#waiting[0] as LargeWrite;
     const { request, args } = write;
@@ -99,10 +99,10 @@ export class LargeWrites {
   }
 
   /** The Raft core was full and has dropped this batch. If it is a part of the first write, `next` returns it again. */
-  retry(batch: Proposal): void {
-    if (batch.largeWrite === undefined || batch.largeWrite !== this.#waiting[0]) return;
+  retry(proposal: Proposal): void {
+    if (proposal.largeWrite === undefined || proposal.largeWrite !== this.#waiting[0]) return;
     coverageProbe("replica: part proposed again");
-    this.#dropped = batch;
+    this.#dropped = proposal;
   }
 
   /** Removes and returns all writes whose final entry has not been proposed. */

@@ -209,20 +209,20 @@ export class ProposalBuilder {
   /** Removes and returns all batches, in order. */
   take(logTimeMs: number): Proposal[] {
     if (this.#requests.length > 0) this.#finishProposal(logTimeMs);
-    const batches = this.#finished;
+    const proposals = this.#finished;
     this.#finished = [];
     this.#finishedBytes = 0;
     this.#finishedCommands = 0;
-    return batches;
+    return proposals;
   }
 
   /** Removes and returns the oldest batch. The builder must not be empty. */
   takeFirst(logTimeMs: number): Proposal {
     if (this.#finished.length === 0) this.#finishProposal(logTimeMs);
-    const batch = this.#finished.shift() as Proposal;
-    this.#finishedBytes -= batch.bytes;
-    this.#finishedCommands -= batch.requests.length;
-    return batch;
+    const proposal = this.#finished.shift() as Proposal;
+    this.#finishedBytes -= proposal.bytes;
+    this.#finishedCommands -= proposal.requests.length;
+    return proposal;
   }
 
   /**
@@ -238,15 +238,15 @@ export class ProposalBuilder {
 
   #finishProposal(logTimeMs: number): void {
     const data = this.#encoder.finish(logTimeMs);
-    const batch = new Proposal(data, this.#requests, {
+    const proposal = new Proposal(data, this.#requests, {
       growth: this.#growth,
       cost: this.#cost,
       cumulativeBytesBefore: this.#cumulativeBytes,
       arrivedMs: this.#arrivedMs,
     });
-    this.#finished.push(batch);
-    this.#finishedBytes += batch.bytes;
-    this.#cumulativeBytes = batch.cumulativeBytes;
+    this.#finished.push(proposal);
+    this.#finishedBytes += proposal.bytes;
+    this.#cumulativeBytes = proposal.cumulativeBytes;
     this.#growth = 0;
     this.#cost = 0;
     this.#finishedCommands += this.#requests.length;

@@ -32,18 +32,18 @@ const NOT_BEGUN: ErrorReply = {
  */
 export class Proposals {
   readonly #builder: ProposalBuilder;
-  readonly #large: LargeWrites;
+  readonly #largeWrites: LargeWrites;
   readonly #largeLimits: LargeRequestLimits;
   /**
    * The batch that the Raft core has neither accepted nor dropped yet, with its proposal id. There is only one at a
    * time. With two, a core that is at its limit of uncommitted entries might drop the first and accept the second,
    * which would reorder the writes.
    */
-  #proposing: { readonly proposalId: number; readonly batch: Proposal } | undefined;
+  #submitted: { readonly proposalId: number; readonly proposal: Proposal } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
-  #outstanding: Proposal[] = [];
+  #inLog: Proposal[] = [];
   /** The estimated cost of the outstanding batches. */
-  #cost = 0;
+  #inLogCost = 0;
   /** The batch that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
   readonly #lengths: ValueLengthBounds;
@@ -63,7 +63,7 @@ export class Proposals {
     largeLimits: LargeRequestLimits = LARGE_REQUEST_LIMITS,
   ) {
     this.#largeLimits = largeLimits;
-    this.#large = new LargeWrites(largeLimits);
+    this.#largeWrites = new LargeWrites(largeLimits);
     this.#costMax = inFlightCostMax;
     const lengths = new ValueLengthBounds(appliedLengthOf, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
@@ -79,20 +79,20 @@ export class Proposals {
    */
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     if (level >= LEVEL_3 && isLargeRequest(args, this.#largeLimits)) {
-      this.#large.add({ request, args, arrivedMs: clocks.monotonicMs() });
+      this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
     } else this.#builder.add(request, args, clocks, level);
   }
 
   // --- Writes that have not been proposed
 
   get empty(): boolean {
-    return this.#builder.empty && this.#large.isEmpty;
+    return this.#builder.empty && this.#largeWrites.isEmpty;
   }
 
   /** A large write is waiting, or some of its entries have not been applied. */
   get isStaging(): boolean {
-    const isProposed = (this.#proposing?.batch.largeWrite ?? this.#applying?.largeWrite) !== undefined;
-    return !this.#large.isEmpty || this.#large.inFlight > 0 || isProposed;
+    const isProposed = (this.#submitted?.proposal.largeWrite ?? this.#applying?.largeWrite) !== undefined;
+    return !this.#largeWrites.isEmpty || this.#largeWrites.inFlight > 0 || isProposed;
   }
 
   get commands(): number {
@@ -104,47 +104,47 @@ export class Proposals {
   }
 
   /** Whether there is a batch that may be proposed now, in this term. */
-  isNextDue(term: Term): boolean {
-    if ((this.#builder.empty && !this.#large.isNextDue) || this.awaitsCore) return false;
+  canPropose(term: Term): boolean {
+    if ((this.#builder.empty && !this.#largeWrites.canPropose) || this.awaitsRaftCore) return false;
     // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
-    const oldest = this.#outstanding[0];
-    return oldest === undefined || (oldest.term === term && this.#cost < this.#costMax);
+    const oldest = this.#inLog[0];
+    return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#costMax);
   }
 
-  /** Returns the entry to propose under this id. `isNextDue` must be true. */
+  /** Returns the entry to propose under this id. `canPropose` must be true. */
   next(proposalId: number, term: Term, clocks: Clocks): Uint8Array {
     const logTimeMs = logTimeOf(clocks);
-    const large = this.#large;
-    const batch = large.isNextDue
+    const large = this.#largeWrites;
+    const proposal = large.canPropose
       ? large.next(term, logTimeMs, clocks.monotonicMs())
       : this.#builder.takeFirst(logTimeMs);
-    this.#proposing = { proposalId, batch };
-    return batch.data;
+    this.#submitted = { proposalId, proposal };
+    return proposal.data;
   }
 
   /** The Raft core has neither accepted nor dropped the last proposed batch yet. */
-  get awaitsCore(): boolean {
-    return this.#proposing !== undefined;
+  get awaitsRaftCore(): boolean {
+    return this.#submitted !== undefined;
   }
 
   /** Removes and returns all writes that have not been proposed, in order. */
   takeUnproposed(): PendingRequest[] {
-    return this.#takeFromBuilder().concat(this.#large.takeAll());
+    return this.#takeFromBuilder().concat(this.#largeWrites.takeAll());
   }
 
   #takeFromBuilder(): PendingRequest[] {
-    return this.#builder.take(0).flatMap((batch) => batch.withdraw());
+    return this.#builder.take(0).flatMap((proposal) => proposal.withdraw());
   }
 
   // --- Results from the Raft core
 
   accepted(proposalId: number, term: Term, index: Index): void {
-    const batch = this.#takeProposing(proposalId);
-    batch.term = term;
-    batch.index = index;
-    this.#outstanding.push(batch);
-    this.#cost += batch.cost;
-    if (batch.largeWrite !== undefined) this.#large.inFlight += 1;
+    const proposal = this.#takeSubmitted(proposalId);
+    proposal.term = term;
+    proposal.index = index;
+    this.#inLog.push(proposal);
+    this.#inLogCost += proposal.cost;
+    if (proposal.largeWrite !== undefined) this.#largeWrites.inFlight += 1;
   }
 
   /**
@@ -152,17 +152,17 @@ export class Proposals {
    * and the core was merely full, the large writes stay, so that their parts need not be logged again.
    */
   dropped(proposalId: number, keepsLargeWrites = false): PendingRequest[] {
-    const batch = this.#takeProposing(proposalId);
-    if (!keepsLargeWrites) return batch.withdraw().concat(this.takeUnproposed());
-    this.#large.retry(batch);
-    return batch.withdraw().concat(this.#takeFromBuilder());
+    const proposal = this.#takeSubmitted(proposalId);
+    if (!keepsLargeWrites) return proposal.withdraw().concat(this.takeUnproposed());
+    this.#largeWrites.retry(proposal);
+    return proposal.withdraw().concat(this.#takeFromBuilder());
   }
 
-  #takeProposing(proposalId: number): Proposal {
-    const proposing = this.#proposing;
-    assert(proposing?.proposalId === proposalId, "the Raft core reports on the latest proposal");
-    this.#proposing = undefined;
-    return proposing.batch;
+  #takeSubmitted(proposalId: number): Proposal {
+    const submitted = this.#submitted;
+    assert(submitted?.proposalId === proposalId, "the Raft core reports on the latest proposal");
+    this.#submitted = undefined;
+    return submitted.proposal;
   }
 
   // --- Outcomes
@@ -173,8 +173,8 @@ export class Proposals {
    * batch.
    */
   get hasWritesInDoubt(): boolean {
-    if (this.#proposing?.batch.isCompleted === false || this.#applying?.isCompleted === false) return true;
-    return this.#outstanding.some((batch) => !batch.isCompleted);
+    if (this.#submitted?.proposal.isCompleted === false || this.#applying?.isCompleted === false) return true;
+    return this.#inLog.some((proposal) => !proposal.isCompleted);
   }
 
   /**
@@ -189,19 +189,19 @@ export class Proposals {
   matchCommitted(entry: Entry): { readonly own: Proposal | undefined; readonly lost: readonly PendingRequest[] } {
     const lost: PendingRequest[] = [];
     let own: Proposal | undefined;
-    for (let batch = this.#outstanding[0]; batch !== undefined; batch = this.#outstanding[0]) {
-      assert(batch.index >= entry.index, "a batch is outstanding until its index is applied");
-      if (batch.index > entry.index && batch.term >= entry.term) break;
-      this.#outstanding.shift();
-      this.#cost -= batch.cost;
-      if (batch.largeWrite !== undefined) this.#large.inFlight -= 1;
-      if (batch.index === entry.index && batch.term === entry.term) {
-        own = batch;
-        this.#applying = batch;
+    for (let proposal = this.#inLog[0]; proposal !== undefined; proposal = this.#inLog[0]) {
+      assert(proposal.index >= entry.index, "a batch is outstanding until its index is applied");
+      if (proposal.index > entry.index && proposal.term >= entry.term) break;
+      this.#inLog.shift();
+      this.#inLogCost -= proposal.cost;
+      if (proposal.largeWrite !== undefined) this.#largeWrites.inFlight -= 1;
+      if (proposal.index === entry.index && proposal.term === entry.term) {
+        own = proposal;
+        this.#applying = proposal;
         break;
       }
-      this.#stopCountingBytes(batch);
-      lost.push(...batch.withdraw());
+      this.#stopCountingBytes(proposal);
+      lost.push(...proposal.withdraw());
     }
     return { own, lost };
   }
@@ -210,7 +210,7 @@ export class Proposals {
    * Call this only when the entry passed to `matchCommitted` has been applied completely. A reply can trigger a new
    * write while the entry is partly applied, and that write's cost estimate must still count the entry as unapplied.
    */
-  applied(): void {
+  onEntryApplied(): void {
     if (this.#applying === undefined) return;
     this.#stopCountingBytes(this.#applying);
     this.#applying = undefined;
@@ -220,8 +220,8 @@ export class Proposals {
    * The batch has been applied or lost, so `ValueLengthBounds` stops counting the bytes that the batch could add to
    * values. Large writes bypass the builder, so they were never counted.
    */
-  #stopCountingBytes(batch: Proposal): void {
-    if (batch.largeWrite === undefined) this.#lengths.resolvedUpTo(batch.cumulativeBytes);
+  #stopCountingBytes(proposal: Proposal): void {
+    if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);
   }
 
   /**
@@ -229,29 +229,29 @@ export class Proposals {
    */
   expire(arrivedBeforeMs: number): void {
     // These were never proposed, because the memtable is full or the outcome of earlier writes is unknown.
-    for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.rejectAll(NOT_BEGUN);
-    this.#large.expire(arrivedBeforeMs, NOT_BEGUN);
+    for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(NOT_BEGUN);
+    this.#largeWrites.expire(arrivedBeforeMs, NOT_BEGUN);
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
       this.#applying.completeAll(INDETERMINATE);
-    for (const batch of this.#outstanding) {
-      if (batch.arrivedMs >= arrivedBeforeMs) continue;
+    for (const proposal of this.#inLog) {
+      if (proposal.arrivedMs >= arrivedBeforeMs) continue;
       coverageProbe("replica: write timed out");
-      batch.completeAll(INDETERMINATE);
+      proposal.completeAll(INDETERMINATE);
     }
   }
 
   /** Fails all proposed writes as INDETERMINATE, because this replica will not learn whether they are committed. */
   fail(): void {
-    this.#proposing?.batch.completeAll(INDETERMINATE);
+    this.#submitted?.proposal.completeAll(INDETERMINATE);
     this.#applying?.completeAll(INDETERMINATE);
     this.#applying = undefined;
-    for (const batch of this.#outstanding) batch.completeAll(INDETERMINATE);
-    this.#outstanding = [];
-    this.#cost = 0;
-    this.#large.inFlight = 0;
+    for (const proposal of this.#inLog) proposal.completeAll(INDETERMINATE);
+    this.#inLog = [];
+    this.#inLogCost = 0;
+    this.#largeWrites.inFlight = 0;
   }
 
-  get outstanding(): number {
-    return this.#outstanding.length;
+  get inLogCount(): number {
+    return this.#inLog.length;
   }
 }

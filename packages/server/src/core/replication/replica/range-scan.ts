@@ -70,14 +70,14 @@ export class RangeScan {
     }
     const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
     const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, withExpiries: false, ofPages };
-    this.#store.scanKeys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (page) => {
-      if (page === undefined) return done(false);
-      for (const { slot, key } of page.keys) {
+    this.#store.scanKeys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (scanned) => {
+      if (scanned === undefined) return done(false);
+      for (const { slot, key } of scanned.keys) {
         if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(withDatabaseNumber(number, slot), key, ofPages));
       }
-      this.#after = page.complete ? undefined : page.upTo;
-      if (page.complete) this.#part += 1;
-      this.fill(page.complete ? wanted : 1, done);
+      this.#after = scanned.complete ? undefined : scanned.upTo;
+      if (scanned.complete) this.#part += 1;
+      this.fill(scanned.complete ? wanted : 1, done);
     });
   }
 }

@@ -11,7 +11,7 @@ function newQueue(): { add: (count: number) => void; begin: () => number | undef
     for (let left = count; left > 0; left -= 1) queue.add({} as Request, [], 0);
   };
   const begin = (): number | undefined =>
-    queue.begin(() => {
+    queue.beginRound(() => {
       rounds += 1;
       return rounds;
     }, 0);

@@ -25,19 +25,19 @@ export class ReadIndexQueue {
   #waiting: PendingRequest[] = [];
   #rounds: Round[] = [];
 
-  get mayBegin(): boolean {
+  get mayBeginRound(): boolean {
     if (this.#waiting.length === 0) return false;
-    const inFlight = this.#unconfirmed();
+    const inFlight = this.#roundsInFlight();
     if (inFlight === 0) return true;
     const last = this.#rounds.findLast(({ context }) => context !== undefined) as Round;
     return inFlight < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
   }
 
   /** The number of reads in the queue. */
-  get open(): number {
-    let open = this.#waiting.length;
-    for (const round of this.#rounds) open += round.reads.length;
-    return open;
+  get size(): number {
+    let size = this.#waiting.length;
+    for (const round of this.#rounds) size += round.reads.length;
+    return size;
   }
 
   /** Some reads are in no round yet. */
@@ -67,8 +67,8 @@ export class ReadIndexQueue {
   }
 
   /** Starts a round for all waiting reads if one may start, and returns its context. */
-  begin(context: () => number, nowMs: number): number | undefined {
-    if (!this.mayBegin) return undefined;
+  beginRound(context: () => number, nowMs: number): number | undefined {
+    if (!this.mayBeginRound) return undefined;
     const round: Round = { context: context(), arrivedMs: nowMs, reads: this.#waiting, index: undefined };
     this.#waiting = [];
     this.#rounds.push(round);
@@ -119,7 +119,7 @@ export class ReadIndexQueue {
     return old.flatMap((round) => [...round.reads]);
   }
 
-  #unconfirmed(): number {
+  #roundsInFlight(): number {
     let count = 0;
     for (const round of this.#rounds) if (round.index === undefined) count += 1;
     return count;

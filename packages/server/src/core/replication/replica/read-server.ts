@@ -29,7 +29,7 @@ export interface ServingReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
   readonly leads: boolean;
-  readonly pinnedSnapshots: ClusterSnapshotPins;
+  readonly clusterSnapshots: ClusterSnapshotPins;
 }
 
 interface Writer {
@@ -57,12 +57,12 @@ class PendingRead implements ScheduledWork {
   readonly read: PendingRequest;
   readonly stale: boolean;
   /** The LSN that was next to be applied when the read first had to wait, and could first be overtaken. */
-  since: number | undefined = undefined;
+  firstRunLsn: number | undefined = undefined;
   /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
   clockMs: number | undefined = undefined;
   pinned: Pins[] | undefined = undefined;
   /** The last batch of the coordinator whose locks the read has waited for. */
-  batch: LockingBatch | undefined = undefined;
+  awaitedBatch: LockingBatch | undefined = undefined;
   restarts: RestartTracker | undefined = undefined;
   /**
    * The progress of a transaction that runs in time slices, and the applied LSN at which all its replies so far were
@@ -114,7 +114,7 @@ export class ReadServer {
    * The reads that wait for rows or for reply memory. A fetch that meets a corrupt row never completes, and `takeAll`
    * then reroutes them.
    */
-  #fetching: Set<PendingRead> = new Set();
+  #awaitingCallback: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
   #awaitingLogTime: PendingRead[] = [];
   /** The reads whose entry has been applied. They run again between entries. */
@@ -136,9 +136,9 @@ export class ReadServer {
   }
 
   /** The number of reads that wait for anything. */
-  get open(): number {
+  get size(): number {
     return (
-      this.#fetching.size +
+      this.#awaitingCallback.size +
       this.#awaitingLogTime.length +
       this.#resumable.length +
       this.#locked.length +
@@ -157,22 +157,23 @@ export class ReadServer {
     const { env, admission } = this.#node;
     let count = 0;
     let untilMs = Number.POSITIVE_INFINITY;
-    let isLate = false;
+    let isOutOfTime = false;
     for (const read of reads) {
-      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.stateMachine.reads.warmCpuCache?.(reads, count);
+      if (count % PREFETCH_KEYS_MAX === 0 && !isOutOfTime)
+        this.#replica.stateMachine.reads.warmCpuCache?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
-      if (isLate || !this.#tryFastPath(read, stale, nowMs, seed)) {
+      if (isOutOfTime || !this.#tryFastPath(read, stale, nowMs, seed)) {
         const pending = new PendingRead(this, read, stale, seed);
         // The time slice is over, so the read waits however cheap it is.
-        if (isLate) this.#waitForAdmission(pending, false);
+        if (isOutOfTime) this.#waitForAdmission(pending, false);
         else this.#runOrQueue(pending, nowMs);
       }
       count += 1;
       if (count % READS_PER_CLOCK_CHECK > 0) continue;
-      const iterationMs = env.monotonicMs();
-      untilMs = Math.min(untilMs, iterationMs + admission.limits.iterationMs);
-      isLate = iterationMs >= untilMs;
+      const checkedMs = env.monotonicMs();
+      untilMs = Math.min(untilMs, checkedMs + admission.limits.iterationMs);
+      isOutOfTime = checkedMs >= untilMs;
     }
   }
 
@@ -191,10 +192,10 @@ export class ReadServer {
 
   /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
   tick(nowMs: number, graceMs = 0): void {
-    this.#keyReads.waits.tick(nowMs);
+    this.#keyReads.blockedClients.tick(nowMs);
     this.#keyReads.exports.tick(nowMs);
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
-    if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
+    if (this.#awaitingCallback.size > 0) this.#awaitingCallback = new Set(this.#awaitingCallback);
     for (const pending of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
       unpin(pending).request.complete(STILL_LOCKED);
     }
@@ -219,11 +220,11 @@ export class ReadServer {
 
   /** Call this after entries have been applied. */
   resume(): void {
-    this.#keyReads.waits.applied();
+    this.#keyReads.blockedClients.sendHeldReplies();
     const { lockingBatch } = this.#replica.stateMachine;
-    const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.batch !== lockingBatch;
+    const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.awaitedBatch !== lockingBatch;
     if (this.#resumable.length === 0 && !isUnlocked) return;
-    const resumable = this.#resumable.concat(this.#takeLocked(({ batch }) => batch !== lockingBatch));
+    const resumable = this.#resumable.concat(this.#takeLocked(({ awaitedBatch }) => awaitedBatch !== lockingBatch));
     this.#resumable = [];
     const nowMs = this.#nowMs();
     for (const pending of resumable) this.#runOrQueue(pending, nowMs);
@@ -236,21 +237,21 @@ export class ReadServer {
 
   /** Takes back the reads that need a leader, because this replica no longer leads. */
   takeLinearizable(): PendingRequest[] {
-    this.#keyReads.waits.giveUp();
-    return this.#takeAwaitingLogTime().concat(this.#takeAwaitingAdmission(({ stale }) => !stale).map(unpin));
+    this.#keyReads.blockedClients.onStepDown();
+    return this.#takeAwaitingEntries().concat(this.#takeAwaitingAdmission(({ stale }) => !stale).map(unpin));
   }
 
   takeAll(): PendingRequest[] {
-    const fetching = Array.from(this.#fetching, unpin);
-    this.#fetching.clear();
-    return fetching.concat(this.#takeAwaitingLogTime(), this.#takeAwaitingAdmission(() => true).map(unpin));
+    const taken = Array.from(this.#awaitingCallback, unpin);
+    this.#awaitingCallback.clear();
+    return taken.concat(this.#takeAwaitingEntries(), this.#takeAwaitingAdmission(() => true).map(unpin));
   }
 
   #takeAwaitingAdmission(which: (pending: PendingRead) => boolean): PendingRead[] {
     const taken: PendingRead[] = [];
-    this.#node.admission.remove((turn) => {
-      if (!(turn instanceof PendingRead) || turn.owner !== this || !which(turn)) return false;
-      taken.push(turn);
+    this.#node.admission.remove((work) => {
+      if (!(work instanceof PendingRead) || work.owner !== this || !which(work)) return false;
+      taken.push(work);
       return true;
     });
     this.#awaitingAdmission -= taken.length;
@@ -263,7 +264,7 @@ export class ReadServer {
     return taken;
   }
 
-  #takeAwaitingLogTime(): PendingRequest[] {
+  #takeAwaitingEntries(): PendingRequest[] {
     const taken = this.#awaitingLogTime.concat(this.#resumable, this.#locked.splice(0));
     this.#awaitingLogTime = [];
     this.#resumable = [];
@@ -324,7 +325,7 @@ export class ReadServer {
     const { stateMachine } = this.#replica;
     const { request, args } = pending.read;
     if (isKeyRead(request.spec.opcode)) {
-      this.#readKeys(pending, nowMs);
+      this.#runKeyRead(pending, nowMs);
       return true;
     }
     if (pending.needsMemorySinceMs !== undefined && this.#node.admission.replies.isFull)
@@ -335,25 +336,25 @@ export class ReadServer {
     const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(pending, clockMs) : undefined;
     const { replies } = this.#node.admission;
     const { largeBytes } = replies.limits;
-    const isFull = replies.isFull && isClientCommand(request.spec.opcode);
+    const isMemoryFull = replies.isFull && isClientCommand(request.spec.opcode);
     // While the memory is full, a read stops when it has done as much work as a large reply takes.
-    const allowed = isFull ? Math.min(workMax, largeBytes) : workMax;
+    const workAllowed = isMemoryFull ? Math.min(workMax, largeBytes) : workMax;
     const reply = stateMachine.reads.run(
       request.spec,
       request.slot,
       args,
       clockMs,
-      allowed,
+      workAllowed,
       pending.seed,
-      isFull ? undefined : slices,
+      isMemoryFull ? undefined : slices,
       pending.restarts,
       !pending.stale,
     );
-    const isStopped = reply === ABORTED && stateMachine.reads.wasPreempted;
-    if (isFull && (isStopped ? allowed < workMax : reply !== ABORTED && replyBytes(reply) > largeBytes)) {
+    const wasPreempted = reply === ABORTED && stateMachine.reads.wasPreempted;
+    if (isMemoryFull && (wasPreempted ? workAllowed < workMax : reply !== ABORTED && replyBytes(reply) > largeBytes)) {
       return this.#waitForMemory(pending);
     }
-    if (isStopped) return false;
+    if (wasPreempted) return false;
     pending.slices = undefined;
     if (stateMachine.reads.isBlockedByLock) {
       this.#waitForUnlock(pending);
@@ -364,8 +365,7 @@ export class ReadServer {
       this.#waitForLogTime(pending);
     } else {
       const { lsn } = stateMachine.applied;
-      const { since = lsn } = pending;
-      if (this.#changedSince(pending, since)) request.retried?.();
+      if (this.#changedSince(pending, pending.firstRunLsn ?? lsn)) request.retried?.();
       stateMachine.reads.completeRead();
       unpin(pending);
       if (!pending.stale) this.#node.slotLoad.countReply(request, reply);
@@ -381,25 +381,25 @@ export class ReadServer {
     const { request, arrivedMs } = unpin(pending);
     const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
     pending.needsMemorySinceMs ??= admission.replies.takeQueuePosition(request.client) ?? arrivedMs;
-    pending.since ??= this.#replica.stateMachine.applied.lsn;
+    pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
     if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
     else if (isLate) this.#postpone(pending);
     else {
-      this.#fetching.add(pending);
+      this.#awaitingCallback.add(pending);
       admission.replies.wait(
         pending.needsMemorySinceMs,
-        () => this.#fetching.delete(pending) && this.#waitForAdmission(pending, true),
+        () => this.#awaitingCallback.delete(pending) && this.#waitForAdmission(pending, true),
       );
     }
     return true;
   }
 
   /** Whether the read may see something else now than it did at the applied LSN `since`. */
-  #changedSince({ read: { request, args } }: PendingRead, since: number): boolean {
+  #changedSince({ read: { request, args } }: PendingRead, sinceLsn: number): boolean {
     const { stateMachine } = this.#replica;
-    if (stateMachine.applied.lsn === since) return false;
+    if (stateMachine.applied.lsn === sinceLsn) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
-    return since < this.#snapshotLsn || stateMachine.reads.changedSince(request.spec, request.slot, args, since);
+    return sinceLsn < this.#snapshotLsn || stateMachine.reads.changedSince(request.spec, request.slot, args, sinceLsn);
   }
 
   /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
@@ -407,10 +407,10 @@ export class ReadServer {
     const { stateMachine } = this.#replica;
     if (pending.read.request.spec.commandsIn === undefined) return undefined;
     const { lsn } = stateMachine.applied;
-    const since = pending.slicesLsn;
+    const sinceLsn = pending.slicesLsn;
     pending.slicesLsn = lsn;
     if (pending.slices !== undefined) {
-      if (!this.#changedSince(pending, since)) return pending.slices;
+      if (!this.#changedSince(pending, sinceLsn)) return pending.slices;
       coverageProbe("replica: sliced read restarts");
     }
     pending.slicedAttempts += 1;
@@ -429,12 +429,12 @@ export class ReadServer {
   #fetch(pending: PendingRead): void {
     coverageProbe("replica: read fetches its rows");
     const { stateMachine, keyspace } = this.#replica;
-    pending.since ??= stateMachine.applied.lsn;
+    pending.firstRunLsn ??= stateMachine.applied.lsn;
     pending.restarts = stateMachine.reads.recordCacheMiss?.(pending.restarts);
-    this.#fetching.add(pending);
+    this.#awaitingCallback.add(pending);
     keyspace.fetch(stateMachine.reads.missingRows, (pins) => {
       // The read has been rerouted meanwhile.
-      if (!this.#fetching.delete(pending)) return pins.release();
+      if (!this.#awaitingCallback.delete(pending)) return pins.release();
       pending.pinned ??= [];
       pending.pinned.push(pins);
       this.#runOrQueue(pending, this.#nowMs());
@@ -445,17 +445,17 @@ export class ReadServer {
    * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
    * memory.
    */
-  #readKeys(pending: PendingRead, nowMs: number): void {
+  #runKeyRead(pending: PendingRead, nowMs: number): void {
     const { request, args } = pending.read;
     // The read may meet any key, so it waits for the batch that holds locks when it arrives, but not for later ones.
-    const mayMeetLocks = !pending.stale && pending.batch === undefined && request.spec.opcode < Opcode.keyWait;
+    const mayMeetLocks = !pending.stale && pending.awaitedBatch === undefined && request.spec.opcode < Opcode.keyWait;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.
     pending.clockMs = Math.min(pending.clockMs ?? nowMs, nowMs);
-    this.#fetching.add(pending);
+    this.#awaitingCallback.add(pending);
     this.#keyReads.read(request, args, pending.clockMs, (reply, awaitsLogTime) => {
       // The read has been rerouted meanwhile.
-      if (!this.#fetching.delete(pending)) return;
+      if (!this.#awaitingCallback.delete(pending)) return;
       if (awaitsLogTime && !pending.stale) return this.#waitForLogTime(pending);
       request.complete(reply);
     });
@@ -465,18 +465,18 @@ export class ReadServer {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
     coverageProbe("replica: read waits for a batch");
     const { applied, lockingBatch } = this.#replica.stateMachine;
-    pending.since ??= applied.lsn;
-    pending.batch = lockingBatch;
+    pending.firstRunLsn ??= applied.lsn;
+    pending.awaitedBatch = lockingBatch;
     this.#locked.push(pending);
   }
 
   #waitForLogTime(pending: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
     coverageProbe("replica: read waits for log time");
-    pending.since ??= this.#replica.stateMachine.applied.lsn;
+    pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
     this.#awaitingLogTime.push(pending);
     if (this.#awaitingLogTime.length > 1) return;
-    const reroute = (): void => this.#reroute(this.#takeAwaitingLogTime());
+    const reroute = (): void => this.#reroute(this.#takeAwaitingEntries());
     const complete = (reply: Reply): void => {
       if (reply.type === "error") return reroute();
       // This runs in the middle of an entry. The reads continue when `resume` is called after it.

@@ -31,7 +31,7 @@ export class ReplicaRequests {
   readonly #readServer: ReadServer;
   readonly #lease: ReadLease;
   /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
-  #holdUntilTick = false;
+  #isPausedUntilTick = false;
 
   constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
     this.#lease = lease;
@@ -55,7 +55,7 @@ export class ReplicaRequests {
   get accepts(): boolean {
     return (
       this.#replica.leads &&
-      !this.#holdUntilTick &&
+      !this.#isPausedUntilTick &&
       this.proposals.commands < REPLICA_PENDING_COMMANDS_MAX &&
       this.proposals.bytes < REPLICA_PENDING_BYTES_MAX &&
       this.hasRoomForReads
@@ -64,7 +64,7 @@ export class ReplicaRequests {
 
   /** Whether `readStale` may be called now. It needs no leadership. */
   get hasRoomForReads(): boolean {
-    return this.#readQueue.open + this.#readServer.open < REPLICA_PENDING_READS_MAX;
+    return this.#readQueue.size + this.#readServer.size < REPLICA_PENDING_READS_MAX;
   }
 
   /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
@@ -118,7 +118,7 @@ export class ReplicaRequests {
     const lease = this.#lease.check();
     const nowMs = node.env.monotonicMs();
     let context: number | undefined;
-    if (lease === "none") context = this.#readQueue.begin(() => node.nextNumber(), nowMs);
+    if (lease === "none") context = this.#readQueue.beginRound(() => node.nextNumber(), nowMs);
     else this.#readQueue.confirmWaiting(this.#replica.committed, nowMs);
     if (lease === "renew") {
       coverageProbe("replica: read lease renewed");
@@ -131,11 +131,11 @@ export class ReplicaRequests {
 
   /** Whether `submitToRaft` has something to submit now. */
   get wantsToSubmit(): boolean {
-    return this.#replica.leads && (this.#mayPropose() || this.#readQueue.mayBegin);
+    return this.#replica.leads && (this.#mayPropose() || this.#readQueue.mayBeginRound);
   }
 
   #mayPropose(): boolean {
-    return !this.#holdUntilTick && !this.#node.store.full && this.proposals.isNextDue(this.#replica.term);
+    return !this.#isPausedUntilTick && !this.#node.store.full && this.proposals.canPropose(this.#replica.term);
   }
 
   #propose(): void {
@@ -151,7 +151,7 @@ export class ReplicaRequests {
 
   onDropped(proposalId: number, reason: DropReason): void {
     if (reason === DropReason.full) coverageProbe("replica: proposal refused at capacity");
-    if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
+    if (reason === DropReason.full || reason === DropReason.transferring) this.#isPausedUntilTick = true;
     const keepsLargeWrites = reason === DropReason.full && this.#replica.leads;
     this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId, keepsLargeWrites));
   }
@@ -189,7 +189,7 @@ export class ReplicaRequests {
   takeOnStepDown(): PendingRequest[] {
     // Until the Raft core has accepted or dropped the last proposed entry, later writes stay too. Otherwise they could
     // overtake the writes in that entry.
-    const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();
+    const writes = this.proposals.awaitsRaftCore ? [] : this.proposals.takeUnproposed();
     // Reads with a confirmed ReadIndex are rerouted too. By the time they ran here, the new leader might have served
     // requests that were sent after them.
     return writes.concat(this.#readServer.takeLinearizable(), this.#readQueue.takeAll());
@@ -210,15 +210,15 @@ export class ReplicaRequests {
    * that tick.
    */
   resume(): void {
-    this.#holdUntilTick = false;
+    this.#isPausedUntilTick = false;
   }
 
   /** Fails the requests that have waited too long. */
   tick(nowMs: number, graceMs: number): void {
     this.#readServer.tick(nowMs, graceMs);
-    const limit = nowMs - graceMs - REQUEST_MS_MAX;
-    this.proposals.expire(limit);
-    for (const read of this.#readQueue.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
+    const arrivedBeforeMs = nowMs - graceMs - REQUEST_MS_MAX;
+    this.proposals.expire(arrivedBeforeMs);
+    for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);
   }
 
   get isIdle(): boolean {

@@ -27,7 +27,7 @@ export interface StateEvents {
  */
 export class ReplicaState implements KeyspaceOwner {
   readonly keyspace: Keyspace;
-  readonly pinnedSnapshots: ClusterSnapshotPins;
+  readonly clusterSnapshots: ClusterSnapshotPins;
   stateMachine: StateMachine;
   applier: Applier;
   /** The applied index that the store has durably flushed. */
@@ -47,7 +47,7 @@ export class ReplicaState implements KeyspaceOwner {
     this.#replica = replica;
     this.#requests = requests;
     this.keyspace = keyspace;
-    this.pinnedSnapshots = new ClusterSnapshotPins(node, keyspace);
+    this.clusterSnapshots = new ClusterSnapshotPins(node, keyspace);
     this.stateMachine = node.createStateMachine(keyspace);
     this.durable = this.stateMachine.applied.index;
     this.#inTables = this.durable;
@@ -73,11 +73,11 @@ export class ReplicaState implements KeyspaceOwner {
   /** Stops applying entries and releases the pinned rows, because the state is replaced or the replica stops. */
   close(): void {
     this.applier.close();
-    this.pinnedSnapshots.close();
+    this.clusterSnapshots.close();
   }
 
   tickJobs(nowMs: number): void {
-    this.pinnedSnapshots.tick(nowMs);
+    this.clusterSnapshots.tick(nowMs);
     for (const job of this.#jobs) job.tick(nowMs);
   }
 
@@ -90,7 +90,7 @@ export class ReplicaState implements KeyspaceOwner {
    */
   becomeVoteOnly(): void {
     const { applied } = this.stateMachine;
-    this.pinnedSnapshots.close();
+    this.clusterSnapshots.close();
     putVoteOnlyRows(this.keyspace, applied, applied.confState, applied.logTimeMs, applied.index);
     this.stateMachine = this.#node.createStateMachine(this.keyspace);
     this.applier = this.applier.continueWith(this.stateMachine);
@@ -113,8 +113,8 @@ export class ReplicaState implements KeyspaceOwner {
     this.stateMachine.saveSystemRows();
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
     this.#replica.onFrozen(this.stateMachine.applied);
-    if (this.pinnedSnapshots.awaitsFlush) this.#replica.wake();
-    this.pinnedSnapshots.awaitsFlush = false;
+    if (this.clusterSnapshots.awaitsFlush) this.#replica.wake();
+    this.clusterSnapshots.awaitsFlush = false;
   }
 
   onDurable(applied: Index): void {

@@ -54,7 +54,7 @@ export class Replica implements ReplicaView, StateEvents {
   /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
   stopped: SherdError | undefined;
   /** The highest index that all members are known to have. The WAL keeps later entries for the slower members. */
-  heldByAll: Index = toIndex(0);
+  minMatchIndex: Index = toIndex(0);
   /**
    * How many configuration changes this process has applied. Together with the term, this count identifies the present
    * configuration.
@@ -89,8 +89,8 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.keyspace;
   }
 
-  get pinnedSnapshots(): ClusterSnapshotPins {
-    return this.#state.pinnedSnapshots;
+  get clusterSnapshots(): ClusterSnapshotPins {
+    return this.#state.clusterSnapshots;
   }
 
   get applied(): Index {
@@ -224,8 +224,8 @@ export class Replica implements ReplicaView, StateEvents {
   onRole(role: Role, leader: ReplicaId, term: Term): void {
     // A new term is handled as a loss of leadership even if this replica leads the new term too, because the cost of
     // applying its queued writes was estimated in the old term.
-    const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
-    if (role === Role.leader && (this.role !== Role.leader || lost)) this.lease.onElected();
+    const hasLostLeadership = this.role === Role.leader && (role !== Role.leader || term !== this.term);
+    if (role === Role.leader && (this.role !== Role.leader || hasLostLeadership)) this.lease.onElected();
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
     if (leader !== NO_REPLICA && leader !== this.#lastLeader) {
       if (this.#lastLeader !== NO_REPLICA) this.leaderChanges += 1;
@@ -234,7 +234,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.role = role;
     this.leader = leader;
     this.term = term;
-    if (lost) this.#stepDown();
+    if (hasLostLeadership) this.#stepDown();
     this.#node.roleChanged(this);
     this.wake();
   }
@@ -276,7 +276,7 @@ export class Replica implements ReplicaView, StateEvents {
   // --- The store and the WAL
 
   onFrozen(applied: AppliedState): void {
-    this.transfers.frozen(applied);
+    this.transfers.onFrozen(applied);
   }
 
   onReleasable(): void {
@@ -287,7 +287,7 @@ export class Replica implements ReplicaView, StateEvents {
   release(): void {
     if (this.stopped !== undefined) return;
     const { releasable } = this.#state;
-    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.heldByAll, releasable) + 1));
+    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.minMatchIndex, releasable) + 1));
   }
 
   /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
@@ -295,7 +295,7 @@ export class Replica implements ReplicaView, StateEvents {
     const wasVoteOnly = this.corruption !== undefined;
     const { proposals } = this.requests;
     this.#state.close();
-    if (proposals.outstanding > 0) coverageProbe("replica: outcome lost with a snapshot");
+    if (proposals.inLogCount > 0) coverageProbe("replica: outcome lost with a snapshot");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
     this.requests.onStateReplaced();

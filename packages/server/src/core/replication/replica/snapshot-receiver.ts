@@ -4,7 +4,7 @@ import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TIC
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-type Phase = "staging" | "staged" | "stepped" | "installing" | "closed";
+type Phase = "receiving" | "received" | "stepped" | "installing" | "closed";
 
 /**
  * Stages the rows of an incoming snapshot beside the serving ones, until the Raft core accepts or ignores MsgSnapshot.
@@ -22,7 +22,7 @@ export class SnapshotReceiver {
   #received: number;
   #written: number;
   #totalChunks: number | undefined;
-  #phase: Phase = "staging";
+  #phase: Phase = "receiving";
   #idleTicks = 0;
   #storeWaitTicks = 0;
 
@@ -58,7 +58,7 @@ export class SnapshotReceiver {
   /** Returns false if the transfer has failed, because data is corrupt or the sender violates the protocol. */
   receive(message: TransferMessage): boolean {
     // The Raft core may be about to install the rows, so no later message may discard them.
-    if (this.decided) return true;
+    if (this.isHandedToRaft) return true;
     this.#idleTicks = 0;
     switch (message.type) {
       case "chunk":
@@ -78,7 +78,7 @@ export class SnapshotReceiver {
         this.#reportIfComplete();
         return true;
       case "install":
-        if (this.#phase !== "staged" || this.#incoming === undefined) return false;
+        if (this.#phase !== "received" || this.#incoming === undefined) return false;
         this.#phase = "stepped";
         this.#node.raft.stepSnapshot(this.#replica.group, this.#incoming.keyspace.appliedIndex, message.message);
         this.#replica.wake();
@@ -105,7 +105,7 @@ export class SnapshotReceiver {
   /**
    * The Raft core has MsgSnapshot, and its next Ready may carry the snapshot. The rows must stay until that is known.
    */
-  get decided(): boolean {
+  get isHandedToRaft(): boolean {
     return this.#phase === "stepped" || this.#phase === "installing";
   }
 
@@ -116,7 +116,7 @@ export class SnapshotReceiver {
   /** The receiver waits for its own store: to open the stage, to write a chunk, or to install the rows. */
   get #waitsForStore(): boolean {
     if (this.#phase === "installing") return true;
-    return this.#phase === "staging" && (this.#incoming === undefined || this.#written < this.#received);
+    return this.#phase === "receiving" && (this.#incoming === undefined || this.#written < this.#received);
   }
 
   /**
@@ -126,9 +126,9 @@ export class SnapshotReceiver {
   tick(): boolean {
     if (this.#waitsForStore) {
       this.#storeWaitTicks += 1;
-      const patient = this.#storeWaitTicks < SNAPSHOT_STORE_WAIT_TICKS_MAX;
-      if (patient && this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
-      return patient || this.#phase === "installing";
+      const mayWait = this.#storeWaitTicks < SNAPSHOT_STORE_WAIT_TICKS_MAX;
+      if (mayWait && this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
+      return mayWait || this.#phase === "installing";
     }
     this.#idleTicks += 1;
     if (this.#phase !== "stepped") return this.#idleTicks < SNAPSHOT_STALL_TICKS;
@@ -169,8 +169,8 @@ export class SnapshotReceiver {
   }
 
   #reportIfComplete(): void {
-    if (this.#phase !== "staging" || this.#incoming === undefined || this.#written !== this.#totalChunks) return;
-    this.#phase = "staged";
-    this.send({ type: "staged", id: this.id });
+    if (this.#phase !== "receiving" || this.#incoming === undefined || this.#written !== this.#totalChunks) return;
+    this.#phase = "received";
+    this.send({ type: "received", id: this.id });
   }
 }

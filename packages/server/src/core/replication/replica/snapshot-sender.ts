@@ -74,15 +74,15 @@ export class SnapshotSender {
     this.#idleTicks = 0;
     switch (message.type) {
       case "granted":
-        if (this.#phase === "asking") this.#begin(message.chunks);
+        if (this.#phase === "asking") this.#onGranted(message.chunks);
         break;
       case "ack":
         this.#acknowledged = Math.max(this.#acknowledged, Math.min(message.chunks, this.#sent));
         this.snapshot?.acknowledged(this.#acknowledged, this.#node.env.monotonicMs());
-        this.#pump();
+        this.#sendChunks();
         break;
-      case "staged":
-        if (this.#phase === "ended") this.#provide();
+      case "received":
+        if (this.#phase === "ended") this.#provideToRaft();
         break;
       case "installed":
         this.#pins.installed(this.peer);
@@ -141,7 +141,7 @@ export class SnapshotSender {
   }
 
   /** `chunks` is the number of this snapshot's chunks that the peer already has. */
-  #begin(chunks: number): void {
+  #onGranted(chunks: number): void {
     if (this.snapshot === undefined) return this.#open();
     const { position } = this.snapshot;
     const { group } = this.#replica;
@@ -157,7 +157,7 @@ export class SnapshotSender {
       if (this.closed) return;
       this.#isReading = false;
       this.#resetTimeouts();
-      this.#pump();
+      this.#sendChunks();
     });
   }
 
@@ -178,11 +178,11 @@ export class SnapshotSender {
       this.#node.env.log("info", "sending a snapshot", { group, peer: this.peer, index: reader.applied });
       this.#pins.hold(this.peer, toIndex(reader.applied + 1));
       this.#phase = "reading";
-      this.#pump();
+      this.#sendChunks();
     });
   }
 
-  #provide(): void {
+  #provideToRaft(): void {
     this.#phase = "provided";
     const { index, term, confState } = (this.snapshot as OpenSnapshot).position;
     this.#node.raft.provideSnapshot(this.#replica.group, this.peer, index, term, confState);
@@ -204,7 +204,7 @@ export class SnapshotSender {
     }
   }
 
-  #pump(): void {
+  #sendChunks(): void {
     if (this.#phase !== "reading" || this.#isReading) return;
     if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
     this.#isReading = true;
@@ -219,7 +219,7 @@ export class SnapshotSender {
       }
       this.#send({ type: "chunk", id: this.#id, sequence: this.#sent, bytes: chunk });
       this.#sent += 1;
-      this.#pump();
+      this.#sendChunks();
     });
   }
 

@@ -64,7 +64,7 @@ class World {
 
   constructor() {
     this.transfers = new SnapshotTransfers(this.#dependencies(), this.replica as unknown as Replica);
-    this.transfers.frozen({ index: index(50), term: term(3), confState: {} } as unknown as AppliedState);
+    this.transfers.onFrozen({ index: index(50), term: term(3), confState: {} } as unknown as AppliedState);
   }
 
   #dependencies(): NodeServices {
@@ -115,7 +115,7 @@ class World {
   }
 
   /** The peer answers what it was sent last. */
-  answer(type: "granted" | "refused" | "staged" | "installed"): void {
+  answer(type: "granted" | "refused" | "received" | "installed"): void {
     const id = this.sent.at(-1)?.id as number;
     this.hear(type === "granted" ? { type, id, chunks: 0 } : { type, id });
   }
@@ -196,7 +196,7 @@ describe("sending", () => {
       world.transfers.send(PEER);
       world.answer("granted");
       world.opens();
-      world.answer("staged");
+      world.answer("received");
       expect(world.provided).toHaveLength(installs);
       world.answer("installed");
       expect(world.reports.at(-1)).toBe(true);
@@ -247,7 +247,7 @@ describe("sending", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
-    world.answer("staged");
+    world.answer("received");
     world.tick(SNAPSHOT_STALL_TICKS);
     expect(world.reports).toEqual([false]);
     // The core was waiting for a sign of the peer before it used what it was given.
@@ -291,7 +291,7 @@ describe("an interrupted transfer", () => {
     expect(sequences()).toEqual([0, 1, 2, 3, 2, 3]);
     world.hear({ type: "ack", id: again?.id as number, chunks: 4 });
     expect(world.sent.at(-1)).toMatchObject({ type: "end", chunks: 4 });
-    world.answer("staged");
+    world.answer("received");
     world.answer("installed");
     expect([world.provided, world.closed]).toEqual([[50], 1]);
   });
@@ -328,7 +328,7 @@ describe("an interrupted transfer", () => {
     world.adding.shift()?.(true);
     expect(world.sent.at(-1)).toEqual({ type: "ack", id: 7, chunks: 4 });
     world.hear({ type: "end", id: 7, chunks: 4 });
-    expect(world.sent.at(-1)).toEqual({ type: "staged", id: 7 });
+    expect(world.sent.at(-1)).toEqual({ type: "received", id: 7 });
   });
 });
 
@@ -340,7 +340,7 @@ describe("the entries after a snapshot", () => {
     expect(world.pinned).toBe(41);
     world.opens();
     expect(world.pinned).toBe(51);
-    world.answer("staged");
+    world.answer("received");
     world.last = 200;
     world.answer("installed");
     world.tick();
@@ -366,7 +366,7 @@ describe("the entries after a snapshot", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
-    world.answer("staged");
+    world.answer("received");
     world.answer("installed");
     world.tick(SNAPSHOT_STALL_TICKS - 1);
     expect(world.pinned).toBe(51);

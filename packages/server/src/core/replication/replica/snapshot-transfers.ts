@@ -10,7 +10,7 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 import { WalPins } from "./wal-pins.ts";
 
 /** The positions of this many flushes are remembered, because an engine snapshot opens some time after its flush. */
-const FREEZES_KEPT = 8;
+const FLUSH_POSITIONS_KEPT = 8;
 
 interface InstallingReplica extends ReplicaView {
   replaceKeyspace(keyspace: Keyspace): void;
@@ -31,7 +31,7 @@ export class SnapshotTransfers {
   /** The snapshot of an interrupted transfer, kept open for another attempt. */
   #keptSnapshot: OpenSnapshot | undefined;
   #receiver: SnapshotReceiver | undefined;
-  #freezes: SnapshotPosition[] = [];
+  #flushPositions: SnapshotPosition[] = [];
 
   constructor(node: NodeServices, replica: InstallingReplica) {
     this.#node = node;
@@ -40,9 +40,9 @@ export class SnapshotTransfers {
   }
 
   /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
-  frozen(applied: AppliedState): void {
-    this.#freezes.push({ index: applied.index, term: applied.term, confState: applied.confState });
-    if (this.#freezes.length > FREEZES_KEPT) this.#freezes.shift();
+  onFrozen(applied: AppliedState): void {
+    this.#flushPositions.push({ index: applied.index, term: applied.term, confState: applied.confState });
+    if (this.#flushPositions.length > FLUSH_POSITIONS_KEPT) this.#flushPositions.shift();
   }
 
   // --- Sending
@@ -55,7 +55,7 @@ export class SnapshotTransfers {
     if (!this.#replica.serves) return;
     if (!this.#node.transferLocks.claim("send", this)) return;
     const positionAt = (applied: Index): SnapshotPosition | undefined =>
-      this.#freezes.findLast((freeze) => freeze.index === applied);
+      this.#flushPositions.findLast((position) => position.index === applied);
     this.#sender = new SnapshotSender(
       this.#node,
       this.#replica,
@@ -68,14 +68,14 @@ export class SnapshotTransfers {
 
   /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
   #takeKeptSnapshot(peer: ReplicaId): OpenSnapshot | undefined {
-    const held = this.#keptSnapshot;
-    if (held?.peer !== peer) return undefined;
-    if (this.#node.log.first(this.#replica.group) > held.position.index + 1) {
+    const kept = this.#keptSnapshot;
+    if (kept?.peer !== peer) return undefined;
+    if (this.#node.log.first(this.#replica.group) > kept.position.index + 1) {
       this.closeKeptSnapshot();
       return undefined;
     }
     this.#keptSnapshot = undefined;
-    return held;
+    return kept;
   }
 
   /** Closes the snapshot that is kept open for another attempt. */
@@ -149,7 +149,7 @@ export class SnapshotTransfers {
     const node = this.#node;
     if (this.#receiver?.from === from && this.#receiver.id === id) return;
     // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
-    if (this.#receiver?.decided === false) this.stopReceiving();
+    if (this.#receiver?.isHandedToRaft === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
     if (refuses || !node.transferLocks.claim("receive", this)) {
       coverageProbe("snapshot: requested while busy");
@@ -176,8 +176,8 @@ export class SnapshotTransfers {
         new Error(`group ${this.#replica.group}: the rows of the snapshot at ${index} were not staged`),
       );
     }
-    receiver.install(index, (stage) => {
-      this.#replica.replaceKeyspace(stage.keyspace);
+    receiver.install(index, (incoming) => {
+      this.#replica.replaceKeyspace(incoming.keyspace);
       this.#node.env.log("info", "snapshot installed", { group: this.#replica.group, index });
       this.#receiver = undefined;
       this.counts.installed += 1;

@@ -12,7 +12,7 @@ export type TransferMessage =
   /** Carries MsgSnapshot. The receiver passes it to its Raft core only if all rows are staged. */
   | { readonly type: "install"; readonly id: number; readonly message: Uint8Array }
   | { readonly type: "ack"; readonly id: number; readonly chunks: number }
-  | { readonly type: "staged"; readonly id: number }
+  | { readonly type: "received"; readonly id: number }
   | { readonly type: "installed"; readonly id: number }
   | { readonly type: "refused"; readonly id: number }
   /** `chunks` is the number of this snapshot's chunks that the receiver already has. */
@@ -28,7 +28,7 @@ const TYPES = [
   "end",
   "install",
   "ack",
-  "staged",
+  "received",
   "installed",
   "refused",
   "granted",
@@ -82,7 +82,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferMessage {
       return { type, id, ...(input.remaining > 0 && { snapshot: input.u64() }) };
     case "granted":
       return { type, id, chunks: input.remaining > 0 ? input.u32() : 0 };
-    case "staged":
+    case "received":
     case "installed":
     case "refused":
     case "cancelled":

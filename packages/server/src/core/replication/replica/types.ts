@@ -148,7 +148,7 @@ export interface ReplicaView {
   readonly keyspace: Keyspace;
   readonly stateMachine: StateMachine;
   readonly durable: Index;
-  readonly pinnedSnapshots: ClusterSnapshotPins;
+  readonly clusterSnapshots: ClusterSnapshotPins;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
   wake(): void;
 }

@@ -20,17 +20,20 @@ export class ValueLengthBounds implements FutureLengths {
   #movedAt = -1;
 
   /** `cumulativeBytes` returns the bytes and the `growth` of all writes so far. It never decreases. */
-  constructor(now: AppliedLengthOf, cumulativeBytes: () => number) {
-    this.#appliedLengthOf = now;
+  constructor(appliedLengthOf: AppliedLengthOf, cumulativeBytes: () => number) {
+    this.#appliedLengthOf = appliedLengthOf;
     this.#cumulativeBytes = cumulativeBytes;
   }
 
   longest(slot: Slot, key: Uint8Array): number {
-    const now = this.#appliedLengthOf(slot, key, this.#movedAt >= this.#resolvedBytes);
-    if (now === undefined) return VALUE_BYTES_MAX;
+    const appliedLength = this.#appliedLengthOf(slot, key, this.#movedAt >= this.#resolvedBytes);
+    if (appliedLength === undefined) return VALUE_BYTES_MAX;
     // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
     // number.
-    return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#resolvedBytes);
+    return Math.min(
+      VALUE_BYTES_MAX,
+      Math.max(appliedLength, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#resolvedBytes,
+    );
   }
 
   moves(): void {

@@ -66,25 +66,27 @@ export function validateForward(
   const { group, opcode, args } = forward;
   if (group === META_GROUP) {
     const [argument, ...rest] = args;
-    const known = argument !== undefined && rest.length === 0;
-    if (opcode === ANNOUNCE.opcode) return known && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : NO_NODE;
-    if (opcode === USERS.opcode) return known && decodeUsersChange(argument) !== undefined ? USERS : NO_USERS;
-    if (opcode === MEMBERS.opcode) return known && decodeMembersChange(argument) !== undefined ? MEMBERS : NO_MEMBERS;
-    if (opcode === EDIT_MAP.opcode && known && decodeMapEdit(argument) !== undefined) return EDIT_MAP;
+    const hasOneArgument = argument !== undefined && rest.length === 0;
+    if (opcode === ANNOUNCE.opcode)
+      return hasOneArgument && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : NO_NODE;
+    if (opcode === USERS.opcode) return hasOneArgument && decodeUsersChange(argument) !== undefined ? USERS : NO_USERS;
+    if (opcode === MEMBERS.opcode)
+      return hasOneArgument && decodeMembersChange(argument) !== undefined ? MEMBERS : NO_MEMBERS;
+    if (opcode === EDIT_MAP.opcode && hasOneArgument && decodeMapEdit(argument) !== undefined) return EDIT_MAP;
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
-    return unknown(opcode);
+    return unknownCommand(opcode);
   }
   if (opcode === Opcode.replicationProgress) {
-    const isValid = args.length <= 1 && args.every((named) => named.length === 4 && u32At(named, 0) === group);
-    return (isValid ? commandOf(opcode) : undefined) ?? unknown(opcode);
+    const isValid = args.length <= 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
+    return (isValid ? commandOf(opcode) : undefined) ?? unknownCommand(opcode);
   }
   if (opcode === FETCH.opcode && args.length === 1) return FETCH;
   const operation = operationTraits(opcode);
-  if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
+  if (operation !== undefined) return operation.forwarded(args) ?? unknownCommand(opcode);
   const keyRead = keyReadOf(opcode);
-  if (keyRead !== undefined) return isValidKeyRead(keyRead, args) ? keyRead : unknown(opcode);
+  if (keyRead !== undefined) return isValidKeyRead(keyRead, args) ? keyRead : unknownCommand(opcode);
   const spec = commandOf(opcode);
-  if (spec?.run === undefined) return unknown(opcode);
+  if (spec?.run === undefined) return unknownCommand(opcode);
   let bytes = 0;
   for (const arg of args) bytes += arg.length;
   if (bytes > REQUEST_LIMITS.commandBytesMax) {
@@ -103,10 +105,10 @@ export function validateForward(
  * any slots of the shard, only the shards must be equal: an EXEC with watched keys may name another slot than that of
  * its first key.
  */
-const slotsAgree = (named: Slot, found: Slot, shardOf: ShardOf): boolean =>
-  hasMultiSlotFlag(named) ? shardOf(hashSlotOf(named)) === shardOf(hashSlotOf(found)) : hashSlotOf(named) === found;
+const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>
+  hasMultiSlotFlag(sent) ? shardOf(hashSlotOf(sent)) === shardOf(hashSlotOf(computed)) : hashSlotOf(sent) === computed;
 
-const unknown = (opcode: number): ErrorReply =>
+const unknownCommand = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
 /** For `repeatable`, see `ReplyFlowControl.send`. `group` is given if the command has run. */

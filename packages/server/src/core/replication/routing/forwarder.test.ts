@@ -114,7 +114,7 @@ function write(name: string, spec = SPEC): void {
     replies.set(name, reply);
   };
   const request: Request = { spec, args, slot: slot(1), redirect: false, stale: false, complete };
-  out.write(GROUP, request, args, now);
+  out.sendInSession(GROUP, request, args, now);
 }
 
 /** The leader takes what was sent to it and answers. */
@@ -296,7 +296,7 @@ function read(name: string, to: NodeId = A, retried: () => void = () => {}): voi
   const args = [utf8Bytes(name)];
   const complete = (reply: Reply): void => void replies.set(name, reply);
   const request: Request = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete, retried };
-  out.read(GROUP, to, request, args, now);
+  out.sendIdempotent(GROUP, to, request, args, now);
 }
 
 const sentNames = (): string[] => sent.map(({ forward }) => utf8(forward.args[0]!));
@@ -328,7 +328,7 @@ test("the node does not resend a write with a client's sequence number, because 
     complete,
   };
   leader = A;
-  out.read(GROUP, A, request, [], 0);
+  out.sendIdempotent(GROUP, A, request, [], 0);
   expect(sent.map(({ forward }) => forward.sessionHeader)).toEqual([sessionHeader]);
   leader = B;
   out.retarget(GROUP);
@@ -395,8 +395,8 @@ test("a read whose reply is too large to buffer is returned to its client, and o
   const args = [utf8Bytes("k")];
   const postponed: number[] = [];
   const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
-  out.read(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
-  out.read(GROUP, A, common, args, now);
+  out.sendIdempotent(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
+  out.sendIdempotent(GROUP, A, common, args, now);
   for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, tooLargeBytes: 5_000_000 });
   expect(postponed).toEqual([5_000_000]);
   expect(requeued).toEqual([]);
@@ -436,7 +436,7 @@ test("a read that the leader had to retry reports that before its reply", () => 
     retried: () => void told.push("retried"),
     complete: () => void told.push("complete"),
   };
-  out.read(GROUP, A, request, args, now);
+  out.sendIdempotent(GROUP, A, request, args, now);
   out.onReply({ id: sent[0]!.forward.id, reply: { type: "nil" }, late: true });
   expect(told).toEqual(["retried", "complete"]);
 });
@@ -523,15 +523,15 @@ test("a write with an unknown outcome is sent again, and later writes do not wai
 
 test("the memory of pending requests is bounded, and is released when they are answered or refused", () => {
   for (let i = 1; i < FORWARDS_INFLIGHT_MAX; i += 1) write(`w${i}`);
-  expect(out.full).toBe(false);
+  expect(out.isFull).toBe(false);
   write("last");
-  expect(out.full).toBe(true);
+  expect(out.isFull).toBe(true);
   leader = undefined;
   out.onLinkDown(A);
   now = REQUEST_MS_MAX;
   out.tick();
   expect(replies.size).toBe(FORWARDS_INFLIGHT_MAX);
-  expect(out.full).toBe(false);
+  expect(out.isFull).toBe(false);
 });
 
 test("other writes overtake a large one, which has a session and more time of its own", () => {

@@ -34,10 +34,10 @@ const NOT_TAKEN: Reply = {
  * These errors leave a write's outcome open. The write is sent again in its session, where the shard deduplicates it.
  * If the shard no longer knows the session, see `#abandon`.
  */
-const UNDECIDED: ReadonlySet<string | undefined> = new Set([
+const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
   SESSION_ERROR.gap,
-  SESSION_ERROR.full,
+  SESSION_ERROR.isFull,
   INDETERMINATE.kind,
 ]);
 
@@ -50,13 +50,13 @@ interface Write extends PendingRequest {
    */
   attempts: readonly number[];
   /** A leader has received an attempt and does not know its outcome. */
-  uncertain: boolean;
+  isInDoubt: boolean;
   /** When the write was last sent. */
   sentMs: number;
-  completed: boolean;
+  isCompleted: boolean;
 }
 
-const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
+const mayTakeEffect = (write: Write): boolean => write.isInDoubt || write.attempts.length > 0;
 
 /**
  * The writes to one shard that have no reply yet, in order, and the session in which they are sent. This is unrelated
@@ -69,16 +69,16 @@ interface ForwardSession {
   /** The time that is added to the timeouts of the writes. */
   readonly extraMs: number;
   /** When the shard last had a reachable leader. */
-  ledMs: number;
-  session: number;
+  leaderSeenMs: number;
+  id: number;
   /** The id of the request that opens the session, or 0. All attempts use the same id. */
   openingId: number;
   /** The request that opens the session has been sent to `target`. */
-  opening: boolean;
+  isOpening: boolean;
   nextSequence: number;
   writes: Write[];
   /** How many of the first `writes` have been sent to `target`. */
-  sent: number;
+  sentCount: number;
   target: NodeId | undefined;
   /** When a message was last sent or a reply received. */
   activeMs: number;
@@ -86,9 +86,9 @@ interface ForwardSession {
   completedSentMs: number;
 }
 
-type Waiting =
-  | { readonly kind: "write"; readonly stream: ForwardSession; readonly write: Write }
-  | { readonly kind: "open"; readonly stream: ForwardSession };
+type Attempt =
+  | { readonly kind: "write"; readonly session: ForwardSession; readonly write: Write }
+  | { readonly kind: "open"; readonly session: ForwardSession };
 
 /**
  * The limit for the arguments of all commands in flight. A link (the connection to another node) drops messages when
@@ -116,7 +116,7 @@ export class Forwarder {
   readonly #sessions: Map<GroupId, ForwardSession> = new Map();
   readonly #largeWriteSessions: Map<GroupId, ForwardSession> = new Map();
   readonly #operationSessions: Map<GroupId, ForwardSession> = new Map();
-  #waiting: Map<number, Waiting> = new Map();
+  #attempts: Map<number, Attempt> = new Map();
   readonly #idempotent: IdempotentForwarder;
   readonly #largeReplies: WriteReplyFetcher;
   #inFlight = 0;
@@ -145,7 +145,7 @@ export class Forwarder {
   }
 
   /** The caller must forward nothing more until a reply has arrived. */
-  get full(): boolean {
+  get isFull(): boolean {
     return this.#inFlight >= FORWARDS_INFLIGHT_MAX || this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX;
   }
 
@@ -158,29 +158,35 @@ export class Forwarder {
    * Whether writes to the group are in flight in this node's session. If so, no later write may take another route,
    * because it could overtake them.
    */
-  busy(group: GroupId): boolean {
+  hasWritesInFlight(group: GroupId): boolean {
     return (this.#sessions.get(group)?.writes.length ?? 0) > 0;
   }
 
-  write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+  sendInSession(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.forwardedTotal += 1;
-    const stream = this.#sessionFor(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
+    const session = this.#sessionFor(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
     const write: Write = {
       request,
       args,
       arrivedMs,
       sequence: 0,
       attempts: [],
-      uncertain: false,
+      isInDoubt: false,
       sentMs: 0,
-      completed: false,
+      isCompleted: false,
     };
     this.#countInFlight(write, 1);
-    stream.writes.push(write);
-    this.#pump(stream);
+    session.writes.push(write);
+    this.#sendWrites(session);
   }
 
-  read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+  sendIdempotent(
+    group: GroupId,
+    target: NodeId,
+    request: Request,
+    args: readonly Uint8Array[],
+    arrivedMs: number,
+  ): void {
     this.forwardedTotal += 1;
     this.#idempotent.send(group, target, request, args, arrivedMs);
   }
@@ -190,12 +196,12 @@ export class Forwarder {
    */
   onReply(response: ForwardReply, offer?: ReplyOffer): void {
     if (this.#idempotent.onReply(response, offer)) return;
-    const waiting = this.#waiting.get(response.id);
-    if (waiting?.kind === "open") return this.#onOpened(waiting.stream, response);
-    if (waiting === undefined) return;
-    this.#waiting.delete(response.id);
-    if (response.largeBytes === undefined) this.#onWritten(waiting.stream, waiting.write, response);
-    else this.#onLargeReply(waiting.stream, waiting.write, response, offer);
+    const attempt = this.#attempts.get(response.id);
+    if (attempt?.kind === "open") return this.#onOpened(attempt.session, response);
+    if (attempt === undefined) return;
+    this.#attempts.delete(response.id);
+    if (response.largeBytes === undefined) this.#onWriteReply(attempt.session, attempt.write, response);
+    else this.#onLargeReply(attempt.session, attempt.write, response, offer);
   }
 
   /**
@@ -213,32 +219,31 @@ export class Forwarder {
     this.#retarget(this.#operationSessions.get(group));
   }
 
-  #retarget(stream: ForwardSession | undefined): void {
-    if (stream === undefined) return;
-    if (stream.target !== this.#dependencies.hints.reachableLeader(stream.group)) this.#rewind(stream);
-    this.#pump(stream);
+  #retarget(session: ForwardSession | undefined): void {
+    if (session === undefined) return;
+    if (session.target !== this.#dependencies.hints.reachableLeader(session.group)) this.#rewind(session);
+    this.#sendWrites(session);
   }
 
   /** The link to a node is down, so its replies may never arrive. */
   onLinkDown(node: NodeId): void {
-    for (const stream of this.#allSessions()) if (stream.target === node) this.#rewind(stream);
+    for (const session of this.#allSessions()) if (session.target === node) this.#rewind(session);
     this.#idempotent.onLinkDown(node);
   }
 
   tick(graceMs = 0): void {
     const now = this.#dependencies.env.monotonicMs() - graceMs;
-    for (const stream of this.#allSessions()) {
-      this.#expire(stream, now);
+    for (const session of this.#allSessions()) {
+      this.#expire(session, now);
       // A write that is sent twice in an expired session has an unknown outcome, so the session is given up long before.
-      if (stream.writes.length === 0 && now - stream.activeMs > this.#dependencies.sessionIdleMs / 2)
-        stream.session = 0;
+      if (session.writes.length === 0 && now - session.activeMs > this.#dependencies.sessionIdleMs / 2) session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
-      if (isLost(stream, now)) this.#rewind(stream);
-      this.retarget(stream.group);
+      if (isLost(session, now)) this.#rewind(session);
+      this.retarget(session.group);
     }
     this.#idempotent.tick(graceMs);
     // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
-    this.#waiting = new Map(this.#waiting);
+    this.#attempts = new Map(this.#attempts);
   }
 
   #countInFlight(item: PendingRequest, sign: 1 | -1): void {
@@ -253,63 +258,63 @@ export class Forwarder {
   }
 
   #sessionFor(group: GroupId, { spec }: Request, isLarge: boolean): ForwardSession {
-    let streams = isLarge ? this.#largeWriteSessions : this.#sessions;
+    let sessions = isLarge ? this.#largeWriteSessions : this.#sessions;
     if (!isClientCommand(spec.opcode) && group === coordinatorOf(this.#dependencies.map.current))
-      streams = this.#operationSessions;
-    let stream = streams.get(group);
-    if (stream === undefined) {
-      stream = {
+      sessions = this.#operationSessions;
+    let session = sessions.get(group);
+    if (session === undefined) {
+      session = {
         group,
         window: isLarge ? 1 : SESSION_REPLIES_MAX / 2,
         extraMs: isLarge ? this.#dependencies.largeRequests.extraMs : 0,
-        ledMs: 0,
-        session: 0,
+        leaderSeenMs: 0,
+        id: 0,
         openingId: 0,
-        opening: false,
+        isOpening: false,
         nextSequence: 1,
         writes: [],
-        sent: 0,
+        sentCount: 0,
         target: undefined,
         activeMs: 0,
         completedSentMs: 0,
       };
-      streams.set(group, stream);
+      sessions.set(group, session);
     }
-    return stream;
+    return session;
   }
 
   /** Opens the session if necessary, and sends the writes in order as far as the session's window allows. */
-  #pump(stream: ForwardSession): void {
-    if (stream.sent >= stream.writes.length || stream.opening) return;
-    if (stream.target === undefined) stream.target = this.#dependencies.hints.reachableLeader(stream.group);
-    const target = stream.target;
+  #sendWrites(session: ForwardSession): void {
+    if (session.sentCount >= session.writes.length || session.isOpening) return;
+    if (session.target === undefined) session.target = this.#dependencies.hints.reachableLeader(session.group);
+    const target = session.target;
     if (target === undefined) return;
-    if (stream.session === 0) return this.#open(stream, target);
-    const window = Math.min(stream.writes.length, stream.window);
-    const ackedBelow = this.#ackedBelow(stream);
-    while (stream.sent < window) {
-      const write = stream.writes[stream.sent] as Write;
-      stream.sent += 1;
-      if (!write.completed) this.#send(stream, write, target, ackedBelow);
+    if (session.id === 0) return this.#open(session, target);
+    const window = Math.min(session.writes.length, session.window);
+    const ackedBelow = this.#ackedBelow(session);
+    while (session.sentCount < window) {
+      const write = session.writes[session.sentCount] as Write;
+      session.sentCount += 1;
+      if (!write.isCompleted) this.#send(session, write, target, ackedBelow);
     }
   }
 
-  #send(stream: ForwardSession, write: Write, target: NodeId, ackedBelow: number): void {
+  #send(session: ForwardSession, write: Write, target: NodeId, ackedBelow: number): void {
     if (write.sequence === 0) {
-      write.sequence = stream.nextSequence;
-      stream.nextSequence += 1;
+      write.sequence = session.nextSequence;
+      session.nextSequence += 1;
     }
     const id = this.#dependencies.numbers.next();
     write.attempts = write.attempts.length === 0 ? [id] : [...write.attempts, id];
-    this.#waiting.set(id, { kind: "write", stream, write });
+    this.#attempts.set(id, { kind: "write", session, write });
     write.sentMs = this.#dependencies.env.monotonicMs();
-    stream.activeMs = write.sentMs;
-    const sessionHeader: SessionHeader = { session: stream.session, sequence: write.sequence, ackedBelow };
+    session.activeMs = write.sentMs;
+    const sessionHeader: SessionHeader = { session: session.id, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
     const { slot, traced, pipelineId, writer } = write.request;
     this.#deliver(target, {
       id,
-      group: stream.group,
+      group: session.group,
       opcode,
       slot,
       sessionHeader,
@@ -320,107 +325,107 @@ export class Forwarder {
     });
   }
 
-  #ackedBelow(stream: ForwardSession): number {
-    const first = stream.writes.find((write) => !write.completed && write.sequence !== 0);
-    return first === undefined ? stream.nextSequence : first.sequence;
+  #ackedBelow(session: ForwardSession): number {
+    const first = session.writes.find((write) => !write.isCompleted && write.sequence !== 0);
+    return first === undefined ? session.nextSequence : first.sequence;
   }
 
-  #open(stream: ForwardSession, target: NodeId): void {
-    if (stream.openingId === 0) stream.openingId = this.#dependencies.numbers.next();
-    const id = stream.openingId;
-    stream.opening = true;
-    this.#waiting.set(id, { kind: "open", stream });
-    stream.activeMs = this.#dependencies.env.monotonicMs();
+  #open(session: ForwardSession, target: NodeId): void {
+    if (session.openingId === 0) session.openingId = this.#dependencies.numbers.next();
+    const id = session.openingId;
+    session.isOpening = true;
+    this.#attempts.set(id, { kind: "open", session });
+    session.activeMs = this.#dependencies.env.monotonicMs();
     const opcode = Opcode.sessionOpen;
-    this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, sessionHeader: undefined, args: [] });
+    this.#deliver(target, { id, group: session.group, opcode, slot: NO_SLOT, sessionHeader: undefined, args: [] });
   }
 
-  #onOpened(stream: ForwardSession, response: ForwardReply): void {
-    stream.opening = false;
+  #onOpened(session: ForwardSession, response: ForwardReply): void {
+    session.isOpening = false;
     if (response.reply?.type === "integer") {
-      this.#waiting.delete(response.id);
-      stream.openingId = 0;
-      stream.session = Number(response.reply.value);
-      stream.nextSequence = 1;
-      this.#pump(stream);
+      this.#attempts.delete(response.id);
+      session.openingId = 0;
+      session.id = Number(response.reply.value);
+      session.nextSequence = 1;
+      this.#sendWrites(session);
     } else {
       // Keep waiting for this id. The error may come from a former leader, and a later attempt may still open the
       // session.
-      stream.target = undefined;
+      session.target = undefined;
     }
   }
 
-  #onWritten(stream: ForwardSession, write: Write, response: ForwardReply): void {
-    stream.activeMs = this.#dependencies.env.monotonicMs();
+  #onWriteReply(session: ForwardSession, write: Write, response: ForwardReply): void {
+    session.activeMs = this.#dependencies.env.monotonicMs();
     const { reply } = response;
     const error = reply?.type === "error" ? reply.kind : undefined;
-    if (reply !== undefined && !UNDECIDED.has(error)) {
-      stream.completedSentMs = Math.max(stream.completedSentMs, write.sentMs);
-      this.#complete(stream, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
-      return this.#pump(stream);
+    if (reply !== undefined && !RETRYABLE_IN_SESSION.has(error)) {
+      session.completedSentMs = Math.max(session.completedSentMs, write.sentMs);
+      this.#complete(session, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
+      return this.#sendWrites(session);
     }
     const isLatestAttempt = write.attempts.at(-1) === response.id;
     write.attempts = write.attempts.filter((id) => id !== response.id);
     if (error === INDETERMINATE.kind) {
       coverageProbe("forward: outcome asked for again");
-      write.uncertain = true;
+      write.isInDoubt = true;
     }
     // The failure of an earlier attempt decides nothing while a later one is in flight.
     if (!isLatestAttempt) return;
-    if (error !== SESSION_ERROR.unknown) return this.#rewind(stream);
-    if (!mayTakeEffect(write)) this.#markNotRunFrom(stream, write);
-    this.#abandon(stream);
+    if (error !== SESSION_ERROR.unknown) return this.#rewind(session);
+    if (!mayTakeEffect(write)) this.#markNotRunFrom(session, write);
+    this.#abandon(session);
   }
 
   /**
    * Handles a write whose reply is large. If `offer` is undefined, this node is itself the leader, and `response`
    * already contains the reply. Otherwise the reply is fetched from the leader.
    */
-  #onLargeReply(stream: ForwardSession, write: Write, response: ForwardReply, offer: ReplyOffer | undefined): void {
-    const kept = { group: stream.group, session: stream.session, sequence: write.sequence, request: write.request };
+  #onLargeReply(session: ForwardSession, write: Write, response: ForwardReply, offer: ReplyOffer | undefined): void {
+    const storedReply = { group: session.group, session: session.id, sequence: write.sequence, request: write.request };
     if (offer === undefined) {
-      this.#largeReplies.release(kept);
-      return this.#onWritten(stream, write, response);
+      this.#largeReplies.release(storedReply);
+      return this.#onWriteReply(session, write, response);
     }
-    stream.activeMs = this.#dependencies.env.monotonicMs();
-    this.#remove(stream, write);
-    this.#largeReplies.fetch(kept, offer);
-    this.#pump(stream);
+    session.activeMs = this.#dependencies.env.monotonicMs();
+    this.#remove(session, write);
+    this.#largeReplies.fetch(storedReply, offer);
+    this.#sendWrites(session);
   }
 
-  #complete(stream: ForwardSession, write: Write, reply: Reply): void {
-    this.#remove(stream, write);
-    if (stream.extraMs > 0) this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
+  #complete(session: ForwardSession, write: Write, reply: Reply): void {
+    this.#remove(session, write);
+    if (session.extraMs > 0) this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
     write.request.complete(reply);
   }
 
-  #remove(stream: ForwardSession, write: Write): void {
-    write.completed = true;
+  #remove(session: ForwardSession, write: Write): void {
+    write.isCompleted = true;
     this.#countInFlight(write, -1);
-    for (const id of write.attempts) this.#waiting.delete(id);
-    while (stream.writes[0]?.completed === true) {
-      stream.writes.shift();
-      if (stream.sent > 0) stream.sent -= 1;
+    for (const id of write.attempts) this.#attempts.delete(id);
+    while (session.writes[0]?.isCompleted === true) {
+      session.writes.shift();
+      if (session.sentCount > 0) session.sentCount -= 1;
     }
   }
 
   /** Marks all writes without a reply to be sent again, in order, to whichever node is the leader by then. */
-  #rewind(stream: ForwardSession): void {
-    if (stream.sent > 0) coverageProbe("forward: unanswered writes sent again");
-    stream.opening = false;
-    stream.sent = 0;
-    stream.target = undefined;
+  #rewind(session: ForwardSession): void {
+    if (session.sentCount > 0) coverageProbe("forward: unanswered writes sent again");
+    session.isOpening = false;
+    session.sentCount = 0;
+    session.target = undefined;
   }
 
   /**
    * The session has ended without running `first`. A session runs writes in order, so the later ones have not run
    * either. Marks them all as having had no effect.
    */
-  #markNotRunFrom(stream: ForwardSession, first: Write): void {
-    for (const write of stream.writes.slice(stream.writes.indexOf(first))) {
-      for (const id of write.attempts) this.#waiting.delete(id);
+  #markNotRunFrom(session: ForwardSession, first: Write): void {
+    for (const write of session.writes.slice(session.writes.indexOf(first))) {
+      for (const id of write.attempts) this.#attempts.delete(id);
       write.attempts = [];
-      write.uncertain = false;
+      write.isInDoubt = false;
     }
   }
 
@@ -428,58 +433,61 @@ export class Forwarder {
    * The session is lost. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
    * session.
    */
-  #abandon(stream: ForwardSession): void {
+  #abandon(session: ForwardSession): void {
     coverageProbe("forward: session abandoned");
-    const uncertain = stream.writes.filter((write) => !write.completed && mayTakeEffect(write));
-    stream.writes = stream.writes.filter((write) => !write.completed && !mayTakeEffect(write));
-    for (const write of stream.writes) write.sequence = 0;
-    stream.session = 0;
-    this.#rewind(stream);
-    for (const write of uncertain) this.#complete(stream, write, INDETERMINATE);
-    this.#pump(stream);
+    const inDoubt = session.writes.filter((write) => !write.isCompleted && mayTakeEffect(write));
+    session.writes = session.writes.filter((write) => !write.isCompleted && !mayTakeEffect(write));
+    for (const write of session.writes) write.sequence = 0;
+    session.id = 0;
+    this.#rewind(session);
+    for (const write of inDoubt) this.#complete(session, write, INDETERMINATE);
+    this.#sendWrites(session);
   }
 
   /**
    * Fails writes that have waited too long. Only the oldest write's timeout is checked, because later ones cannot be
    * answered before it.
    */
-  #expire(stream: ForwardSession, now: number): void {
-    const first = stream.writes.find((write) => !write.completed);
+  #expire(session: ForwardSession, now: number): void {
+    const first = session.writes.find((write) => !write.isCompleted);
     if (first === undefined) return;
-    const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
-    if (!leaderless) stream.ledMs = now;
+    const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
+    if (!leaderless) session.leaderSeenMs = now;
     const map = this.#dependencies.map.current;
-    const queueMs = stream.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
+    const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
     // Large writes and writes to the cross-shard coordinator get a longer timeout, but the extension covers only the
     // time until the shard last had a reachable leader.
-    const extraMs = Math.min(stream.extraMs + queueMs, Math.max(0, stream.ledMs - first.arrivedMs));
+    const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
-      if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(stream);
+      if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
     // A write that has queued behind others for seconds must not fail because of an ordinary election.
-    if (leaderless && now - stream.ledMs < LEADER_CHANGE_MS) return;
+    if (leaderless && now - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
     coverageProbe("forward: write expired unsent");
-    const expired = stream.writes.filter(
-      (write) => !write.completed && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
+    const expired = session.writes.filter(
+      (write) => !write.isCompleted && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
     );
     for (const write of expired) {
-      write.completed = true;
+      write.isCompleted = true;
       this.#countInFlight(write, -1);
     }
     // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
-    this.#abandon(stream);
-    const error = leaderless ? noLeaderError(map, stream.group) : NOT_TAKEN;
+    this.#abandon(session);
+    const error = leaderless ? noLeaderError(map, session.group) : NOT_TAKEN;
     for (const write of expired) write.request.complete(error);
   }
 }
 
 /** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
-function isLost({ sent, opening, writes, activeMs, completedSentMs, extraMs }: ForwardSession, nowMs: number): boolean {
-  const oldest = sent > 0 ? writes[0] : undefined;
-  if (oldest === undefined && !opening) return false;
-  if (nowMs - activeMs >= FORWARD_RETRY_MS + (opening ? 0 : extraMs)) return true;
+function isLost(
+  { sentCount, isOpening, writes, activeMs, completedSentMs, extraMs }: ForwardSession,
+  nowMs: number,
+): boolean {
+  const oldest = sentCount > 0 ? writes[0] : undefined;
+  if (oldest === undefined && !isOpening) return false;
+  if (nowMs - activeMs >= FORWARD_RETRY_MS + (isOpening ? 0 : extraMs)) return true;
   return oldest !== undefined && completedSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
 }

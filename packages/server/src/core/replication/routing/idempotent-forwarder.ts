@@ -33,7 +33,7 @@ interface InFlight extends PendingRequest {
 /** The reads of one group that are in flight. */
 interface GroupInFlight {
   /** The reads in the order of their arrival. */
-  open: Set<InFlight>;
+  items: Set<InFlight>;
   /** When the last reply arrived. */
   heardMs: number;
   /** When the latest read that has been answered was sent. */
@@ -78,46 +78,46 @@ export class IdempotentForwarder {
   send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     const { largeRequests } = this.#dependencies;
     const extraMs = isLargeRequest(args, largeRequests) ? largeRequests.extraMs : 0;
-    const read: InFlight = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
-    this.#countInFlight(read, 1);
-    let reads = this.#groups.get(group);
-    if (reads === undefined) {
-      reads = { open: new Set(), heardMs: Number.NEGATIVE_INFINITY, completedSentMs: Number.NEGATIVE_INFINITY };
-      this.#groups.set(group, reads);
+    const item: InFlight = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
+    this.#countInFlight(item, 1);
+    let inGroup = this.#groups.get(group);
+    if (inGroup === undefined) {
+      inGroup = { items: new Set(), heardMs: Number.NEGATIVE_INFINITY, completedSentMs: Number.NEGATIVE_INFINITY };
+      this.#groups.set(group, inGroup);
     }
-    reads.open.add(read);
-    this.#sendAttempt(read);
+    inGroup.items.add(item);
+    this.#sendAttempt(item);
   }
 
   #isCoordinator(group: GroupId): boolean {
     return group === coordinatorOf(this.#dependencies.map.current);
   }
 
-  #sendAttempt(read: InFlight): void {
+  #sendAttempt(item: InFlight): void {
     // All repetitions have one id, by which the coordinator recognizes a request that is still in its queue.
-    const repeatedId = read.attempts.length > 1 && this.#isCoordinator(read.group) ? read.attempts[1] : undefined;
+    const repeatedId = item.attempts.length > 1 && this.#isCoordinator(item.group) ? item.attempts[1] : undefined;
     const id = repeatedId ?? this.#dependencies.numbers.next();
-    read.attempts = read.attempts.length === 0 ? [id] : [...read.attempts, id];
-    read.sentMs = this.#dependencies.env.monotonicMs();
-    this.#byId.set(id, read);
-    const { group, target, args } = read;
-    const { client, slot, spec, traced } = read.request;
+    item.attempts = item.attempts.length === 0 ? [id] : [...item.attempts, id];
+    item.sentMs = this.#dependencies.env.monotonicMs();
+    this.#byId.set(id, item);
+    const { group, target, args } = item;
+    const { client, slot, spec, traced } = item.request;
     const sessionHeader =
-      read.request.sessionHeader &&
-      sessionHeaderAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.sessionHeader);
-    const of = typeof client === "number" ? client : undefined;
+      item.request.sessionHeader &&
+      sessionHeaderAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, item.request.sessionHeader);
+    const clientNumber = typeof client === "number" ? client : undefined;
     this.#deliver(target, {
       id,
       group,
       opcode: spec.opcode,
       slot,
       sessionHeader,
-      client: of,
+      client: clientNumber,
       args,
       traced,
-      pipelineId: read.request.pipelineId,
-      writer: read.request.writer,
-      confirmation: this.#confirmationOf(read),
+      pipelineId: item.request.pipelineId,
+      writer: item.request.writer,
+      confirmation: this.#confirmationOf(item),
     });
   }
 
@@ -130,25 +130,25 @@ export class IdempotentForwarder {
   }
 
   /** Returns false if the reply is not for a read in flight. */
-  onReply(answer: ForwardReply, offer: ReplyOffer | undefined): boolean {
-    const read = this.#byId.get(answer.id);
-    if (read === undefined) return false;
-    this.#remove(read);
-    const reads = this.#groups.get(read.group);
-    if (reads !== undefined) {
-      reads.heardMs = this.#dependencies.env.monotonicMs();
-      reads.completedSentMs = Math.max(reads.completedSentMs, read.sentMs);
+  onReply(response: ForwardReply, offer: ReplyOffer | undefined): boolean {
+    const item = this.#byId.get(response.id);
+    if (item === undefined) return false;
+    this.#remove(item);
+    const inGroup = this.#groups.get(item.group);
+    if (inGroup !== undefined) {
+      inGroup.heardMs = this.#dependencies.env.monotonicMs();
+      inGroup.completedSentMs = Math.max(inGroup.completedSentMs, item.sentMs);
     }
-    const { request } = read;
-    if (answer.reply !== undefined || offer !== undefined) {
+    const { request } = item;
+    if (response.reply !== undefined || offer !== undefined) {
       // The client's later reads may have overtaken a repeated attempt, but not the first.
-      if (answer.late === true || answer.id !== read.attempts[0]) request.retried?.();
-      if (offer === undefined) request.complete(answer.reply as Reply);
-      else this.#fetch(read, offer);
-    } else if (answer.tooLargeBytes !== undefined && request.postpone !== undefined) {
-      request.postpone(answer.tooLargeBytes);
+      if (response.late === true || response.id !== item.attempts[0]) request.retried?.();
+      if (offer === undefined) request.complete(response.reply as Reply);
+      else this.#fetch(item, offer);
+    } else if (response.tooLargeBytes !== undefined && request.postpone !== undefined) {
+      request.postpone(response.tooLargeBytes);
     } else {
-      this.#markReturned(read);
+      this.#markReturned(item);
     }
     return true;
   }
@@ -159,30 +159,30 @@ export class IdempotentForwarder {
    */
   rerouteReturned(): void {
     if (this.#returnedByPeers.size === 0) return;
-    const givenBack = this.#returnedByPeers;
+    const returned = this.#returnedByPeers;
     this.#returnedByPeers = new Map();
-    for (const [group, reads] of givenBack) this.#requeueInRouter(group, reads);
+    for (const [group, items] of returned) this.#requeueInRouter(group, items);
   }
 
   /** Fetches a large reply. If it is lost, a read is routed again, and a write is left to its client to retry. */
-  #fetch(read: InFlight, offer: ReplyOffer): void {
-    const { request } = read;
+  #fetch(item: InFlight, offer: ReplyOffer): void {
+    const { request } = item;
     const isWrite = request.spec.flags.includes("write");
     const owner = isClientCommand(request.spec.opcode) ? (isWrite ? "write" : "read") : "internal";
     this.#receiver.fetch(offer, owner, (reply) => {
       if (reply !== undefined) request.complete(reply);
       else if (isWrite) request.complete(INDETERMINATE);
-      else this.#markReturned(read);
+      else this.#markReturned(item);
     });
   }
 
-  #markReturned(read: InFlight): void {
+  #markReturned(item: InFlight): void {
     // An earlier attempt of this write may have taken effect.
-    if (read.request.sessionHeader !== undefined && read.attempts.length > 1)
-      return read.request.complete(INDETERMINATE);
-    const reads = this.#returnedByPeers.get(read.group);
-    if (reads === undefined) this.#returnedByPeers.set(read.group, [read]);
-    else reads.push(read);
+    if (item.request.sessionHeader !== undefined && item.attempts.length > 1)
+      return item.request.complete(INDETERMINATE);
+    const returned = this.#returnedByPeers.get(item.group);
+    if (returned === undefined) this.#returnedByPeers.set(item.group, [item]);
+    else returned.push(item);
   }
 
   /**
@@ -190,14 +190,14 @@ export class IdempotentForwarder {
    * new leader.
    */
   retarget(group: GroupId): void {
-    const reads = this.#groups.get(group);
-    if (reads === undefined) return;
+    const inGroup = this.#groups.get(group);
+    if (inGroup === undefined) return;
     const leader = this.#dependencies.hints.reachableLeader(group);
-    this.#takeBack(group, reads, (read) => read.target !== leader);
+    this.#takeBack(group, inGroup, (item) => item.target !== leader);
   }
 
   onLinkDown(node: NodeId): void {
-    for (const [group, reads] of this.#groups) this.#takeBack(group, reads, (read) => read.target === node);
+    for (const [group, inGroup] of this.#groups) this.#takeBack(group, inGroup, (item) => item.target === node);
   }
 
   tick(graceMs = 0): void {
@@ -205,44 +205,44 @@ export class IdempotentForwarder {
     // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
-    for (const [group, reads] of this.#groups) {
-      reads.open = new Set(reads.open);
-      this.#expire(reads, now - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
+    for (const [group, inGroup] of this.#groups) {
+      inGroup.items = new Set(inGroup.items);
+      this.#expire(inGroup, now - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
       this.retarget(group);
-      for (const read of reads.open) {
-        if (!isLost(read, reads, now)) continue;
-        this.#sendAttempt(read);
+      for (const item of inGroup.items) {
+        if (!isLost(item, inGroup, now)) continue;
+        this.#sendAttempt(item);
       }
     }
   }
 
-  #expire({ open }: GroupInFlight, arrivedBeforeMs: number): void {
-    for (const read of open) {
-      if (read.arrivedMs + read.extraMs > arrivedBeforeMs) continue;
-      this.#remove(read);
-      read.request.complete(read.request.sessionHeader === undefined ? TIMED_OUT : INDETERMINATE);
+  #expire({ items }: GroupInFlight, arrivedBeforeMs: number): void {
+    for (const item of items) {
+      if (item.arrivedMs + item.extraMs > arrivedBeforeMs) continue;
+      this.#remove(item);
+      item.request.complete(item.request.sessionHeader === undefined ? TIMED_OUT : INDETERMINATE);
     }
   }
 
-  #takeBack(group: GroupId, { open }: GroupInFlight, which: (read: InFlight) => boolean): void {
+  #takeBack(group: GroupId, { items }: GroupInFlight, which: (item: InFlight) => boolean): void {
     const taken: InFlight[] = [];
-    for (const read of open) {
-      if (!which(read)) continue;
-      this.#remove(read);
+    for (const item of items) {
+      if (!which(item)) continue;
+      this.#remove(item);
       // A write may have taken effect, so only its client may retry it. The router might reject it with an error that
       // says it had none.
-      if (read.request.sessionHeader === undefined) taken.push(read);
-      else read.request.complete(INDETERMINATE);
+      if (item.request.sessionHeader === undefined) taken.push(item);
+      else item.request.complete(INDETERMINATE);
     }
     if (taken.length > 0) this.#requeueInRouter(group, taken);
   }
 
-  #remove(read: InFlight): void {
-    for (const id of read.attempts) this.#byId.delete(id);
-    const { open } = this.#groups.get(read.group) as GroupInFlight;
-    open.delete(read);
-    if (open.size === 0) this.#groups.delete(read.group);
-    this.#countInFlight(read, -1);
+  #remove(item: InFlight): void {
+    for (const id of item.attempts) this.#byId.delete(id);
+    const { items } = this.#groups.get(item.group) as GroupInFlight;
+    items.delete(item);
+    if (items.size === 0) this.#groups.delete(item.group);
+    this.#countInFlight(item, -1);
   }
 }
 
@@ -250,8 +250,8 @@ export class IdempotentForwarder {
  * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
  * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
  */
-function isLost(read: InFlight, { heardMs, completedSentMs }: GroupInFlight, nowMs: number): boolean {
-  const sentMs = read.sentMs + read.extraMs;
+function isLost(item: InFlight, { heardMs, completedSentMs }: GroupInFlight, nowMs: number): boolean {
+  const sentMs = item.sentMs + item.extraMs;
   const silentMs = nowMs - Math.max(sentMs, heardMs);
   return silentMs >= FORWARD_RETRY_MS || completedSentMs - sentMs >= FORWARD_OVERTAKEN_MS;
 }

@@ -32,7 +32,7 @@ interface Waiting {
   readonly small: Held[];
   readonly large: Held[];
   /** The bytes of small replies that have overtaken the first large one. */
-  passedBytes: number;
+  overtakenBytes: number;
 }
 
 /**
@@ -65,8 +65,8 @@ export class ReplyFlowControl {
     const bytes = reply.reply === undefined ? 0 : replyBytes(reply.reply);
     const held: Held = { reply, bytes };
     const waiting = this.#waiting.get(to);
-    if ((waiting === undefined || mayPass(waiting, bytes)) && this.#hasRoom(to, bytes)) {
-      if (waiting !== undefined) waiting.passedBytes += bytes;
+    if ((waiting === undefined || mayOvertake(waiting, bytes)) && this.#hasRoom(to, bytes)) {
+      if (waiting !== undefined) waiting.overtakenBytes += bytes;
       this.#links.send(to, encodeForwardReply(reply), undefined, true);
     } else {
       this.#hold(to, held, repeatable);
@@ -104,14 +104,14 @@ export class ReplyFlowControl {
   #hold(to: NodeId, held: Held, repeatable: boolean): void {
     let waiting = this.#waiting.get(to);
     if (waiting === undefined) {
-      waiting = { small: [], large: [], passedBytes: 0 };
+      waiting = { small: [], large: [], overtakenBytes: 0 };
       this.#waiting.set(to, waiting);
     }
     const { bytes } = held;
-    const lane = bytes < REPLY_LARGE_BYTES_MIN ? waiting.small : waiting.large;
+    const queue = bytes < REPLY_LARGE_BYTES_MIN ? waiting.small : waiting.large;
     if (this.#heldBytes + bytes <= REPLIES_HELD_BYTES_MAX) {
       this.#heldBytes += bytes;
-      lane.push(held);
+      queue.push(held);
     } else if (repeatable) {
       // This notice queues behind the waiting replies. If it were sent at once, the read would come back at once.
       this.postponed += 1;
@@ -126,15 +126,15 @@ export class ReplyFlowControl {
     let [smallSent, largeSent] = [0, 0];
     for (;;) {
       const [nextSmall, nextLarge] = [small[smallSent], large[largeSent]];
-      const turn =
-        nextSmall === undefined || (nextLarge !== undefined && waiting.passedBytes >= REPLIES_PASSED_BYTES_MAX);
-      const next = turn ? nextLarge : nextSmall;
+      const isLargeNext =
+        nextSmall === undefined || (nextLarge !== undefined && waiting.overtakenBytes >= REPLIES_PASSED_BYTES_MAX);
+      const next = isLargeNext ? nextLarge : nextSmall;
       if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
       this.#links.send(to, encodeForwardReply(next.reply), undefined, true);
       this.#heldBytes -= next.bytes;
-      if (turn) largeSent += 1;
+      if (isLargeNext) largeSent += 1;
       else smallSent += 1;
-      waiting.passedBytes = turn ? 0 : waiting.passedBytes + next.bytes;
+      waiting.overtakenBytes = isLargeNext ? 0 : waiting.overtakenBytes + next.bytes;
     }
     small.splice(0, smallSent);
     large.splice(0, largeSent);
@@ -142,7 +142,7 @@ export class ReplyFlowControl {
 }
 
 /** Whether a reply of this size may be sent before all that are waiting. */
-function mayPass({ small, large, passedBytes }: Waiting, bytes: number): boolean {
+function mayOvertake({ small, large, overtakenBytes }: Waiting, bytes: number): boolean {
   if (small.length > 0 || bytes >= REPLY_LARGE_BYTES_MIN) return false;
-  return large.length === 0 || passedBytes < REPLIES_PASSED_BYTES_MAX;
+  return large.length === 0 || overtakenBytes < REPLIES_PASSED_BYTES_MAX;
 }

@@ -10,7 +10,7 @@ import { REPLY_TRANSFER_SILENCE_MS } from "./limits.ts";
 const WINDOW_PIECES = 4;
 
 /** A large reply that has been offered to another node. */
-interface Offered {
+interface HeldReply {
   readonly bytes: number;
   readonly pieces: Iterator<Uint8Array, void>;
   /** The pieces from number `acknowledged` on that have been encoded. They may have to be sent again. */
@@ -31,7 +31,7 @@ export class ReplySender {
   readonly #dependencies: Pick<RoutingDependencies, "env" | "links">;
   readonly #memory: ReplyMemory;
   /** The replies for each node by the id of their attempt, in the order in which they get their turn. */
-  readonly #offered: Map<NodeId, Map<number, Offered>> = new Map();
+  readonly #offered: Map<NodeId, Map<number, HeldReply>> = new Map();
   #bytes = 0;
 
   constructor(dependencies: Pick<RoutingDependencies, "env" | "links">, memory: ReplyMemory) {
@@ -45,7 +45,7 @@ export class ReplySender {
    */
   hold(to: NodeId, id: number, reply: Reply, bytes: number): void {
     if (this.#offered.get(to)?.has(id) === true || this.#bytes + bytes > this.#memory.hardBytesMax) return;
-    const offered = this.#offered.get(to) ?? new Map<number, Offered>();
+    const offered = this.#offered.get(to) ?? new Map<number, HeldReply>();
     this.#offered.set(to, offered);
     const pieces = piecesOf(reply, this.#memory.limits.pieceBytes);
     const heardMs = this.#dependencies.env.monotonicMs();
@@ -90,7 +90,7 @@ export class ReplySender {
   }
 
   /** Returns false if no reply for the node has a piece that may be sent. */
-  #sendPiece(to: NodeId, offered: Map<number, Offered>): boolean {
+  #sendPiece(to: NodeId, offered: Map<number, HeldReply>): boolean {
     for (const [id, reply] of offered) {
       if (reply.next >= reply.end) continue;
       const at = reply.next - reply.acknowledged;

@@ -118,10 +118,10 @@ beforeEach(() => {
   } as unknown as RoutingDependencies;
   const forward = (args: readonly Uint8Array[]): void => void forwarded.push(utf8(args[0]!));
   const out = {
-    full: false,
-    busy: () => busy,
-    write: (_group: GroupId, _request: Request, args: readonly Uint8Array[]) => forward(args),
-    read: (_group: GroupId, _to: NodeId, _request: Request, args: readonly Uint8Array[]) => forward(args),
+    isFull: false,
+    hasWritesInFlight: () => busy,
+    sendInSession: (_group: GroupId, _request: Request, args: readonly Uint8Array[]) => forward(args),
+    sendIdempotent: (_group: GroupId, _to: NodeId, _request: Request, args: readonly Uint8Array[]) => forward(args),
   };
   router = new Router(dependencies, { nowMs: () => now }, out);
 });

@@ -22,7 +22,7 @@ import type { Forwarder } from "./forwarder.ts";
 import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 
-const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
+const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
 /**
@@ -73,6 +73,8 @@ const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>
   unordered: { leader: "local", inDoubt: "remote", follower: "remote", unavailable: "fail", absent: "remote" },
 };
 
+type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInSession" | "sendIdempotent">;
+
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
@@ -82,16 +84,12 @@ const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>
 export class Router {
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: Pick<ArrivalClock, "nowMs">;
-  readonly #forwarder: Pick<Forwarder, "busy" | "full" | "write" | "read">;
+  readonly #forwarder: RouterForwarder;
   readonly #queues: Map<GroupId, PendingRequest[]> = new Map();
   #waiting = 0;
   #waitingBytes = 0;
 
-  constructor(
-    dependencies: RoutingDependencies,
-    arrivals: Pick<ArrivalClock, "nowMs">,
-    forwarder: Pick<Forwarder, "busy" | "full" | "write" | "read">,
-  ) {
+  constructor(dependencies: RoutingDependencies, arrivals: Pick<ArrivalClock, "nowMs">, forwarder: RouterForwarder) {
     this.#dependencies = dependencies;
     this.#arrivals = arrivals;
     this.#forwarder = forwarder;
@@ -105,8 +103,8 @@ export class Router {
     const queue = this.#queues.get(group);
     const arrivedMs = this.#arrivals.nowMs();
     // A message from the coordinator skips the queue, because queued client requests may be waiting for that message.
-    const mayPass = queue === undefined || isFromCoordinator(request.spec.opcode);
-    if (mayPass && this.#dispatch(group, request, args, arrivedMs)) return;
+    const maySkipQueue = queue === undefined || isFromCoordinator(request.spec.opcode);
+    if (maySkipQueue && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       return refuse(request, TOO_MANY);
     }
@@ -167,14 +165,14 @@ export class Router {
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
       const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADERLESS_HOLD_MS;
-      const limit = this.#arrivals.nowMs() - graceMs - holdMs;
-      const expired = queue.filter((item) => item.arrivedMs <= limit);
+      const arrivedBeforeMs = this.#arrivals.nowMs() - graceMs - holdMs;
+      const expired = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
       if (expired.length === 0) continue;
-      const kept = queue.filter((item) => item.arrivedMs > limit);
+      const kept = queue.filter((item) => item.arrivedMs > arrivedBeforeMs);
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
       coverageProbe("router: no leader for too long");
-      const error = hasLeader ? NO_ROOM : noLeaderError(map.current, group);
+      const error = hasLeader ? LEADER_OVERLOADED : noLeaderError(map.current, group);
       for (const item of expired) {
         this.#countWaiting(item, -1);
         refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : error);
@@ -214,8 +212,8 @@ export class Router {
       case "remote":
         return this.#sendToLeader(group, request, args, arrivedMs);
       case "session":
-        if (this.#forwarder.full) return false;
-        this.#forwarder.write(group, request, args, arrivedMs);
+        if (this.#forwarder.isFull) return false;
+        this.#forwarder.sendInSession(group, request, args, arrivedMs);
         return true;
       case "return":
         request.returnToSender?.();
@@ -245,7 +243,7 @@ export class Router {
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
       return "unordered";
-    if (!this.#forwarder.busy(group)) return "write";
+    if (!this.#forwarder.hasWritesInFlight(group)) return "write";
     coverageProbe("router: write stays in the session");
     return "nextWrite";
   }
@@ -265,7 +263,7 @@ export class Router {
       ? coordinator.accepts
       : replica.requests.accepts || isFromCoordinator(request.spec.opcode);
     if (!accepts || mayNotKnowLevel(replica, request)) return false;
-    let refusal = refusalOf(replica, request, this.#dependencies);
+    let refusal = leaderErrorFor(replica, request, this.#dependencies);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       if (obstacle === undefined) return false;
@@ -301,14 +299,15 @@ export class Router {
       return true;
     }
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
-    if (this.#forwarder.full && !isCoordinatorMessage) return false;
+    if (this.#forwarder.isFull && !isCoordinatorMessage) return false;
     // How a client's session is encoded depends on the leader's version.
     if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // Some writes need no session of this node, because repeating them is harmless. These are writes to the meta group
     // (which replicates the cluster map), messages from the coordinator, and writes in a client's own session.
     const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.sessionHeader !== undefined;
-    if (!isIdempotent && request.spec.flags.includes("write")) this.#forwarder.write(group, request, args, arrivedMs);
-    else this.#forwarder.read(group, node, request, args, arrivedMs);
+    if (!isIdempotent && request.spec.flags.includes("write"))
+      this.#forwarder.sendInSession(group, request, args, arrivedMs);
+    else this.#forwarder.sendIdempotent(group, node, request, args, arrivedMs);
     return true;
   }
 }
@@ -335,7 +334,11 @@ const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_
 /**
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.
  */
-function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingDependencies): ErrorReply | undefined {
+function leaderErrorFor(
+  replica: Replica,
+  request: Request,
+  { hints, name }: RoutingDependencies,
+): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!hints.eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   return errorReply(

@@ -52,7 +52,7 @@ const spec = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as 
 /** A leader's state, a clock beside its log time, and what the leader puts in the log. */
 export class ServingWorld {
   /** These tests read no pinned snapshot. */
-  declare readonly pinnedSnapshots: ClusterSnapshotPins;
+  declare readonly clusterSnapshots: ClusterSnapshotPins;
   clockMs = 1_000;
   /** How far the clock goes between two looks at it. */
   clockStepMs = 0;

@@ -52,7 +52,7 @@ export class ShardLog {
 /** One replica's state on a store that can crash, without Raft: its entries come from a `ShardLog`. */
 export class ShardReplica {
   /** These tests read no pinned snapshot. */
-  declare readonly pinnedSnapshots: ClusterSnapshotPins;
+  declare readonly clusterSnapshots: ClusterSnapshotPins;
   world: World;
   stateMachine: ShardStateMachine;
   keyspace: Keyspace;
