@@ -3,6 +3,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { LeaderHints, Traffic } from "../leadership/index.ts";
+import type { Forward } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 
 /** What routing needs of its node. */
@@ -39,3 +40,11 @@ export interface RoutingDependencies {
   /** Request ids. None is given out twice. */
   readonly numbers: { next(): number };
 }
+
+export type ForwardDependencies = Pick<
+  RoutingDependencies,
+  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busy" | "replicas"
+>;
+
+/** Sends a command to a node, which may be this one. */
+export type Deliver = (to: NodeId, forward: Forward) => void;

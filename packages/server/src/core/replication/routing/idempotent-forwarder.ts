@@ -2,18 +2,13 @@ import { type GroupId, isLargeRequest, LEVEL_1, LEVEL_3, type NodeId, REQUEST_MS
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { isClientCommand, sessionHeaderAt } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
-import type { Forward, ForwardReply } from "../messages/index.ts";
+import type { ForwardReply } from "../messages/index.ts";
 import type { PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
-import type { RoutingDependencies } from "./dependencies.ts";
+import type { Deliver, ForwardDependencies } from "./dependencies.ts";
+import type { InFlightLimit } from "./in-flight-limit.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { ReplyOffer, ReplyReceiver } from "./reply-receiver.ts";
 
-export type ForwardDependencies = Pick<
-  RoutingDependencies,
-  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busy" | "replicas"
->;
-/** Sends a command to a node, which may be this one. */
-export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Returns requests that certainly had no effect to the router. */
 export type Requeue = (group: GroupId, items: readonly PendingRequest[]) => void;
 
@@ -52,7 +47,7 @@ export class IdempotentForwarder {
   readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
   readonly #requeueInRouter: Requeue;
-  readonly #countInFlight: (item: PendingRequest, sign: 1 | -1) => void;
+  readonly #inFlight: InFlightLimit;
   readonly #receiver: ReplyReceiver;
   #byId: Map<number, InFlight> = new Map();
   /** The reads by group, so that a change of one leader does not have to visit all reads. */
@@ -60,26 +55,25 @@ export class IdempotentForwarder {
   /** The reads that other nodes have returned, in that order. */
   #returnedByPeers: Map<GroupId, InFlight[]> = new Map();
 
-  /** `hold` counts the requests in flight. */
   constructor(
     dependencies: ForwardDependencies,
     deliver: Deliver,
     requeue: Requeue,
-    countInFlight: (item: PendingRequest, sign: 1 | -1) => void,
+    inFlight: InFlightLimit,
     receiver: ReplyReceiver,
   ) {
     this.#receiver = receiver;
     this.#dependencies = dependencies;
     this.#deliver = deliver;
     this.#requeueInRouter = requeue;
-    this.#countInFlight = countInFlight;
+    this.#inFlight = inFlight;
   }
 
   send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     const { largeRequests } = this.#dependencies;
     const extraMs = isLargeRequest(args, largeRequests) ? largeRequests.extraMs : 0;
     const item: InFlight = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
-    this.#countInFlight(item, 1);
+    this.#inFlight.add(item);
     let inGroup = this.#groups.get(group);
     if (inGroup === undefined) {
       inGroup = { items: new Set(), heardMs: Number.NEGATIVE_INFINITY, completedSentMs: Number.NEGATIVE_INFINITY };
@@ -242,7 +236,7 @@ export class IdempotentForwarder {
     const { items } = this.#groups.get(item.group) as GroupInFlight;
     items.delete(item);
     if (items.size === 0) this.#groups.delete(item.group);
-    this.#countInFlight(item, -1);
+    this.#inFlight.remove(item);
   }
 }
 
