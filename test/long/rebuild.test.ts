@@ -44,7 +44,7 @@ test("under load, corrupt rows on one node's disk are rebuilt automatically from
 
   const said = (words: string): number => cluster.log("node-2").split(`"${words}"`).length - 1;
   await eventually("damage to be noticed", SETTLE_MS, () =>
-    said("replica damaged: it votes and does not serve") > 0 ? true : undefined,
+    said("a replica is corrupt: it votes, but does not serve") > 0 ? true : undefined,
   );
   await eventually("new replicas in all places", SETTLE_MS, async () => {
     const { groups, nodes } = await cluster.status();
@@ -56,7 +56,7 @@ test("under load, corrupt rows on one node's disk are rebuilt automatically from
     );
     // Wait until the new replica is a voter, because a learner does not count toward the quorum.
     const ready = nodes.every(({ state }) => state === "ready");
-    return sound && ready && said("replica created") >= said("replica damaged: it votes and does not serve")
+    return sound && ready && said("replica created") >= said("a replica is corrupt: it votes, but does not serve")
       ? true
       : undefined;
   });

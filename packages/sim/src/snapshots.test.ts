@@ -101,11 +101,11 @@ test.each(BREAKS)("when %s fails, the snapshot resumes and its rows are consiste
     writeTo(5);
     world.run(world.nowMs + 300);
     breaks(cluster, leaderOf(), behind);
-    world.run(world.nowMs + 30_000, () => world.coverage.of("log: a snapshot goes on") === times);
+    world.run(world.nowMs + 30_000, () => world.coverage.of("log: resuming a snapshot transfer") === times);
   }
   const hasCaughtUp = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
   world.run(world.nowMs + 60_000, hasCaughtUp);
   expect([hasCaughtUp(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
-  expect(world.coverage.of("log: a snapshot goes on")).toBe(3);
+  expect(world.coverage.of("log: resuming a snapshot transfer")).toBe(3);
   expect(world.coverage.of("log: snapshot installed")).toBe(1);
 });

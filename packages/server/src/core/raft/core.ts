@@ -60,6 +60,7 @@ const HEARTBEATS: ReadonlySet<number | undefined> = new Set([8, 9]);
 const COMMAND_BYTES_RETAINED = 1024 * 1024;
 const COMMAND_BYTES_INITIAL = 64 * 1024;
 
+/** Implements `RaftCore`, whose methods are documented in `types.ts`. */
 export class WasmRaftCore implements RaftCore {
   readonly #instance: CoreInstance;
   readonly #payloads: PayloadStore;
@@ -142,6 +143,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   step(group: GroupId, message: Uint8Array): void {
+    // `#command` resets the group's idle ticks. A heartbeat is no activity, so the count is restored afterwards.
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
     const withPlaceholders = this.#payloads.isLarge(message.length)
       ? this.#payloads.extractPayloads(message)
@@ -256,7 +258,8 @@ export class WasmRaftCore implements RaftCore {
   }
 
   /**
-   * Announces all new payload ids, so that the Raft core also releases the payloads of the commands that it rejected.
+   * Tells the Raft core the ids of all new payloads. Otherwise it would never release a payload whose command it has
+   * rejected.
    */
   #announcePayloads(): void {
     const added = this.#payloads.takeNew();

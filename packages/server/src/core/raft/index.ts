@@ -1,8 +1,8 @@
 /**
- * raft: the binding to the Raft core, which is TiKV's raft-rs compiled to WebAssembly (packages/raft-core).
+ * The binding to the Raft core, which is TiKV's raft-rs compiled to WebAssembly (packages/raft-core).
  *
- * One `RaftCore` holds all groups of a node. Commands are batched in one buffer. `exec` runs them and reports the
- * resulting events, with at most one Ready per group.
+ * One `RaftCore` holds all groups of a node. Its methods only append commands to a buffer. (These are calls into the
+ * Raft core, not Redis commands.) `exec` runs them and reports the resulting events, with at most one Ready per group.
  *
  * Invariants
  * - The Raft core is a deterministic function of its commands and of `random`, so the simulator runs it unchanged.

@@ -67,7 +67,7 @@ export class PayloadStore {
 
   /**
    * Stores the large payloads of an incoming message, and returns the message with placeholders instead. A payload is
-   * copied unless it is large enough to be in memory that is never reused.
+   * copied, because the transport reuses its buffers, unless it is so large that its message has a buffer of its own.
    *
    * Returns undefined if the message has no large payload or is not encoded the way replicas encode it. The caller then
    * passes the original to the Raft core, which validates it.

@@ -4,10 +4,10 @@
  * The binding, `RaftCore`, appends commands to one buffer. `exec` passes the buffer to the module in one call and
  * reports the results to a `RaftEvents`.
  *
- * "Owned" bytes are views into the copy that each `exec` makes of its output. That copy is never written again, so the
- * receiver may retain them. However, one view keeps the whole copy alive, with all its messages and entries (small
- * outputs share a 64 KiB buffer). The receiver must therefore copy data that outlives a write or a send, such as a
- * value in the store.
+ * The bytes of entries and messages in those events are views into a copy of the module's output. That copy is never
+ * written again, so the receiver may retain them. However, one view keeps the whole copy alive, with all its messages
+ * and entries (small outputs share a 64 KiB buffer). The receiver must therefore copy data that outlives a write or a
+ * send, such as a value in the store.
  */
 import { type GroupId, type Index, index, type ReplicaId, type Term, term } from "../base/index.ts";
 
@@ -35,7 +35,7 @@ export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** Owned by the receiver of the event. It is empty in the no-op entry that a new leader appends. */
+  /** The payload. It is empty in the no-op entry that a new leader appends. */
   readonly data: Uint8Array;
 }
 
@@ -103,13 +103,14 @@ export interface Ready {
   /** The entries to append. They replace any existing entries from the first one's index on. */
   readonly entries: readonly Entry[];
   /**
-   * The position of a snapshot to install before appending `entries`. Its rows are already staged (see `replica/`), and
-   * its configuration is already in effect. `persisted` advances the applied index to the snapshot's index.
+   * The position of a snapshot to install before appending `entries`. Its rows have already been received (see
+   * `SnapshotReceiver`), and its configuration is already in effect. `persisted` advances the applied index to the
+   * snapshot's index.
    */
   readonly snapshot: { readonly index: Index; readonly term: Term; readonly confState: ConfState } | undefined;
   /** If false, the Ready needs no write of its own, and counts as durable as soon as all earlier ones are. */
   readonly mustSync: boolean;
-  /** Owned messages that may be sent only after this Ready and all earlier ones are durable. */
+  /** Messages that may be sent only after this Ready and all earlier ones are durable. */
   readonly messagesAfterPersist: readonly OutMessage[];
 }
 
@@ -117,7 +118,7 @@ export interface OutMessage {
   readonly to: ReplicaId;
   /** The MessageType of raft-rs, for limits, traces and tests. */
   readonly type: number;
-  /** The encoded `eraftpb.Message`. Owned. */
+  /** The encoded `eraftpb.Message`. */
   readonly bytes: Uint8Array;
   /** The same message in parts, present if it contains large entry payloads. Reading `bytes` would copy those. */
   readonly parts?: readonly Uint8Array[];
@@ -128,8 +129,8 @@ export interface RaftEvents {
   onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void;
   onDropped(group: GroupId, proposalId: number, reason: DropReason): void;
   /**
-   * The message may be sent immediately. For a snapshot message, the caller must send the snapshot's rows with it, and
-   * then call `reportSnapshot`.
+   * The message may be sent immediately. If it is a MsgSnapshot, the caller must call `reportSnapshot` when the peer
+   * has installed the snapshot or the transfer has failed.
    */
   onMessage(group: GroupId, message: OutMessage): void;
   onReady(ready: Ready): void;
@@ -235,9 +236,9 @@ export interface RaftCore {
    */
   step(group: GroupId, message: Uint8Array): void;
   /**
-   * Delivers a peer's MsgSnapshot, whose rows must already be staged at index `staged`. The message is dropped and
-   * counted if it has another index or type. The Raft core resets its in-memory log for a snapshot, so the caller must
-   * be able to install the snapshot when the Ready arrives.
+   * Delivers a peer's MsgSnapshot, whose rows must already have been received. `receivedIndex` is their applied index.
+   * The message is dropped and counted if it has another index or type. The Raft core resets its in-memory log for a
+   * snapshot, so the caller must be able to install the snapshot when the Ready arrives.
    */
   stepSnapshot(group: GroupId, receivedIndex: Index, message: Uint8Array): void;
   /** Reports that the writes of a Ready are durable. Call it before sending the Ready's messages. */

@@ -40,10 +40,13 @@ export interface BusyNodesDependencies {
 }
 
 /**
- * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the node
- * sends busy notices instead. A receiver substitutes the sender's heartbeats and heartbeat responses until shortly after
- * the sender says that it is back, or until its link goes down. So no node starts an election, and no leader steps down for lack of a
- * quorum. The substitutes commit nothing and confirm no read, so a wrong notice can only delay a failover.
+ * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the busy
+ * node sends busy notices instead of heartbeats. A node that receives a notice feeds its own Raft core with heartbeats
+ * and heartbeat responses on the busy node's behalf. So no follower starts an election, and no leader steps down for
+ * lack of a quorum.
+ *
+ * The substitution ends shortly after the busy node says that it is back, or when its link goes down. Substituted
+ * heartbeats commit nothing and confirm no read, so a wrong notice can only delay a failover.
  */
 export class BusyNodes {
   /** Everything on this node that may run for long adds its work here. */
@@ -79,7 +82,8 @@ export class BusyNodes {
     const nowMs = env.monotonicMs();
     if (this.#noticeAtMs === undefined) {
       this.#noticeAtMs = nowMs + this.#noticeMs;
-      // Work can also happen between iterations, and only the end of an iteration ends it.
+      // Work can also happen between iterations. Only `endIteration` reports that it is over, so an iteration must
+      // follow.
       env.requestIteration();
     }
     if (nowMs + comingBytes / WORK_BYTES_PER_MS < this.#noticeAtMs) return;
@@ -115,7 +119,8 @@ export class BusyNodes {
 
   /** Call this before the Raft core and the requests are ticked. */
   tick(nowMs: number): void {
-    // A command that takes many iterations blocks no heartbeats, but the requests behind it wait all the same.
+    // A command that takes many iterations blocks no heartbeats. The notice is sent so that peers extend the timeouts
+    // of the requests that wait behind it.
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leadsLongCommand) continue;
       this.#notify(false);

@@ -4,7 +4,8 @@ import type { Replica } from "../replica/index.ts";
 /** The last log indexes that a group's leader has reported. */
 interface ReportedIndexes {
   /**
-   * The index that the local replica must reach. Undefined if the replica lost its leader and has had no hint since.
+   * The index that the local replica must apply to count as caught up. Undefined if the replica has lost its leader and
+   * has had no hint since.
    */
   target: Index | undefined;
   latest: Index;

@@ -1,10 +1,7 @@
 import { type NodeId } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 
-/**
- * A node whose clock differs by more from the cluster's median clock gives up leadership. NTP keeps clocks within 0.1
- * s.
- */
+/** A node gives up leadership if its clock is further than this from the median. NTP keeps clocks within 100 ms. */
 export const CLOCK_OFFSET_MS_MAX = 5_000;
 /** Number of recent samples kept per node. The least delayed sample is used. */
 export const CLOCK_SAMPLES = 4;

@@ -5,7 +5,7 @@ const OVERLOADED_SHARE = 0.8;
 const OVERLOADED_WINDOWS = 3;
 /**
  * The node counts as overloaded for this long afterwards. Giving leaderships away ends the overload, so without this
- * delay it would attract them again at once.
+ * delay they would return at once.
  */
 export const OVERLOADED_MS = 300_000;
 

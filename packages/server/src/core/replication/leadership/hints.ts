@@ -120,7 +120,9 @@ export class LeaderHints {
     return leader !== undefined && this.isUp(leader.node) ? leader.node : undefined;
   }
 
-  /** Works like `reachableLeader`, but ignores a hint that the leader has stopped repeating, as it does when it steps down. */
+  /**
+   * Whether the group has a reachable leader that still sends hints. A leader that has stepped down stops sending them.
+   */
   hasActiveLeader(group: GroupId): boolean {
     const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
     const isRecent = this.#deps.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
@@ -141,7 +143,7 @@ export class LeaderHints {
     return this.#ineligible.has(node);
   }
 
-  /** True if the node should not attract leaders with its clients' traffic. */
+  /** True if no leadership should be transferred to the node because of its clients' traffic (see `ExecutionLoad`). */
   isOverloaded(node: NodeId): boolean {
     return node === this.#deps.self ? this.load.isOverloaded : this.#overloaded.has(node);
   }
@@ -220,7 +222,10 @@ export class LeaderHints {
     }
   }
 
-  /** Returns the highest index that every member has. Later entries are kept for lagging members. */
+  /**
+   * Returns the lowest match index in the group, but at most the applied index. Later entries are kept for lagging
+   * members.
+   */
   #minMatchIndex(replica: Replica): Index {
     let lowest = replica.applied as number;
     for (const peer of this.#deps.raft.progress(replica.group)) {
@@ -246,7 +251,8 @@ export class LeaderHints {
     const replica = this.#deps.replicas.get(hint.group);
     if (hint.level !== undefined && hint.level > this.reportedLevelOf(hint.group))
       this.#levels.set(hint.group, hint.level);
-    // A replica that does not serve cannot report its group's leader, so routing needs the hint stored below.
+    // A replica that serves knows its leader from Raft. For any other group, routing needs the hint that is stored
+    // below.
     if (replica !== undefined && replica.stopped === undefined) {
       // The first hint may arrive before the replica knows its leader.
       if (hint.term >= replica.term) this.catchUp.heard(hint.group, hint.last);

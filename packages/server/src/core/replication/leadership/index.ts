@@ -1,11 +1,11 @@
 /**
- * leadership: leader placement where Raft leaves the choice open, and the hints that nodes exchange for it.
+ * Decides where the leaders run, as far as Raft leaves that open, and tells the other nodes with periodic leader hints.
  *
  * Invariants
  * - Hints may be lost or delayed, so correctness never depends on them.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
- * It does not: run elections (the Raft core does), or send requests to leaders (`routing/` does).
+ * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).
  */
 
 export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";

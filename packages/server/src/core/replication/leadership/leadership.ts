@@ -39,12 +39,12 @@ interface Failover {
 }
 
 /**
- * Leader placement on top of Raft: fails over immediately when a leader's process has certainly exited, moves
- * leadership to the node that has a shard's traffic or else to the replica that the map prefers, and transfers
- * leadership before a shutdown or when the disk is slow.
- *
- * Campaigning against a live leader only disrupts it. So fast failover is used only if the leader's address refuses
- * connections. All other failures are left to Raft's election timeout.
+ * Leader placement on top of Raft. It has three jobs:
+ * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
+ *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
+ * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
+ *   replica that the cluster map prefers.
+ * - It transfers leaderships away before a shutdown, or when the disk is slow.
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
@@ -143,7 +143,7 @@ export class Leadership {
     this.#deps.raft.campaign(replica.group);
   }
 
-  /** Returns the group's member on that node, if the node may lead the group because of its clients' traffic. */
+  /** Returns the group's member on that node, unless the node's traffic must not decide where the leader runs. */
   #eligibleMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
     const { map, hints } = this.#deps;
     if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
@@ -186,7 +186,9 @@ export class Leadership {
     }
   }
 
-  /** Transfers each local leadership that traffic does not place to the group's preferred replica. */
+  /**
+   * Transfers each of this node's leaderships to the group's preferred replica, unless the traffic decides its place.
+   */
   #balance(): void {
     const { self, replicas, map, raft } = this.#deps;
     for (const replica of replicas.values()) {

@@ -11,7 +11,7 @@ export class TimeoutGrace {
   #idleMs = 0;
   #busyMs = 0;
 
-  /** The busy time during which a request that has not timed out yet can have been waiting. */
+  /** The recent busy time. It is the most that a request that has not timed out yet can have waited for busy nodes. */
   get ms(): number {
     return Math.min(this.#busyMs, GRACE_MS_MAX);
   }

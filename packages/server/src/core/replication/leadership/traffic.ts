@@ -3,15 +3,21 @@ import type { GroupId, NodeId } from "../../base/index.ts";
 export interface TrafficLimits {
   /** Requests are counted in windows of this length. */
   readonly windowMs: number;
-  /** A node attracts a leadership with at least this many requests per window, and this share of all. */
+  /**
+   * The leadership moves to a node that receives at least this many of a group's requests per window, and this share of
+   * them.
+   */
   readonly attractingRequests: number;
   readonly attractingShare: number;
-  /** It must do so in this many windows in a row. */
+  /** The node must reach both thresholds in this many windows in a row. */
   readonly attractingWindows: number;
-  /** A leader keeps the leadership with less. The gap keeps leaders from wandering. */
+  /**
+   * A leader stays while its node reaches these lower thresholds. The hysteresis keeps leaders from moving back and
+   * forth.
+   */
   readonly keepingRequests: number;
   readonly keepingShare: number;
-  /** It also keeps the leadership for this many windows after its traffic has ended. */
+  /** A leader also stays for this many windows after its node has fallen below those thresholds. */
   readonly keepingWindows: number;
 }
 
@@ -26,8 +32,8 @@ const TRAFFIC_LIMITS: TrafficLimits = {
 };
 
 /**
- * A follower sees only its own clients, so its counts say little. They only keep it from returning a leadership that it
- * has just attracted, until it has counted a whole window as the leader.
+ * Replaces `keepingWindows` on a follower, which sees only its own clients' requests. If the follower becomes the
+ * leader, its counts only keep it from giving the leadership back before it has counted a whole window.
  */
 const FOLLOWER_KEEPING_WINDOWS = 2;
 
@@ -36,15 +42,16 @@ class GroupTraffic {
   total = 0;
   local = 0;
   readonly forwarded: Map<NodeId, number> = new Map();
-  /** The other node that has attracted the leadership in the last `sourceWindows` windows. */
+  /** The other node that has reached the thresholds for a transfer in the last `sourceWindows` windows. */
   source: NodeId | undefined = undefined;
   sourceWindows = 0;
   keepingWindowsLeft = 0;
 }
 
 /**
- * Counts through which nodes the clients' requests for each group arrive, and tells from that where its leader should
- * be. Clients that follow redirections attract no leader, but they count against the share of those that do.
+ * Counts each group's client requests by the node at which they arrived, so that the leader can move to its clients.
+ * Clients that follow redirections always reach the leader directly. Their requests count toward the total, but for no
+ * node.
  */
 export class Traffic {
   readonly #limits: TrafficLimits;
@@ -117,7 +124,10 @@ export class Traffic {
       : undefined;
   }
 
-  /** Call this when a transfer begins. One that fails blocks writes for a while, so it is not repeated at once. */
+  /**
+   * Call this when a leadership transfer begins. A failed transfer blocks writes for a while, so the counts start
+   * again, which delays the next attempt.
+   */
   forget(group: GroupId): void {
     this.#groups.delete(group);
   }

@@ -9,7 +9,7 @@ import {
 } from "../../base/index.ts";
 import { MessageTag } from "./tags.ts";
 
-/** A node says that a long command keeps it from answering. */
+/** Tells the other nodes that a long command keeps the sender from answering (see `BusyNodes`). */
 export interface BusyNotice {
   /** True if the sender handles no input until its next notice. False if it has been busy until now. */
   readonly isBlocked: boolean;

@@ -35,7 +35,7 @@ import { MessageTag } from "./tags.ts";
 
 /** A command that is forwarded to the leader's node. */
 export interface Forward {
-  /** Identifies this attempt. The reply carries the same id. */
+  /** Identifies this attempt, that is, this one sending of the command. The reply carries the same id. */
   readonly id: number;
   readonly group: GroupId;
   readonly opcode: number;
@@ -65,8 +65,8 @@ export interface ForwardReply {
   /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
   readonly tooLargeBytes?: number;
   /**
-   * The memory that a large reply takes. Between nodes it is set instead of `reply`, and offers the reply for fetching
-   * (see `ReplyReceiver`).
+   * The memory that a large reply takes. Between two nodes it is set instead of `reply`, and the receiver then fetches
+   * the reply (see `ReplyReceiver`).
    */
   readonly largeBytes?: number;
   /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
@@ -89,7 +89,7 @@ const ForwardReplyKind = { returned: 0, reply: 1, lateReply: 2, tooLarge: 3, off
 const SHORT_BYTES_MAX = 8 * 1024;
 const sharedWriter = new ByteWriter(SHORT_BYTES_MAX);
 
-/** Returns a writer for a message of about this size. Pass the writer to `written` to get the message. */
+/** Returns a writer for a message of about this size. Pass the writer to `messageOf` to get the message. */
 function writerFor(bytes: number): ByteWriter {
   if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
   sharedWriter.reset();
@@ -198,7 +198,7 @@ export function decodeForwardReply(input: ByteReader): ForwardReply {
     const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateOffer, largeBytes: input.u64() };
     return input.remaining === 0 ? offer : { ...offer, scriptCalls: decodeScriptCalls(input) };
   }
-  if (kind > ForwardReplyKind.lateOffer) throw new RangeError(`answer of kind ${kind}`);
+  if (kind > ForwardReplyKind.lateOffer) throw new RangeError(`reply of kind ${kind}`);
   const rest = new ByteReader(copyOf(input.take(input.remaining)));
   const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
   return { id, reply, late: kind === ForwardReplyKind.lateReply };

@@ -1,4 +1,4 @@
-/** messages: the encoding of messages between nodes (docs/formats/messages.md). `transport/` transports them. */
+/** The encoding of messages between nodes (docs/formats/messages.md). `transport/` sends and receives them. */
 
 export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
 export * from "./forward.ts";

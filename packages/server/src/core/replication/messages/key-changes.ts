@@ -12,7 +12,10 @@ export interface KeyEventBatch {
   readonly events: readonly KeyEvent[];
 }
 
-/** A position among the changes that a node sends. A new stream begins whenever its slots or terms as a leader change. */
+/**
+ * A position in the stream of changed keys that a node sends. The node begins a new stream whenever the slots that it
+ * leads, or its terms as their leader, change.
+ */
 export interface FeedPosition {
   readonly stream: number;
   /** The number of the stream's last `ChangeBatch`. */
@@ -28,7 +31,7 @@ export interface FeedStatus extends FeedPosition {
 }
 
 export interface ChangeBatch extends FeedPosition {
-  /** Databases have been flushed or swapped. */
+  /** Databases have been cleared or swapped. */
   readonly isAllChanged: boolean;
   /** The keys as Latin-1 text, each with its writer. */
   readonly keys: readonly (readonly [key: string, writer: WriterId])[];

@@ -33,8 +33,8 @@ import { MessageTag } from "./tags.ts";
 const PUBLISHED_BYTES_MAX = VALUE_BYTES_MAX;
 
 /**
- * Exchanged between the controller, on the meta group's leader, and group leaders: reports one way, and steps the
- * other.
+ * A message about membership changes. Leaders send `reports` to the controller, which runs on the meta group's leader.
+ * The controller answers with the next `step`.
  */
 export interface MembersMessage {
   readonly reports?: readonly GroupReport[];
@@ -56,6 +56,7 @@ export interface GroupHint {
   readonly group: GroupId;
   readonly term: Term;
   readonly leader: ReplicaId;
+  /** The highest index that all members of the group have. */
   readonly minMatchIndex: Index;
   readonly keys: number;
   /** The leader's last log index. Undefined if the sender's version does not report it. */

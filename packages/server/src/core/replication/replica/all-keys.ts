@@ -4,15 +4,15 @@ import type { KeyCursor, Keyspace, ScannedKey, Store } from "../../storage/store
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
 /**
- * These pages are larger than those of SCAN, because each page costs a visit to all unflushed rows while the shard's
- * writes wait.
+ * These scan steps are larger than those of SCAN, because each step visits all unflushed rows while the shard's writes
+ * wait.
  */
 const STEP_KEYS = 10_000;
 
 /**
- * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
- * moment. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed
- * and the keyspace may be gone. The result ends with the page that exceeds LISTED_LONG_KEYS_BYTES_MAX.
+ * Reads all keys of a database in several scan steps. The caller must apply nothing meanwhile, so that all steps see
+ * the same state. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer
+ * needed and the keyspace may be gone. The scan ends early after the step that exceeds LISTED_LONG_KEYS_BYTES_MAX.
  */
 export function readAllKeys(
   store: Pick<Store, "scanKeys">,
@@ -25,7 +25,7 @@ export function readAllKeys(
   done: (keys: readonly ScannedKey[]) => void,
 ): void {
   const stored = keyspace.database(database);
-  assert(stored !== undefined, "a database that has keys has a space for them");
+  assert(stored !== undefined, "a database that has keys exists in the store");
   const all: ScannedKey[] = [];
   let longKeyBytes = 0;
   const scanFrom = (after: KeyCursor): void =>

@@ -7,12 +7,12 @@ import type { Proposal } from "./proposal-builder.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** Fetching this many rows (records) from the storage engine takes longer than one tick of the node's timer. */
+/** Fetching this many rows from the engine takes longer than one tick. */
 const LONG_FETCH_ROWS = 4_096;
 
 /**
  * Applies committed entries to one state machine, command by command. The work is done in time slices, so that it does
- * not block the event loop. A `Keyspace` holds the rows of one replica.
+ * not block the event loop.
  */
 export class Applier {
   readonly #node: NodeServices;
@@ -21,7 +21,7 @@ export class Applier {
   readonly #stateMachine: StateMachine;
   readonly #proposals: Proposals;
   readonly #queue: ApplyQueue;
-  /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
+  /** The index of the entry that is being applied or was applied last, and its proposal if this replica proposed it. */
   #currentIndex: Index = toIndex(0);
   #proposal: Proposal | undefined;
   /**
@@ -78,8 +78,8 @@ export class Applier {
 
   /**
    * Drops all queued entries, including the rest of a partly applied one, because the Raft core has accepted a snapshot
-   * that includes them. The old rows stay in use until the snapshot is durable. The core, however, switches to the
-   * snapshot's configuration at once, and applying a queued configuration change would corrupt that configuration.
+   * that includes them. The old rows stay in use until the snapshot is durable, but the Raft core switches to the
+   * snapshot's configuration at once. Applying a queued configuration change would corrupt that configuration.
    */
   discardForSnapshot(): void {
     // An iteration runs the Raft core before it applies entries, and the core reports the result of `applyConfChange`
@@ -146,7 +146,7 @@ export class Applier {
   /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
   #applyEntry(entry: Entry): boolean {
     const { group } = this.#replica;
-    // The batch is looked up only once, when the entry begins.
+    // An entry may take several calls, but its proposal is looked up only in the first.
     if (this.#currentIndex !== entry.index) this.#proposal = this.#proposalOf(entry);
     if (this.#proposal !== undefined) this.#proposal.load = this.#node.slotLoad;
     this.#currentIndex = entry.index;
@@ -169,6 +169,8 @@ export class Applier {
     const { commandsApplied } = applied;
     try {
       const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
+      // `missing` is undefined if the entry is complete, and otherwise lists the rows that the next command needs. If
+      // it is empty and no command has finished, a long command has been suspended at the end of the time slice.
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;

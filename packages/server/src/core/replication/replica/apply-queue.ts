@@ -16,9 +16,11 @@ interface PinnedRows {
 const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: false });
 
 /**
- * The committed entries in order, and the rows that must be fetched to apply them. The rows that a command needed from
- * the engine stay pinned until the command is done. Its other rows may be evicted meanwhile, and are then fetched and
- * pinned too. Without pins, two rows that do not fit into the cache together would evict each other for ever.
+ * The committed entries in order, and the rows that must be fetched to apply them.
+ *
+ * The rows that are fetched for a command stay pinned in the cache until the command is done. If the command's other
+ * rows are evicted meanwhile, they are fetched and pinned too. Without pins, two rows that do not fit into the cache
+ * together would evict each other for ever.
  *
  * After a cache miss, the rows of the next entries are prefetched as soon as those entries are appended, so that
  * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
@@ -92,10 +94,7 @@ export class ApplyQueue {
     this.#fetch(this.#commandRows, rows, "now");
   }
 
-  /**
-   * Reads all keys of a database for the current command. `database` is the number that the store uses. Nothing is
-   * applied meanwhile.
-   */
+  /** Reads all keys of a physical database for the current command. Nothing is applied meanwhile. */
   waitForKeys(database: number): void {
     coverageProbe("replica: command waits for all keys");
     const pinned = this.#commandRows;
@@ -112,7 +111,7 @@ export class ApplyQueue {
     });
   }
 
-  /** The command that missed rows is done, so its pins are released. */
+  /** The current command is done, so its rows are unpinned. */
   progressed(): void {
     if (this.#commandRows.pins.length === 0) return;
     release(this.#commandRows);

@@ -22,8 +22,8 @@ import { RowKind } from "../../storage/store/index.ts";
 import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
 
 /**
- * A long poll is answered after this time even if no key is ready, and the node polls again. That notices clients that
- * have gone, and keeps the request from looking lost.
+ * A long poll is answered after this time even if no key is ready, and the client's node polls again. This removes
+ * clients that have gone, and keeps the forwarded request from timing out.
  */
 export const KEY_WAIT_MS = 1_000;
 /** A client that was offered elements must take them within this time. Then they are offered to other clients. */
@@ -39,10 +39,7 @@ interface Waiter extends QueuedClient {
   readonly untilMs: number;
   readonly keys: readonly WaitedKey[];
   readonly done: (reply: Reply) => void;
-  /**
-   * The key that has elements for this client once earlier clients have taken theirs. Until then no other key is
-   * offered to it.
-   */
+  /** The key whose `assigned` queue the client is in, if any. While this is set, the client is offered no other key. */
   assignedKey: WaitedKey | undefined;
 }
 
@@ -56,28 +53,35 @@ interface Offer {
 interface WaitedKey extends BlockingKey {
   readonly name: string;
   readonly kind: number;
-  /** The clients for which none of their keys has an element yet. */
+  /**
+   * The clients for which none of their keys has an element yet. Such a client is in this queue of each of its keys.
+   */
   readonly unassigned: WaitQueue<Waiter>;
-  /** The clients for which this key has elements once earlier clients have taken theirs. */
+  /** The clients for which this key has enough elements, and that wait for earlier clients to take theirs. */
   readonly assigned: WaitQueue<Waiter>;
-  /** The open offers in the order in which they are taken, and their sum. */
+  /** The offers that have not been taken yet, oldest first. */
   readonly offers: Offer[];
+  /** The number of elements in `offers`. */
   offeredCount: number;
   /** The number of elements that the key had when it was last checked. */
   count: number;
 }
 
 /**
- * The clients that are blocked on keys, at the leader. After each command that writes such keys, their elements are
- * offered as Redis would serve them: in the order in which the keys were written and the clients blocked, whichever
- * nodes the clients use. A blocked client is only a long-running read. Nothing about it is logged, and a new leader
- * learns of it when its node polls again.
+ * The leader's side of blocking commands such as BLPOP. The node of a blocked client sends a long poll (KEY_WAIT). When
+ * a key has elements for that client, the poll is answered with an offer, and the node sends the command again to take
+ * them.
+ *
+ * Elements are offered as Redis would serve them: in the order in which the keys were written and the clients blocked,
+ * whichever nodes the clients use. A poll is only a long-running read. Nothing about it is logged, and a new leader
+ * learns of the client when its node polls again.
  */
 export class BlockedClients implements ReadyKeyTracker {
   readonly #stateMachine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
-  /** The same keys by name alone, and their number in each hash slot. */
+  /** The same keys by their bytes alone, which is how a write looks them up. */
   readonly #keysByName: Map<string, Set<WaitedKey>> = new Map();
+  /** The number of those keys in each hash slot. */
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
   readonly #waitersById: Map<number, Waiter> = new Map();
@@ -95,6 +99,7 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#stateMachine = stateMachine;
   }
 
+  /** Handles a poll. A poll whose remaining time is 0 withdraws an earlier one. */
   add(pollSlot: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();
     const { kind, waitedMs, leftMs, pollId, countMax, keys } = decodeKeyWait(pollSlot, args);
@@ -104,7 +109,8 @@ export class BlockedClients implements ReadyKeyTracker {
       this.#withdraw(pollId, waited);
       done(NOT_YET);
     } else {
-      // A client whose timeout has passed would be first in the queue and take nothing.
+      // The poll ends no later than the client's timeout. Otherwise the client would hold up the queue and take
+      // nothing.
       const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
       this.#pollCount += 1;
       const sinceMs = nowMs - waitedMs;
@@ -187,7 +193,7 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#recheckKeys(nowMs);
   }
 
-  /** A client that gets an offer from one key frees its other keys, so the set may grow during this loop. */
+  /** Offering one key's elements can move clients back to their other keys, so the set may grow during this loop. */
   #recheckKeys(nowMs: number): void {
     for (const key of this.#toRecheck) {
       this.#toRecheck.delete(key);
@@ -196,9 +202,9 @@ export class BlockedClients implements ReadyKeyTracker {
   }
 
   /**
-   * `isBlockingCommand` says that a blocking command wrote the key, so it has taken the first offer if the key has
-   * shrunk. Only clients whose situation has changed are touched, because thousands may be blocked on one key and this
-   * runs for every element taken.
+   * Assigns clients to the key's elements, and sends the offers that are due. `isBlockingCommand` says that a blocking
+   * command wrote the key, so it has taken the first offer if the key has shrunk. Only clients whose situation has
+   * changed are touched, because thousands may be blocked on one key and this runs for every element taken.
    */
   #offerElements(key: WaitedKey, isBlockingCommand: boolean, nowMs: number): void {
     const { unassigned, assigned, offers } = key;
@@ -216,12 +222,13 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#shrinkOffers(key);
     const available = count - key.offeredCount;
     for (let { first } = unassigned; first !== undefined; { first } = unassigned) {
-      // A client may have arrived that has waited longer than those that are next.
+      // Assign clients until the elements are used up, and also any client that has waited longer than an assigned one.
       if (assigned.countMax >= available && (assigned.last === undefined || isBefore(assigned.last, first))) break;
       for (const { unassigned: others } of first.keys) others.delete(first);
       first.assignedKey = key;
       assigned.add(first);
     }
+    // Unassign the latest clients for which no element is left.
     for (
       let { last } = assigned;
       last !== undefined && assigned.countMax - last.countMax >= available;
@@ -260,8 +267,8 @@ export class BlockedClients implements ReadyKeyTracker {
   }
 
   /**
-   * How many elements the key has for its blocked clients. FOR_ALL means that each of them gets a reply, if only an
-   * error.
+   * Returns how many elements the key has for its blocked clients. FOR_ALL means that all clients are woken, perhaps
+   * only to get an error.
    */
   #countOf({ kind, slot, key, condition }: WaitedKey): number {
     const spec = condition !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;

@@ -18,8 +18,8 @@ export const SNAPSHOT_LEASE_MS = 300_000;
 /** The cluster snapshots that a replica keeps. A further one replaces the one whose lease ends first. */
 export const PINNED_SNAPSHOTS_MAX = 8;
 /**
- * While a snapshot is open, the engine keeps every version that is written. A nearly full disk therefore ends a pin once
- * the node has written this much since it was taken. A node that writes less can still be exported.
+ * While an engine snapshot is open, the engine keeps every version that is written. If the disk is nearly full, a pin
+ * therefore ends once the node has written this much since it was taken. A node that writes less can still be exported.
  */
 export const FULL_DISK_WRITTEN_BYTES_MAX: number = 64 * 1024 * 1024;
 
@@ -35,7 +35,7 @@ interface PinServices {
 }
 
 interface Pin {
-  /** The store's number of each of the clients' databases. */
+  /** The physical number of each of the clients' databases. */
   readonly databases: readonly number[];
   /** Undefined until the flush has ended. */
   rows: PinnedRows | undefined;
@@ -49,8 +49,9 @@ interface Pin {
 const nameOf = ({ term, counter }: BatchId): string => `${term}-${counter}`;
 
 /**
- * One replica's rows for cluster snapshots (docs/inside/cross-shard.md). Every replica pins them at the same log
- * position, so a reader can change to another replica at any time. Pins do not survive a restart.
+ * One replica's rows for cluster snapshots (docs/inside/cross-shard.md). Every replica pins its rows with an engine
+ * snapshot at the same log position, so a reader can change to another replica at any time. Pins do not survive a
+ * restart.
  */
 export class ClusterSnapshotPins {
   /** No entry may be applied, because the next flush has to capture the present rows. */
@@ -64,7 +65,7 @@ export class ClusterSnapshotPins {
     this.#keyspace = keyspace;
   }
 
-  /** Must be called between entries, with a step of the entry that was applied last. */
+  /** Takes, renews or closes a pin, as the entry that was applied last demands. It must be called between entries. */
   follow({ action, id }: ClusterSnapshotStep, stateMachine: StateMachine): void {
     const name = nameOf(id);
     if (action === SnapshotAction.close) this.#release(name);

@@ -2,9 +2,10 @@ import type { ReplicaId } from "../../base/index.ts";
 import type { ReplicaView, TermConfirmation } from "./types.ts";
 
 /**
- * Whether the sender of a forwarded read has said all that a ReadIndex round would ask. That is so if the sender's
- * replica was in the leader's term after the read arrived, and the two are a quorum. A leader of a later term needs the
- * vote of one of them, so none existed when the read arrived. No clock is involved.
+ * Whether a forwarded read may skip its ReadIndex round. A round proves that a quorum was still in the leader's term
+ * after the read arrived. The follower that forwards a read sends its term along. If that is the leader's term, and the
+ * two replicas are a quorum, the same is already proven: a later leader needs the vote of one of them. No clock is
+ * involved.
  *
  * The quorum must come from the leader's Raft configuration, because a sender may not know that it has been removed.
  * The configuration and the commit index are current only once the leader has applied an entry of its own term.

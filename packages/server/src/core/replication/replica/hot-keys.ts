@@ -30,8 +30,8 @@ const mostFirst = (left: Counted, right: Counted): number => right.commands - le
 
 /**
  * Finds the keys with the most commands, by lossy counting of a sample. The first 256 commands of a window are counted
- * exactly. Then the distance between two samples grows, and each sample weighs that distance, so the work grows only
- * with the square root of the load.
+ * exactly. Then more and more commands are skipped between two samples, and each sample also counts for the skipped
+ * ones. The work therefore grows only with the square root of the load.
  */
 export class HotKeys {
   #current = new Map<string, Counted>();

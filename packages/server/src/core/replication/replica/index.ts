@@ -2,24 +2,28 @@
  * One member of one Raft group. It turns requests into proposals and ReadIndex rounds, and committed entries into
  * replies.
  *
+ * `Replica` follows the Raft role, and passes requests to `ReplicaRequests`. From there:
+ * - A write is encoded into an entry by `ProposalBuilder`, and tracked by `Proposals` until its outcome is known.
+ *   `Applier` applies the committed entry to the state machine, which produces the reply.
+ * - A read waits in `ReadIndexQueue` until it is safe to serve. `ReadServer` then runs it on the state machine.
+ *
+ * `SnapshotTransfers` sends and receives Raft snapshots.
+ *
  * Invariants
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
  * - A request is rerouted only if it certainly has had no effect and will have none. An unknown outcome is reported as
- *   INDETERMINATE and is never retried.
- * - A linearizable read is served only when the replica has applied all entries up to the *read index*, which is the
+ *   INDETERMINATE and is never retried here.
+ * - A linearizable read is served only when the replica has applied all entries up to the read index, which is the
  *   leader's commit index at some moment after the read arrived.
  * - Before it serves such a read, the leader proves that no newer leader had replied to any client before the read
- *   arrived. Any one of three proofs is enough. The first is a ReadIndex round. The second applies to a read that a
- *   follower has forwarded: the follower was still in the leader's term, and the follower and the leader together form
- *   a quorum (`confirmsLeader`). The third is a valid `ReadLease`.
- * - The writes of one connection keep their order: nothing is proposed while the outcome of a batch (the writes of one
- *   entry) from an older term is unknown.
+ *   arrived. The proof is a ReadIndex round, the term of a follower that has forwarded the read (`confirmsLeader`), or
+ *   a valid `ReadLease`. See docs/inside/reads.md.
+ * - The writes of one connection keep their order: nothing is proposed while the outcome of a proposal from an older
+ *   term is unknown.
  * - An expensive read waits for admission control after its ReadIndex round. After the wait, the read can only see
  *   newer data, so the read stays linearizable.
- * - Entries are applied in order, command by command. A command runs when the rows (the storage engine's records) that
- *   it needs are in memory.
- * - Once the Raft core (the consensus algorithm, without I/O) has accepted a snapshot, no entry that the snapshot
- *   includes is applied.
+ * - Entries are applied in order, command by command. A command runs when the rows that it needs are in memory.
+ * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
  * - When the leader builds an entry, it limits how much memory and work applying that entry will take.
  *
  * This folder does not find leaders (`leadership/` and `routing/` do). It neither drives Raft's clock nor writes the

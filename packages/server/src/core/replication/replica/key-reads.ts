@@ -40,9 +40,9 @@ import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";
 import type { NodeServices, Request } from "./types.ts";
 
-/** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
+/** The pattern matching steps that one read may take. A pathological pattern ends the scan step early. */
 export const MATCH_STEPS_MAX = 500_000;
-/** A reply ends after keys of this total size. The keys of a small slot fit, whatever their length. */
+/** A reply ends after keys of this total size. The limit has room for SMALL_SLOT_KEYS keys of any length. */
 const REPLY_KEYS_BYTES_MAX = SMALL_SLOT_KEYS * KEY_BYTES_MAX;
 /** RANDOMKEY skips at most this many keys of a slot, so in a larger slot it chooses among the first ones. */
 const RANDOM_KEY_STEPS_MAX = 10_000;
@@ -59,7 +59,7 @@ interface Now {
   readonly clockMs: number;
 }
 
-/** The part of a page that a read returns. */
+/** The result of one step of a scan. */
 interface ScanResult {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
@@ -71,7 +71,14 @@ interface ScanResult {
 /** `awaitsLogTime` has the meaning of `StateReader.awaitsLogTime`. */
 type Done = (reply: Reply, awaitsLogTime: boolean) => void;
 
-/** Answers the reads of `state-machine/key-reads.ts`. Each costs at most one page of keys. */
+/**
+ * Answers the internal reads that are not about particular keys' values (`state-machine/key-reads.ts`). Scans, key
+ * counts and RANDOMKEY are implemented here, and the others are passed on.
+ *
+ * A scan proceeds in steps of limited size. A step that ends between two slots needs no cursor, because the next slot
+ * says where to continue. A step that ends within a slot saves a cursor in `ScanCursors`. Steps therefore avoid ending
+ * within a small slot, which is one with at most SMALL_SLOT_KEYS keys.
+ */
 export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
@@ -112,7 +119,8 @@ export class KeyReads {
   }
 
   /**
-   * The last slot up to `toSlot` to which the shard owns all slots from `slot` on. Undefined if it does not own `slot`.
+   * Returns the end of the run of slots that begins at `slot` and that this shard owns, but at most `toSlot`. Returns
+   * undefined if the shard does not own `slot`.
    */
   #ownedUpTo(slot: Slot, toSlot: number): Slot | undefined {
     const ownership = this.#replica.stateMachine.slotSource?.ownership;
@@ -149,11 +157,12 @@ export class KeyReads {
     const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
     if (stored === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
-    // A small slot is returned whole, so the page must have room for all its keys.
+    // A small slot is returned whole, so the step must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
     this.#node.store.scanKeys(stored, range, (scanned) => {
-      // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
+      // The step is repeated if a snapshot was installed meanwhile, or if slots have moved, because their rows may be
+      // gone.
       if (scanned === undefined || slotsVersion !== this.#slotsVersion)
         return this.#scanStep(database, slot, args, now, done);
       const { keys, examined, next, awaitsLogTime } = this.#selectKeys(database, scanned, after, request, now);
@@ -185,7 +194,9 @@ export class KeyReads {
     return this.#replica.stateMachine.keyspace.database(database).expiring > 0;
   }
 
-  /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
+  /**
+   * Selects the scanned keys that match the pattern and have not expired. The reply ends between two slots if possible.
+   */
   #selectKeys(
     database: number,
     scanned: ScannedKeys,
@@ -194,7 +205,7 @@ export class KeyReads {
     { logTimeMs, clockMs }: Now,
   ): ScanResult {
     const { upTo, complete } = scanned;
-    // If the page ends within a small slot, that whole slot is left for the next read.
+    // If the scanned keys end within a small slot, that whole slot is left for the next step.
     const defersLastSlot = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
     const keys = defersLastSlot ? scanned.keys.filter(({ slot }) => slot !== upTo.slot) : scanned.keys;
     const end = defersLastSlot ? { slot: upTo.slot, key: undefined } : upTo;

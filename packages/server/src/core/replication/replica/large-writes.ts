@@ -30,8 +30,9 @@ interface LargeWrite extends PendingRequest {
 }
 
 /**
- * The writes of a leader that are too large for one entry. They are proposed one after the other, each as a series of
- * parts and a final `runStaged` (see `StagingFeature`). Ordinary writes overtake them.
+ * The writes of a leader that are too large for one entry. They are proposed one after the other. Each is split into
+ * parts, which the state machine stages (see `StagingFeature`). A final entry, `runStaged`, joins the parts and runs
+ * the write. Ordinary writes overtake large ones.
  *
  * Only the final entry can take effect. Until it is proposed, a write may be rerouted or failed at any time.
  */
@@ -43,7 +44,7 @@ export class LargeWrites {
   #attempts = 0;
   /** A part that the Raft core had no room for. */
   #dropped: Proposal | undefined;
-  /** The batches that are in the log and not applied yet. */
+  /** The proposals that are in the log and not applied yet. */
   inFlight = 0;
 
   constructor(limits: LargeRequestLimits) {
@@ -66,7 +67,7 @@ export class LargeWrites {
     this.#waiting.push({ ...write, bytes });
   }
 
-  /** Returns the next batch to propose. `canPropose` must be true. */
+  /** Returns the next proposal. `canPropose` must be true. */
   next(term: Term, logTimeMs: number, nowMs: number): Proposal {
     const write = this.#waiting[0] as LargeWrite;
     const { request, args } = write;
@@ -98,7 +99,9 @@ export class LargeWrites {
     return new Proposal(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
   }
 
-  /** The Raft core was full and has dropped this batch. If it is a part of the first write, `next` returns it again. */
+  /**
+   * The Raft core was full and has dropped this proposal. If it is a part of the first write, `next` returns it again.
+   */
   retry(proposal: Proposal): void {
     if (proposal.largeWrite === undefined || proposal.largeWrite !== this.#waiting[0]) return;
     coverageProbe("replica: part proposed again");

@@ -5,7 +5,7 @@ export const SNAPSHOT_STALL_TICKS = 200;
 /** A side that waits for its own disk sends a keepalive at this interval. */
 export const SNAPSHOT_KEEPALIVE_TICKS = 40;
 /**
- * A side waits at most this long (10 minutes) for its disk. A hung engine must not hold the node's only transfer slot
- * for ever.
+ * A side waits at most this long (10 minutes) for its disk. A hung engine must not hold the node's transfer lock for
+ * ever.
  */
 export const SNAPSHOT_STORE_WAIT_TICKS_MAX = 12_000;

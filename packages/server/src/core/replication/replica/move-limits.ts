@@ -1,6 +1,9 @@
-/** The sizes and thresholds of moving slots. The *backlog* is the number of rows that have changed since they were copied. */
+/**
+ * The sizes and thresholds for moving slots to another shard (docs/inside/resharding.md). The backlog is the number of
+ * rows that have changed since they were copied.
+ */
 export interface MoveLimits {
-  /** A range ends with the slot that reaches this size, because a failed transfer starts again. */
+  /** Slots are moved in ranges of about this size, because a failed transfer starts its range again. */
   readonly rangeBytes: number;
   /** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
   readonly gcItemsMax: number;
@@ -22,7 +25,8 @@ export interface MoveLimits {
 }
 
 export const MOVE_LIMITS: MoveLimits = {
-  // Released clients open new sessions after each handover. At the default rate, this is about one in 30 s.
+  // Older releases of the client open new sessions after each handover. At the default rate, this size gives about one
+  // handover in 30 s.
   rangeBytes: 1024 * 1024 * 1024,
   gcItemsMax: 16_384,
   chunkBytes: 1024 * 1024,

@@ -9,8 +9,8 @@ export interface SnapshotPosition {
 }
 
 /**
- * A snapshot that is open for one peer, through several transfers if they are interrupted. Any of its chunks can be
- * read again.
+ * The snapshot that a leader reads for one peer. It outlives an interrupted transfer, so that the next transfer can
+ * resume at any chunk.
  */
 export class OpenSnapshot {
   readonly peer: ReplicaId;

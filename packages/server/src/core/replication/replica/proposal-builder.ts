@@ -18,22 +18,22 @@ export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 const ENTRY_COMMANDS_MAX = 4_096;
 
 /**
- * Fails a write that has had no effect. A forwarded write goes back to its sender instead. The sender numbers its
- * writes, and would take a reply to mean that this write's sequence number has been used. The state machine has never
- * seen that number, so the sender's later writes would follow a gap.
+ * Fails a write that has had no effect. A forwarded write is returned to its sender instead. An error reply would make
+ * the sender move on to the session's next sequence number, and the state machine, which has never seen this one, would
+ * report a gap.
  */
 export function rejectUnproposed(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
   else request.complete(reply);
 }
 
-/** The writes of one entry, before and after it is proposed. */
+/** The encoded entry for a group of writes, and the requests that wait for its replies. */
 export class Proposal implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
   /**
-   * The size of the entry plus its *growth*, which is the number of bytes that its commands may add to stored values
-   * beyond their own arguments. A SETRANGE at a high offset, for example, is short but can create a long value.
+   * The size of the entry, plus the bytes that its commands may add to stored values beyond their own arguments
+   * (`growthOf`). A SETRANGE at a high offset, for example, is short but can create a long value.
    */
   readonly bytes: number;
   /**
@@ -41,7 +41,7 @@ export class Proposal implements ReplySink {
    * `bytes` already counts (see `estimatedCostOf`).
    */
   readonly cost: number;
-  /** The value of `ProposalBuilder.cumulativeBytes` after the batch's last request. */
+  /** The value of `ProposalBuilder.cumulativeBytes` after the proposal's last request. */
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
@@ -102,7 +102,7 @@ export class Proposal implements ReplySink {
     for (let at = this.#replied; at < this.requests.length; at += 1) (this.requests[at] as Request).complete(reply);
   }
 
-  /** Fails all requests with this reply. The batch must certainly have had no effect. */
+  /** Fails all requests with this reply. The proposal must certainly have had no effect. */
   rejectAll(reply: Reply): void {
     if (this.#isCompleted) return;
     this.#isCompleted = true;
@@ -114,15 +114,15 @@ export class Proposal implements ReplySink {
   }
 
   /**
-   * Returns the requests for rerouting, with their arguments decoded from the entry. The batch must certainly have had
-   * no effect.
+   * Returns the requests for rerouting, with their arguments decoded from the entry. The proposal must certainly have
+   * had no effect.
    */
   withdraw(): PendingRequest[] {
     if (this.#isCompleted) return [];
     this.#isCompleted = true;
     if (this.largeWrite !== undefined) return this.requests.length === 0 ? [] : [this.largeWrite];
     const decoder = new EntryDecoder();
-    decoder.open(this.data, "own batch");
+    decoder.open(this.data, "own proposal");
     return this.requests.map((request) => {
       decoder.next();
       return { request, args: decoder.command.args, arrivedMs: this.arrivedMs };
@@ -130,7 +130,7 @@ export class Proposal implements ReplySink {
   }
 }
 
-/** The clocks are read once per batch. Reading them for each write would cost as much as encoding the write. */
+/** The clocks are read once per proposal. Reading them for each write would cost as much as encoding the write. */
 export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
 /**
@@ -143,7 +143,8 @@ export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(cloc
 export type CostEstimator = (request: Request, args: readonly Uint8Array[], level: Level) => number;
 
 /**
- * Group commit: all writes that arrive between two event-loop iterations become one entry, up to the entry's limits.
+ * Group commit: encodes all writes that arrive between two event-loop iterations into one entry. A further entry begins
+ * when the size, the number of commands or the estimated cost reaches its limit.
  */
 export class ProposalBuilder {
   readonly #estimateCost: CostEstimator;
@@ -151,14 +152,15 @@ export class ProposalBuilder {
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
   /**
-   * The growth of the open batch, which is the batch that still collects writes (see `EntryBatch.bytes`). Growth counts
-   * toward the size limit, because those bytes are all in memory once the entry has been applied.
+   * The sum of `growthOf` over the writes in the encoder. It counts toward the entry's size limit, because those bytes
+   * are all in memory once the entry has been applied.
    */
   #growth = 0;
-  /** The estimated cost of the open batch. */
+  /** The estimated cost of the writes in the encoder. */
   #cost = 0;
-  /** The arrival time of the open batch's first request. */
+  /** The arrival time of the first write in the encoder. */
   #arrivedMs = 0;
+  /** The proposals that are full and wait to be submitted, oldest first. */
   #finished: Proposal[] = [];
   #finishedBytes = 0;
   #finishedCommands = 0;
@@ -206,7 +208,7 @@ export class ProposalBuilder {
     }
   }
 
-  /** Removes and returns all batches, in order. */
+  /** Removes and returns all proposals, in order. */
   take(logTimeMs: number): Proposal[] {
     if (this.#requests.length > 0) this.#finishProposal(logTimeMs);
     const proposals = this.#finished;
@@ -216,7 +218,7 @@ export class ProposalBuilder {
     return proposals;
   }
 
-  /** Removes and returns the oldest batch. The builder must not be empty. */
+  /** Removes and returns the oldest proposal. The builder must not be empty. */
   takeFirst(logTimeMs: number): Proposal {
     if (this.#finished.length === 0) this.#finishProposal(logTimeMs);
     const proposal = this.#finished.shift() as Proposal;
@@ -226,8 +228,8 @@ export class ProposalBuilder {
   }
 
   /**
-   * Removes and returns each batch whose oldest request arrived before `arrivedBeforeMs`. The batch's newer requests
-   * are removed with it.
+   * Removes and returns each proposal whose oldest request arrived before `arrivedBeforeMs`. The proposal's newer
+   * requests are removed with it.
    */
   takeOlder(arrivedBeforeMs: number): Proposal[] {
     const older: Proposal[] = [];

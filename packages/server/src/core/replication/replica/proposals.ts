@@ -24,37 +24,38 @@ const NOT_BEGUN: ErrorReply = {
 };
 
 /**
- * The writes of one replica, from their arrival until their outcome is known. Writes are collected in batches, and each
- * batch becomes one Raft entry. One batch at a time is proposed to the Raft core. Once the core has accepted a batch,
- * the batch has a log index and is *outstanding* until that index is applied.
+ * The writes of one replica, from their arrival until their outcome is known. The writes of one entry are a `Proposal`,
+ * which goes through these steps:
+ * 1. `ProposalBuilder` collects the writes. A write that is too large for one entry goes to `LargeWrites` instead.
+ * 2. `next` submits the proposal to the Raft core.
+ * 3. The Raft core appends it to the log (`accepted`), or does not (`dropped`).
+ * 4. `matchCommitted` finds that the proposal was committed, or that another leader has replaced it.
+ * 5. The entry is applied, and the writes get their replies.
  *
- * A *large write* is too big for one entry. Its parts are logged in several entries, and a final entry runs it.
+ * The writes of a dropped or replaced proposal had no effect, so they are routed again.
  */
 export class Proposals {
   readonly #builder: ProposalBuilder;
   readonly #largeWrites: LargeWrites;
   readonly #largeLimits: LargeRequestLimits;
   /**
-   * The batch that the Raft core has neither accepted nor dropped yet, with its proposal id. There is only one at a
-   * time. With two, a core that is at its limit of uncommitted entries might drop the first and accept the second,
-   * which would reorder the writes.
+   * The proposal that the Raft core has neither accepted nor dropped yet. There is only one at a time. With two, a Raft
+   * core that is at its limit of uncommitted entries might drop the first and accept the second, which would reorder
+   * the writes.
    */
   #submitted: { readonly proposalId: number; readonly proposal: Proposal } | undefined;
-  /** The batches that are in the log and not applied yet, in index order. */
+  /** The proposals that are in the log and not applied yet, in index order. */
   #inLog: Proposal[] = [];
-  /** The estimated cost of the outstanding batches. */
+  /** The estimated cost of applying the proposals in `#inLog`. */
   #inLogCost = 0;
-  /** The batch that is being applied. Some of its commands may have their replies. */
+  /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
   readonly #lengths: ValueLengthBounds;
   readonly #costMax: number;
 
   /**
-   * `appliedLengthOf` returns the length that a key's value has in the applied state. The cost estimate of a new write needs
-   * an upper bound on that length, so `ValueLengthBounds` adds the bytes that this replica's unapplied batches can
-   * append. Unapplied entries of an earlier leader are not counted. While such entries may exist, `appliedLengthOf` must
-   * return undefined if the shard relies on the bound, which only a shard at format level 1 does. Only tests override
-   * the limits.
+   * `appliedLengthOf` is needed to estimate what applying a write will cost (see `ValueLengthBounds`). Only tests set
+   * `entryCostMax` and `inFlightCostMax`.
    */
   constructor(
     appliedLengthOf: AppliedLengthOf,
@@ -73,10 +74,7 @@ export class Proposals {
     );
   }
 
-  /**
-   * `level` is the group's format level (the version of its log and storage formats), which limits what the entry may
-   * contain.
-   */
+  /** `level` is the group's format level, which limits what the entry may contain. */
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     if (level >= LEVEL_3 && isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
@@ -103,10 +101,10 @@ export class Proposals {
     return this.#builder.bytes;
   }
 
-  /** Whether there is a batch that may be proposed now, in this term. */
+  /** Whether there is a proposal that may be proposed now, in this term. */
   canPropose(term: Term): boolean {
     if ((this.#builder.empty && !this.#largeWrites.canPropose) || this.awaitsRaftCore) return false;
-    // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
+    // A proposal of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
     const oldest = this.#inLog[0];
     return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#costMax);
   }
@@ -122,7 +120,7 @@ export class Proposals {
     return proposal.data;
   }
 
-  /** The Raft core has neither accepted nor dropped the last proposed batch yet. */
+  /** The Raft core has neither accepted nor dropped the last proposal yet. */
   get awaitsRaftCore(): boolean {
     return this.#submitted !== undefined;
   }
@@ -148,8 +146,9 @@ export class Proposals {
   }
 
   /**
-   * The Raft core has dropped the batch. Returns its writes and all later ones, in order. If the replica still leads
-   * and the core was merely full, the large writes stay, so that their parts need not be logged again.
+   * The Raft core has dropped the proposal. Returns its writes and all later ones, in order, for rerouting. The caller
+   * sets `keepsLargeWrites` if the replica still leads and the Raft core was merely full. Large writes then stay, so
+   * that their parts need not be logged again.
    */
   dropped(proposalId: number, keepsLargeWrites = false): PendingRequest[] {
     const proposal = this.#takeSubmitted(proposalId);
@@ -168,9 +167,8 @@ export class Proposals {
   // --- Outcomes
 
   /**
-   * Whether the outcome of some proposed writes is unknown, so that no later write may overtake them. This includes the
-   * batch in `#proposing`, because the Raft core may report a new leader before it reports that it has dropped the
-   * batch.
+   * Whether the outcome of some proposed writes is unknown, so that no later write may overtake them. This includes
+   * `#submitted`, because the Raft core may report a new leader before it reports that it has dropped that proposal.
    */
   get hasWritesInDoubt(): boolean {
     if (this.#submitted?.proposal.isCompleted === false || this.#applying?.isCompleted === false) return true;
@@ -178,19 +176,19 @@ export class Proposals {
   }
 
   /**
-   * Matches a committed entry against the outstanding batches. Returns the entry's batch if this replica proposed it,
-   * and the writes that can no longer be committed.
+   * Matches a committed entry against the proposals in the log. Returns the entry's proposal if this replica made it,
+   * and the writes that can no longer be committed. A proposal is lost in two cases:
+   * - An entry of another term is committed at the proposal's index.
+   * - An entry of a later term is committed at a lower index, because terms never decrease along the log.
    *
-   * A batch is lost if an entry of another term is committed at the batch's index. A batch is also lost if an entry of
-   * a later term is committed at a lower index, because terms never decrease along the log. Without this second rule,
-   * the replica could wait forever for the batch's own index: a new leader proposes nothing until its batches of older
-   * terms are resolved.
+   * Without the second rule the replica could wait for ever. If it leads again, it proposes nothing until its older
+   * proposals are resolved, so the log might never reach their indexes.
    */
   matchCommitted(entry: Entry): { readonly own: Proposal | undefined; readonly lost: readonly PendingRequest[] } {
     const lost: PendingRequest[] = [];
     let own: Proposal | undefined;
     for (let proposal = this.#inLog[0]; proposal !== undefined; proposal = this.#inLog[0]) {
-      assert(proposal.index >= entry.index, "a batch is outstanding until its index is applied");
+      assert(proposal.index >= entry.index, "a proposal is tracked until its index is applied");
       if (proposal.index > entry.index && proposal.term >= entry.term) break;
       this.#inLog.shift();
       this.#inLogCost -= proposal.cost;
@@ -217,8 +215,8 @@ export class Proposals {
   }
 
   /**
-   * The batch has been applied or lost, so `ValueLengthBounds` stops counting the bytes that the batch could add to
-   * values. Large writes bypass the builder, so they were never counted.
+   * The proposal has been applied or lost, so it can lengthen no value any more. Large writes bypass the builder, so
+   * their bytes were never counted.
    */
   #stopCountingBytes(proposal: Proposal): void {
     if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);

@@ -28,11 +28,16 @@ export const needOf = (name: RowName): RowToFetch => ({
 /** The items of the garbage collection queues are stored like pages of slot 0, but belong to no slot. */
 export const isMovedPage = (nameBytes: number): boolean => nameBytes === PAGE_NAME_BYTES;
 
-/** `numbers` has the store's number for each of the clients' databases. */
+/**
+ * Converts a slot of a physical database to the clients' numbering. `numbers` has the physical number of each database.
+ */
 export const slotForClients = (stored: Slot, numbers: readonly number[]): Slot =>
   withDatabaseNumber(numbers.indexOf(databaseOf(stored)), stored);
 
-/** Finds the names of the keys and pages of a range of slots, in all databases. It misses no row that exists throughout. */
+/**
+ * Finds the names of the keys and pages of a range of slots, in all databases. It misses no row that exists throughout
+ * the scan.
+ */
 export class RangeScan {
   /** The names that have been found. The caller deletes those that it has dealt with. */
   readonly names: Set<RowName> = new Set();
@@ -56,8 +61,8 @@ export class RangeScan {
   }
 
   /**
-   * Reads on unless there are `wanted` names, but at most one full step. Afterwards there are names, or the scan is over.
-   * `done` gets false if the keyspace has been dropped.
+   * Scans until there are `wanted` names, or until a step has reached its size limit and there is at least one.
+   * Afterwards there are names, or the scan is over. `done` gets false if the keyspace has been dropped.
    */
   fill(wanted: number, done: (isReadable: boolean) => void): void {
     if (this.names.size >= wanted || this.#part === 2 * DATABASES) return done(true);

@@ -5,8 +5,9 @@ import type { PendingRequest, Request } from "./types.ts";
 /** The ReadIndex rounds that one group may have in flight. */
 const READ_ROUNDS_MAX = 2;
 
+/** Reads that share a read index. */
 interface Round {
-  /** Undefined if the reads needed no messages, because the leadership was confirmed in another way. */
+  /** The id of the ReadIndex request. Undefined if a lease or a follower's term has made the request unnecessary. */
   readonly context: number | undefined;
   readonly arrivedMs: number;
   readonly reads: PendingRequest[];
@@ -15,13 +16,14 @@ interface Round {
 }
 
 /**
- * Batches reads into ReadIndex rounds (Raft thesis, section 6.4). All reads that wait at the start of an event-loop
- * iteration share one round. A second round starts beside the first only if it has at least as many reads. Otherwise,
- * under load, a few late reads would cost as many messages as a full batch.
+ * Groups reads into ReadIndex rounds (Raft thesis, section 6.4). All reads that wait at the start of an event-loop
+ * iteration share one round. While a round is in flight, a second one starts only if it has at least as many reads.
+ * Otherwise, under load, many rounds would be spent on a few reads each.
  *
  * Reads leave the queue in the order of their arrival, including those that need no round.
  */
 export class ReadIndexQueue {
+  /** The reads that are in no round yet. */
   #waiting: PendingRequest[] = [];
   #rounds: Round[] = [];
 

@@ -2,7 +2,7 @@ import { coverageProbe, LEVEL_3, type Term } from "../../base/index.ts";
 import { encodeLeases, InternalRequest, SET_LEASES } from "../../execution/state-machine/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** The length of a lease. Every release must wait for longer than any release's lease lasts. */
+/** The length of a lease. In a cluster of mixed versions, every version's LEASE_WAIT_MS must exceed every LEASE_MS. */
 const LEASE_MS = 45;
 /** How long a new leader waits for the leases of its predecessors to end. It allows for clocks that differ by 10 %. */
 const LEASE_WAIT_MS = 50;
@@ -24,18 +24,20 @@ interface Writer {
  * A leader's read lease (Raft thesis, section 6.4.1), under which it serves reads without a ReadIndex round.
  *
  * A confirmed round proves that no later leader had been elected when the round was sent. The lease lasts for LEASE_MS
- * from that moment. Voters promise nothing in return. Instead, a newly elected leader applies no entry for
- * LEASE_WAIT_MS, and so answers no write and no read. Elections and transfers therefore need no care, and neither do
- * restarts.
+ * from that moment. Unlike in the thesis, followers do not refuse to vote during a lease. Instead, a newly elected
+ * leader applies no entry for LEASE_WAIT_MS, and so answers no write and no read. Elections, leadership transfers and
+ * restarts therefore need no special handling.
  *
- * Whether a group has leases is replicated state. A leader uses them only after it has applied "allowed", and stops
- * before it proposes "forbidden". A new leader therefore has to wait only if its own state allows leases.
+ * Whether a group allows leases is replicated state, which the log operation SET_LEASES changes. A leader uses leases
+ * only after it has applied the entry that allows them, and stops before it proposes the entry that forbids them. A new
+ * leader therefore has to wait only if its own state allows leases.
  */
 export class ReadLease {
   readonly #node: Pick<NodeServices, "env" | "wantsLeases">;
   readonly #replica: ReplicaView;
-  /** The round from which the lease is counted, and the one that will renew it. */
+  /** The round from which the lease is counted. */
   #confirmed: Round | undefined;
+  /** The round in flight that will renew the lease. */
   #pending: Round | undefined;
   /** The number of this replica's elections that were less than LEASE_WAIT_MS ago. */
   #recentElections = 0;
@@ -91,8 +93,8 @@ export class ReadLease {
   }
 
   /**
-   * The state of the lease now. It says nothing about a read that arrives later. "renew" means that the lease is valid,
-   * and that the caller should begin a round.
+   * Returns the state of the lease, which holds only for the reads that have already arrived. "renew" means that the
+   * lease is valid, and that the caller should begin a round.
    */
   check(): "none" | "valid" | "renew" {
     const round = this.#confirmed;
@@ -113,11 +115,12 @@ export class ReadLease {
     return stateMachine.allowsLeases === true && stateMachine.applied.term === term && this.#forbiddenInTerm !== term;
   }
 
-  /** As the leader, brings the group's state into line with the cluster's setting. */
+  /** If this replica leads, proposes SET_LEASES when the group's state differs from the cluster's setting. */
   tick(writer: Writer): void {
     const { stateMachine, term, group } = this.#replica;
     const { allowsLeases, level, applied } = stateMachine;
-    // Having applied an entry of its term, the leader has outwaited the leases that "forbidden" makes successors ignore.
+    // Once leases are forbidden, later leaders do not wait for them. So the leader must first have waited for the
+    // leases of its predecessors, which is certain once it has applied an entry of its own term.
     if (allowsLeases === undefined || level < LEVEL_3 || applied.term !== term) return;
     if (this.#isProposing || !writer.accepts) return;
     const isWanted = this.#node.wantsLeases(group);

@@ -38,11 +38,17 @@ interface Writer {
 
 /** The clock is read after this many cheap reads. */
 export const READS_PER_CLOCK_CHECK = 512;
-/** A read-only transaction starts at most this often in time slices. After that it runs in one piece. */
+/**
+ * A read-only transaction that runs in time slices restarts when its keys change. After this many attempts it runs
+ * without interruption.
+ */
 const SLICED_ATTEMPTS_MAX = 3;
 const NO_ARGS: readonly Uint8Array[] = [];
 const NO_SLOT: Slot = slot(0);
-/** A forwarded read that has waited this long is postponed. Any later, its sender would take it for lost. */
+/**
+ * A forwarded read that has waited this long is postponed: its sender is told to send it again. This is shorter than
+ * FORWARD_RETRY_MS, after which the sender would assume that the read was lost.
+ */
 const FORWARDED_WAIT_MS = 1_500;
 /** The assumed size of a reply that was not built. Connections use it to decide how many reads to keep in flight. */
 const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
@@ -52,23 +58,26 @@ const STILL_LOCKED: Reply = errorReply(
   "The keys are locked by a cross-shard batch, whose coordinator does not answer",
 );
 
-/** A read that may be served from the local state and has not been answered yet. */
+/** The state of a read that the fast path could not answer. */
 class PendingRead implements ScheduledWork {
   readonly read: PendingRequest;
   readonly stale: boolean;
-  /** The LSN that was next to be applied when the read first had to wait, and could first be overtaken. */
-  firstRunLsn: number | undefined = undefined;
-  /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
-  clockMs: number | undefined = undefined;
-  pinned: Pins[] | undefined = undefined;
-  /** The last batch of the coordinator whose locks the read has waited for. */
-  awaitedBatch: LockingBatch | undefined = undefined;
-  restarts: RestartTracker | undefined = undefined;
   /**
-   * The progress of a transaction that runs in time slices, and the applied LSN at which all its replies so far were
-   * right.
+   * The applied LSN when the read first had to wait. If the read's keys have changed since then, the client's later
+   * requests may have run before it (see `Request.retried`).
    */
+  firstRunLsn: number | undefined = undefined;
+  /** The time against which the read checks TTLs. It is undefined until an attempt fixes it for all later attempts. */
+  clockMs: number | undefined = undefined;
+  /** The rows that have been fetched for the read. They stay in the cache until the read is done. */
+  pinned: Pins[] | undefined = undefined;
+  /** The last cross-shard batch whose locks the read has waited for. */
+  awaitedBatch: LockingBatch | undefined = undefined;
+  /** Records the read's cache misses, so that a read that keeps missing can load its rows synchronously. */
+  restarts: RestartTracker | undefined = undefined;
+  /** The progress of a read-only transaction that runs in time slices. */
   slices: SlicedRead | undefined = undefined;
+  /** The applied LSN at which the replies in `slices` were last known to be valid. */
   slicesLsn = 0;
   slicedAttempts = 0;
   /**
@@ -97,13 +106,17 @@ class PendingRead implements ScheduledWork {
 }
 
 /**
- * Serves reads from the local state. These things can delay a read:
- * - Its reply is large, and the node's memory for large replies is full (`ReplyMemory`).
- * - It is expensive. It stops as soon as that shows, and waits for admission together with its client's later reads.
- * - It has met keys that a batch of the coordinator has locked. It runs again when the batch has finished.
- * - Its rows are not in memory. They are fetched, and it runs again.
- * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
- *   leader with a slower clock could show the key again. So an entry that advances log time is committed first.
+ * Runs reads on the local state machine. A linearizable read comes here once its read index has been applied. Most
+ * reads are answered at once by `#tryFastPath`. Any other read becomes a `PendingRead`, which is run again from the
+ * start after each of these waits:
+ * - `#fetch`: the read's rows are not in memory, and are fetched from the engine.
+ * - `#waitForAdmission`: the read turned out to be expensive and was preempted. It waits for a time slice from
+ *   admission control, and its client's later reads queue behind it.
+ * - `#waitForMemory`: the reply is large, and the node's memory for large replies is full (`ReplyMemory`).
+ * - `#waitForUnlock`: a cross-shard batch has locked some of the keys.
+ * - `#waitForLogTime`: a key has expired by the leader's clock, but not yet by log time. If the read reported the key
+ *   as gone, a later leader with a slower clock could show the key again. So an entry that advances log time is
+ *   committed first.
  */
 export class ReadServer {
   readonly #node: NodeServices;
@@ -111,19 +124,19 @@ export class ReadServer {
   readonly #writer: Writer;
   readonly #keyReads: KeyReads;
   /**
-   * The reads that wait for rows or for reply memory. A fetch that meets a corrupt row never completes, and `takeAll`
-   * then reroutes them.
+   * The reads that wait for a callback from the store or from `ReplyMemory`. A fetch that meets a corrupt row never
+   * calls back, and `takeAll` then reroutes its read.
    */
   #awaitingCallback: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
   #awaitingLogTime: PendingRead[] = [];
-  /** The reads whose entry has been applied. They run again between entries. */
+  /** The reads for which log time has advanced. They run again in `resume`, because no read may run within an entry. */
   #resumable: PendingRead[] = [];
-  /** The reads that wait for a batch of the coordinator, oldest first. */
+  /** The reads that wait for a cross-shard batch to release its locks, oldest first. */
   #locked: PendingRead[] = [];
   /** The number of reads that wait for admission. */
   #awaitingAdmission = 0;
-  /** Together with the time, this gives each read its seed. */
+  /** A counter that, together with the time, gives each read its random seed. */
   #seed = 0;
   /** The applied LSN of the last snapshot that was installed. */
   #snapshotLsn = 0;
@@ -150,7 +163,10 @@ export class ReadServer {
     return this.#keyReads.exports.isActive;
   }
 
-  /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
+  /**
+   * Answers the reads, or makes them wait. `stale` reads accept the local state however old it is, and check TTLs
+   * against the local clock.
+   */
   serve(reads: readonly PendingRequest[], stale: boolean): void {
     // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
     const nowMs = this.#nowMs();
@@ -177,7 +193,10 @@ export class ReadServer {
     }
   }
 
-  /** Admission control lets the read do `workMax` of work. Returns false if the read needs more and keeps waiting. */
+  /**
+   * Admission control calls this to let a read do `workMax` of work. Returns false if the read needs more and stays
+   * queued.
+   */
   runTimeSlice(pending: PendingRead, workMax: number): boolean {
     const { request } = pending.read;
     if (request.unwanted === true) {
@@ -190,11 +209,14 @@ export class ReadServer {
     return true;
   }
 
-  /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
+  /**
+   * Fails the reads that have waited too long for locks. Postpones the forwarded reads that have waited long for
+   * admission, because their clients may have gone. The sender repeats those that are still wanted.
+   */
   tick(nowMs: number, graceMs = 0): void {
     this.#keyReads.blockedClients.tick(nowMs);
     this.#keyReads.exports.tick(nowMs);
-    // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
+    // Recreate the Set, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     if (this.#awaitingCallback.size > 0) this.#awaitingCallback = new Set(this.#awaitingCallback);
     for (const pending of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
       unpin(pending).request.complete(STILL_LOCKED);
@@ -264,6 +286,7 @@ export class ReadServer {
     return taken;
   }
 
+  /** Removes and returns the reads that wait for log time or for locks, which both take an entry to resolve. */
   #takeAwaitingEntries(): PendingRequest[] {
     const taken = this.#awaitingLogTime.concat(this.#resumable, this.#locked.splice(0));
     this.#awaitingLogTime = [];
@@ -276,8 +299,8 @@ export class ReadServer {
   }
 
   /**
-   * The fast path for cheap reads, which are answered or start a fetch. Returns false, without effect, if the read
-   * needs `#begin`.
+   * Runs a cheap read, and either answers it or starts to fetch its rows. Returns false, without effect, if the read
+   * needs `#runOrQueue`.
    */
   #tryFastPath(read: PendingRequest, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
@@ -297,6 +320,7 @@ export class ReadServer {
       !stale,
     );
     if (stateMachine.reads.isBlockedByLock) return false;
+    // An aborted read was either preempted or has missed rows. A completed one may still have to wait for log time.
     if (reply === ABORTED ? stateMachine.reads.wasPreempted : stateMachine.reads.awaitsLogTime && !stale) return false;
     admission.foregroundLoad.reads += 1;
     if (reply === ABORTED) this.#fetch(new PendingRead(this, read, stale, seed));
@@ -308,6 +332,7 @@ export class ReadServer {
     return true;
   }
 
+  /** Runs the read with the small amount of work that needs no admission. If that is not enough, the read is queued. */
   #runOrQueue(pending: PendingRead, nowMs: number): void {
     const { admission } = this.#node;
     if (admission.hasQueuedWork(pending.read.request.client)) this.#waitForAdmission(pending, false);
@@ -320,7 +345,10 @@ export class ReadServer {
     this.#node.admission.enqueue(pending, isExpensive);
   }
 
-  /** Returns false, without effect, if the read needs more work than `workMax`. */
+  /**
+   * Runs the read, and answers it or starts one of its waits. Returns false, without effect, if the read needs more
+   * work than `workMax`.
+   */
   #runWithin(pending: PendingRead, nowMs: number, workMax: number): boolean {
     const { stateMachine } = this.#replica;
     const { request, args } = pending.read;
@@ -330,14 +358,15 @@ export class ReadServer {
     }
     if (pending.needsMemorySinceMs !== undefined && this.#node.admission.replies.isFull)
       return this.#waitForMemory(pending);
-    // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
-    // moment, so a read that took a new time for each attempt might never finish.
+    // Once the time is fixed, every attempt checks TTLs against it. Among a thousand keys or hash fields one may expire
+    // at any moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(pending.clockMs ?? nowMs, nowMs);
     const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(pending, clockMs) : undefined;
     const { replies } = this.#node.admission;
     const { largeBytes } = replies.limits;
     const isMemoryFull = replies.isFull && isClientCommand(request.spec.opcode);
-    // While the memory is full, a read stops when it has done as much work as a large reply takes.
+    // The size of a reply is not known in advance. While the reply memory is full, a read is therefore preempted once
+    // it has done the work of a large reply.
     const workAllowed = isMemoryFull ? Math.min(workMax, largeBytes) : workMax;
     const reply = stateMachine.reads.run(
       request.spec,
@@ -374,7 +403,7 @@ export class ReadServer {
     return true;
   }
 
-  /** The read holds no rows while it waits. A forwarded read is postponed before its sender would take it for lost. */
+  /** The read's rows are unpinned while it waits. A forwarded read is postponed after FORWARDED_WAIT_MS. */
   #waitForMemory(pending: PendingRead): true {
     coverageProbe("replica: read waits for reply memory");
     const { env, admission } = this.#node;
@@ -394,15 +423,18 @@ export class ReadServer {
     return true;
   }
 
-  /** Whether the read may see something else now than it did at the applied LSN `since`. */
+  /** Whether the read's keys may have changed since the applied LSN `sinceLsn`. */
   #changedSince({ read: { request, args } }: PendingRead, sinceLsn: number): boolean {
     const { stateMachine } = this.#replica;
     if (stateMachine.applied.lsn === sinceLsn) return false;
-    // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
+    // Changes from before a snapshot cannot be detected: SWAPDB, for example, changes no row's version.
     return sinceLsn < this.#snapshotLsn || stateMachine.reads.changedSince(request.spec, request.slot, args, sinceLsn);
   }
 
-  /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
+  /**
+   * Returns the progress with which a read-only transaction continues, or undefined if the read is not run in time
+   * slices. The transaction restarts if its keys have changed since its last time slice.
+   */
   #slicesOf(pending: PendingRead, clockMs: number): SlicedRead | undefined {
     const { stateMachine } = this.#replica;
     if (pending.read.request.spec.commandsIn === undefined) return undefined;
@@ -414,7 +446,7 @@ export class ReadServer {
       coverageProbe("replica: sliced read restarts");
     }
     pending.slicedAttempts += 1;
-    // A transaction whose keys keep changing runs in one piece.
+    // A transaction whose keys keep changing runs without interruption.
     pending.slices =
       pending.slicedAttempts > SLICED_ATTEMPTS_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
     // No key may expire between the time slices.
@@ -442,12 +474,13 @@ export class ReadServer {
   }
 
   /**
-   * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
-   * memory.
+   * Runs one of the internal reads that `KeyReads` answers, such as a step of SCAN. It sees the state of some later
+   * moment, and pins no rows.
    */
   #runKeyRead(pending: PendingRead, nowMs: number): void {
     const { request, args } = pending.read;
-    // The read may meet any key, so it waits for the batch that holds locks when it arrives, but not for later ones.
+    // A scan or a count may include any key, so it waits for the cross-shard batch that holds locks when it arrives,
+    // but not for later ones. The internal reads from `keyWait` on do not wait.
     const mayMeetLocks = !pending.stale && pending.awaitedBatch === undefined && request.spec.opcode < Opcode.keyWait;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.
@@ -475,6 +508,7 @@ export class ReadServer {
     coverageProbe("replica: read waits for log time");
     pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
     this.#awaitingLogTime.push(pending);
+    // Only the first waiting read proposes an entry. Its command, TIME, does nothing, but the entry carries the clock.
     if (this.#awaitingLogTime.length > 1) return;
     const reroute = (): void => this.#reroute(this.#takeAwaitingEntries());
     const complete = (reply: Reply): void => {

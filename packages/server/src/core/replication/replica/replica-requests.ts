@@ -19,8 +19,8 @@ export const REPLICA_PENDING_READS_MAX = 65_536;
 const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The read could not be confirmed in time" };
 
 /**
- * The requests in flight at one replica. Writes are collected into a batch, which is proposed as one Raft log entry.
- * Reads that wait at the same time share one ReadIndex round, unless their sender or a lease replaces it.
+ * The requests in flight at one replica. The writes that wait at the same time are proposed as one entry (`Proposals`).
+ * The reads that wait at the same time share one ReadIndex round (`ReadIndexQueue`), and are then run by `ReadServer`.
  */
 export class ReplicaRequests {
   readonly proposals: Proposals;
@@ -40,8 +40,8 @@ export class ReplicaRequests {
     this.#readServer = new ReadServer(node, replica, this);
     const appliedLengthOf: AppliedLengthOf = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
-      // From format level 2 on, rows are fetched command by command, so the length of a row that is not in memory does
-      // not matter.
+      // Only format level 1 needs a safe bound on the length, because it loads all rows of an entry at once. Later
+      // levels load rows command by command, so an unknown length may count as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
@@ -72,7 +72,7 @@ export class ReplicaRequests {
     return this.proposals.hasWritesInDoubt;
   }
 
-  /** Whether a large write, which is split over several log entries, is waiting or has not been fully applied. */
+  /** Whether a large write, whose parts are staged in several entries, is waiting or has not been fully applied. */
   get isStaging(): boolean {
     return this.proposals.isStaging;
   }
@@ -97,7 +97,7 @@ export class ReplicaRequests {
     this.#replica.wake();
   }
 
-  /** Reads the local state, however old it is. */
+  /** Runs the read on the local state, however old that is, without a ReadIndex round. */
   readStale(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#readServer.serve([{ request, args, arrivedMs }], true);
   }
@@ -113,6 +113,10 @@ export class ReplicaRequests {
     if (this.#readQueue.hasWaiting) this.#confirmReads();
   }
 
+  /**
+   * Starts a ReadIndex round for the waiting reads. Under a valid lease the reads need no round, and a round is started
+   * only to renew the lease.
+   */
   #confirmReads(): void {
     const node = this.#node;
     const lease = this.#lease.check();
@@ -170,7 +174,7 @@ export class ReplicaRequests {
 
   // --- Changes of the state and of the role
 
-  /** Serves the reads that the applied index allows now. */
+  /** Serves the reads whose read index has been applied, and resumes the reads that waited for an entry. */
   serveReads(applied: Index): void {
     const reads = this.#readQueue.takeServable(applied);
     if (reads !== undefined) this.#readServer.serve(reads, false);

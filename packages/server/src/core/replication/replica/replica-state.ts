@@ -14,7 +14,7 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** What the state reports to its replica. */
 export interface StateEvents {
-  /** A flush has captured the state at this position, so an engine snapshot may be opened exactly there. */
+  /** A flush has frozen the memtable at this applied position, so an engine snapshot may be opened exactly there. */
   onFrozen(applied: AppliedState): void;
   /** `releasable` has advanced. */
   onReleasable(): void;
@@ -22,8 +22,8 @@ export interface StateEvents {
 }
 
 /**
- * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the
- * leader jobs. It tracks how much of the state is durable. Installing a snapshot replaces the whole object.
+ * The part of a replica that a snapshot replaces: its keyspace in the store, the state machine, the applier, and the
+ * leader's background jobs. It also tracks how much of the state is durable, and so which entries the WAL may drop.
  */
 export class ReplicaState implements KeyspaceOwner {
   readonly keyspace: Keyspace;
@@ -56,7 +56,8 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   attach(): void {
-    // A replica that applies nothing is never flushed, and a peer may still need a snapshot of it.
+    // The initial position counts as frozen. A replica that applies nothing is never flushed, but a peer may still need
+    // a snapshot of it.
     this.#replica.onFrozen(this.stateMachine.applied);
     this.keyspace.setOwner(this);
   }

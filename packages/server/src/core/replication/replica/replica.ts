@@ -32,9 +32,6 @@ export interface HostingNode extends NodeServices {
 /**
  * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do
  * the work: `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
- *
- * A `Keyspace` holds the rows of one replica. A row is one record of the storage engine (LevelDB), such as a key with
- * its value. The Raft core is the consensus algorithm itself, which does no I/O.
  */
 export class Replica implements ReplicaView, StateEvents {
   readonly group: GroupId;
@@ -53,7 +50,7 @@ export class Replica implements ReplicaView, StateEvents {
   electing = false;
   /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
   stopped: SherdError | undefined;
-  /** The highest index that all members are known to have. The WAL keeps later entries for the slower members. */
+  /** The lowest match index in the group, as far as it is known. The WAL keeps later entries for the slower members. */
   minMatchIndex: Index = toIndex(0);
   /**
    * How many configuration changes this process has applied. Together with the term, this count identifies the present
@@ -107,14 +104,14 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /**
-   * The error that made the store discard this replica's corrupt rows, if any. The replica is then *vote-only*: it
-   * votes and keeps its log, but never leads or serves requests.
+   * The error that made the store discard this replica's corrupt rows, if any. The replica is then vote-only: it votes
+   * and keeps its log, but never leads or serves requests.
    */
   get corruption(): SherdError | undefined {
     return this.#state.keyspace.corruption;
   }
 
-  /** The replica has its group's state and may serve it. */
+  /** The replica is neither stopped nor corrupt, so it may serve requests. */
   get serves(): boolean {
     return this.stopped === undefined && this.corruption === undefined;
   }
@@ -222,8 +219,8 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {
-    // A new term is handled as a loss of leadership even if this replica leads the new term too, because the cost of
-    // applying its queued writes was estimated in the old term.
+    // A new term counts as a loss of leadership even if this replica leads the new term too. The costs of its queued
+    // writes were estimated in the old term, and another leader may have changed the values since.
     const hasLostLeadership = this.role === Role.leader && (role !== Role.leader || term !== this.term);
     if (role === Role.leader && (this.role !== Role.leader || hasLostLeadership)) this.lease.onElected();
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
@@ -325,14 +322,14 @@ export class Replica implements ReplicaView, StateEvents {
 
   #becomeVoteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
-    this.#node.env.log("error", "replica damaged: it votes and does not serve", { group, code, detail, advice });
+    this.#node.env.log("error", "a replica is corrupt: it votes, but does not serve", { group, code, detail, advice });
     this.#node.raft.abstain(group, true);
   }
 
   /**
-   * Stops a vote-only replica because the WAL has no more room for its entries. On this node only the WAL holds those
-   * entries, so the replica must stop acknowledging entries. After a restart the replica finds a gap at the start of
-   * its log, and stops again.
+   * Stops a vote-only replica because the WAL has no more room for its entries. Such a replica has no rows, so it would
+   * forget the entries that the WAL drops, and must not acknowledge any more. After a restart it finds a gap at the
+   * start of its log, and stops again.
    */
   stopVoting(): void {
     const { applied, corruption } = this;

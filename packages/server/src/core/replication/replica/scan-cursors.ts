@@ -12,13 +12,12 @@ interface SavedCursor {
 }
 
 /**
- * The positions within slots at which scans will continue, by id. A scan keeps two: its current position, and the
+ * The cursors of the scans that have stopped within a slot, by id. Two are kept per scan: the current one, and the
  * previous one, because the client may not have received the last reply. If all were kept, fast scans would evict the
- * cursor of a slow one every few thousand reads, and the slow one would never finish.
+ * cursor of a slow scan every few thousand reads, and the slow scan would never finish.
  *
- * An id is valid only on this replica. Each replica counts up from its own random number below 2^39, so an id from
- * another replica or from before a restart is unknown here. Mistaking it for another position would make a scan skip
- * keys.
+ * An id is valid only on this replica. Mistaking another replica's id for a local one would make a scan skip keys. Each
+ * replica therefore counts up from a random number below 2^39, which it draws again after a restart.
  */
 export class ScanCursors {
   readonly #env: Env;

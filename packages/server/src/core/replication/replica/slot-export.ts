@@ -29,7 +29,7 @@ import type { NodeServices } from "./types.ts";
 
 /** The export fails at this backlog, which takes 200 to 400 MiB. The coordinator slows the writers down long before. */
 const BACKLOG_MAX = 2_000_000;
-/** If names are longer than this on average, the backlog counts their bytes in these units, because they take the memory. */
+/** Long row names take more memory, so the backlog counts at least one row for this many bytes of names. */
 const NAME_BYTES_PER_ROW = 128;
 /** The rows of one fetch. The cache misses of clients get their turn between two fetches. */
 const FETCH_ROWS_MAX = 256;
@@ -38,7 +38,7 @@ const EXPORT_IDLE_MS = 60_000;
 
 const NOT_EXPORTING = errorReply(
   "CONFLICT",
-  "this replica does not know the transfer, or a flush or a swap has ended it",
+  "this replica does not know the transfer, or FLUSHALL, FLUSHDB or SWAPDB has ended it",
 );
 
 type ExportingNode = Pick<NodeServices, "env" | "store" | "moveLimits">;
@@ -141,7 +141,10 @@ export class SlotExport implements RowObserver {
     for (const done of this.#waiters.splice(0)) done(reply);
   }
 
-  /** Runs `then` with the rows in memory, unless they change again meanwhile or come after about `bytes` of values. */
+  /**
+   * Fetches and pins the rows, and then calls `then`. Some rows may still be missing, because they have changed again
+   * or because fetching stops after about `bytes` of values.
+   */
   #fetch(needs: readonly RowToFetch[], bytes: number, then: () => void): void {
     const budget = { bytesLeft: bytes };
     const held: Pins[] = [];

@@ -35,7 +35,9 @@ export interface SlotCounts {
  */
 export class SlotLoad {
   readonly #counters: Float64Array = new Float64Array(SLOT_COUNT * FIELDS);
-  /** The time that the recent commands span, up to the last decay. It decays with them. */
+  /**
+   * The time over which RECENT_COMMANDS were counted, up to the last decay. It decays by the same factor as the counts.
+   */
   #spanMs = 0;
   #decayedAtMs: number | undefined;
   #hotKeys: HotKeys | undefined = undefined;

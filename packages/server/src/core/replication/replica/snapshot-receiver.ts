@@ -4,10 +4,19 @@ import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TIC
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
+/**
+ * The phases of a transfer, in order:
+ * - `receiving`: chunks arrive and are written.
+ * - `received`: all chunks are durable.
+ * - `stepped`: the Raft core has been given MsgSnapshot.
+ * - `installing`: the Raft core has accepted the snapshot, and its rows are replacing the old ones.
+ * - `closed`: the transfer has ended without an installation.
+ */
 type Phase = "receiving" | "received" | "stepped" | "installing" | "closed";
 
 /**
- * Stages the rows of an incoming snapshot beside the serving ones, until the Raft core accepts or ignores MsgSnapshot.
+ * Receives one snapshot. Its rows are written to the store beside the rows in use, and replace those only if the Raft
+ * core accepts MsgSnapshot.
  */
 export class SnapshotReceiver {
   readonly from: ReplicaId;
@@ -16,6 +25,7 @@ export class SnapshotReceiver {
   readonly #replica: ReplicaView;
   /** Makes the owner end this transfer. */
   readonly #abort: () => void;
+  /** The chunks that arrived before the store was ready for them. */
   readonly #earlyChunks: Uint8Array[] = [];
   #incoming: IncomingSnapshot | undefined;
   /** The chunks received, including those from an earlier transfer of the same snapshot. */
@@ -113,7 +123,7 @@ export class SnapshotReceiver {
     return this.#phase === "installing";
   }
 
-  /** The receiver waits for its own store: to open the stage, to write a chunk, or to install the rows. */
+  /** The receiver waits for its own store: to open the incoming snapshot, to write a chunk, or to install the rows. */
   get #waitsForStore(): boolean {
     if (this.#phase === "installing") return true;
     return this.#phase === "receiving" && (this.#incoming === undefined || this.#written < this.#received);
@@ -138,7 +148,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Ends the transfer. The staged chunks are kept for another attempt, unless the Raft core did not need the snapshot.
+   * Ends the transfer. The received chunks are kept for another attempt, unless the Raft core did not need the
+   * snapshot.
    */
   end(): void {
     if (this.#phase === "closed" || this.#phase === "installing") return;
@@ -156,7 +167,7 @@ export class SnapshotReceiver {
     incoming.add(chunk, (isIntact) => {
       if (this.#phase === "closed") return;
       if (!isIntact) {
-        this.#node.env.log("warn", "a snapshot chunk is damaged", { group: this.#replica.group });
+        this.#node.env.log("warn", "a snapshot chunk is corrupt", { group: this.#replica.group });
         this.#abort();
         return;
       }

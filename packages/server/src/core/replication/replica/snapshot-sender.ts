@@ -16,14 +16,19 @@ import type { WalPins } from "./wal-pins.ts";
 export const SNAPSHOT_ASK_TICKS = 20;
 
 /**
- * In `asking` the peer has not granted the transfer yet. In `provided` it has all rows, and the Raft core has the
- * snapshot.
+ * The phases of a transfer, in order:
+ * - `asking`: the peer has not granted the transfer yet.
+ * - `opening`: the store flushes, and opens an engine snapshot.
+ * - `reading`: the chunks are read and sent.
+ * - `ended`: all chunks have been sent.
+ * - `provided`: the peer has all rows, and the Raft core has been given the snapshot's position.
+ * - `installed` or `failed`: the transfer is over.
  */
 type Phase = "asking" | "opening" | "reading" | "ended" | "provided" | "installed" | "failed";
 
 /**
  * Sends one snapshot to one peer. The peer is asked first, because opening a snapshot costs a flush of the whole node.
- * The rows then go in chunks. The Raft core gets the snapshot, and sends MsgSnapshot, only when the peer has staged all
+ * The rows then go in chunks. The Raft core gets the snapshot, and sends MsgSnapshot, only when the peer has stored all
  * of them: a follower resets its log as soon as it processes that message, so the rows must already be there.
  */
 export class SnapshotSender {
@@ -146,7 +151,12 @@ export class SnapshotSender {
     const { position } = this.snapshot;
     const { group } = this.#replica;
     const chunk = this.snapshot.resumeAfter(chunks);
-    this.#node.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
+    this.#node.env.log("info", "resuming a snapshot transfer", {
+      group,
+      peer: this.peer,
+      index: position.index,
+      chunk,
+    });
     coverageProbe("snapshot: transfer resumed");
     this.#pins.hold(this.peer, toIndex(position.index + 1));
     this.#sent = chunk;

@@ -39,7 +39,7 @@ export class SnapshotTransfers {
     this.#pins = new WalPins(node, replica);
   }
 
-  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
+  /** A flush has frozen the memtable at this applied position, so an engine snapshot may be opened exactly there. */
   onFrozen(applied: AppliedState): void {
     this.#flushPositions.push({ index: applied.index, term: applied.term, confState: applied.confState });
     if (this.#flushPositions.length > FLUSH_POSITIONS_KEPT) this.#flushPositions.shift();
@@ -168,12 +168,12 @@ export class SnapshotTransfers {
     return this.#receiver?.installing === true;
   }
 
-  /** A Ready carries the snapshot. `done` is called when its rows are durable and serve. */
+  /** Call this when a Ready carries the snapshot. `done` is called when its rows are durable and in use. */
   install(index: Index, done: () => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) {
       this.#node.env.fatal(
-        new Error(`group ${this.#replica.group}: the rows of the snapshot at ${index} were not staged`),
+        new Error(`group ${this.#replica.group}: the rows of the snapshot at ${index} were not received`),
       );
     }
     receiver.install(index, (incoming) => {

@@ -9,7 +9,7 @@ export type TransferMessage =
   | { readonly type: "ask"; readonly id: number; readonly snapshot?: number }
   | { readonly type: "chunk"; readonly id: number; readonly sequence: number; readonly bytes: Uint8Array }
   | { readonly type: "end"; readonly id: number; readonly chunks: number }
-  /** Carries MsgSnapshot. The receiver passes it to its Raft core only if all rows are staged. */
+  /** Carries MsgSnapshot. The receiver passes it to its Raft core only if it has all rows. */
   | { readonly type: "install"; readonly id: number; readonly message: Uint8Array }
   | { readonly type: "ack"; readonly id: number; readonly chunks: number }
   | { readonly type: "received"; readonly id: number }

@@ -19,7 +19,9 @@ import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import type { MoveLimits } from "./move-limits.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
-/** The statement that a replica was in this term at some moment after a read had arrived. */
+/**
+ * A follower's current term, which it sends with a forwarded read. The follower takes it after the read has arrived.
+ */
 export interface TermConfirmation {
   readonly replica: ReplicaId;
   readonly term: Term;
@@ -33,7 +35,7 @@ export interface Request {
    */
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
-  /** Set if the request is for this shard, even if it does not own `slot`. */
+  /** If set, the request goes to this shard instead of the one that owns `slot`. */
   readonly shard?: GroupId;
   /** The connection wants a MOVED reply instead of forwarding. */
   readonly redirect: boolean;
@@ -41,26 +43,29 @@ export interface Request {
   readonly stale: boolean;
   /** Identifies the client, whose requests must keep their order. It is undefined for a request that has no order. */
   readonly client?: number | string | undefined;
-  /** The session that deduplicates retries of a forwarded write, or of a write that its client has numbered. */
+  /**
+   * The session id and sequence number by which the shard deduplicates retries of a write. The session belongs to the
+   * node that has forwarded the write, or to a client that numbers its own writes.
+   */
   readonly sessionHeader?: SessionHeader | undefined;
   /**
    * Links the writes of one connection: after a shard has refused one of them, it refuses the later ones too (see
    * `PipelineOrderFeature`). It is undefined or NO_PIPELINE for a request without an order.
    */
   readonly pipelineId?: number | undefined;
-  /** Set for a write whose client is not told of its own changes. */
+  /** Identifies a client with CLIENT TRACKING NOLOOP, which gets no invalidations for its own writes. */
   readonly writer?: WriterId | undefined;
   /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */
   readonly forwardId?: string | undefined;
   /** Set for a forwarded read whose sender has a replica. It may replace a ReadIndex round (see `confirmsLeader`). */
   readonly confirmation?: TermConfirmation | undefined;
-  /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
+  /** The client's node has a MONITOR, so the reply must list the commands that scripts call (see `withScriptCalls`). */
   readonly traced?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */
   complete(reply: Reply): void;
   /**
-   * Notifies the sender that this read is being retried, so that later requests may have run before it. It is called
-   * any number of times before `complete`. Only senders that keep their reads in order implement it.
+   * Reports that this read was delayed or retried, so that the client's later requests may have run before it. It may
+   * be called any number of times before `complete`. Only senders that keep their reads in order implement it.
    */
   retried?(): void;
   /** The client no longer waits for the reply, so a read is postponed instead of run. */
@@ -77,7 +82,7 @@ export interface Request {
   returnToSender?(): void;
 }
 
-/** A request that has certainly had no effect yet. */
+/** A request that waits in a queue or for a reply. It may be routed again only if it has certainly had no effect. */
 export interface PendingRequest {
   readonly request: Request;
   readonly args: readonly Uint8Array[];
@@ -93,6 +98,7 @@ export interface NodeServices {
   readonly store: Store;
   /** Admission control for expensive work. */
   readonly admission: AdmissionControl;
+  /** Counts long-running work, so that the node can warn its peers before it blocks its event loop. */
   readonly meter: WorkMeter;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
@@ -122,7 +128,8 @@ export interface NodeServices {
     claim(direction: "send" | "receive", holder: TransferHolder): boolean;
     release(direction: "send" | "receive", holder: TransferHolder): void;
     /**
-     * The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other.
+     * Reports that the holder keeps the snapshot of an interrupted transfer open. A node keeps only one such snapshot,
+     * so it closes any other.
      */
     holdsSnapshot(holder: TransferHolder): void;
   };
@@ -139,14 +146,17 @@ export interface ReplicaView {
   readonly group: GroupId;
   readonly id: ReplicaId;
   readonly term: Term;
-  /** The highest index that is known to be committed. No other replica has learned a higher one from this one. */
+  /** The commit index, as the Raft core last reported it. This replica has told no other replica a higher one. */
   readonly committed: Index;
   readonly lease: { readonly delaysApplying: boolean };
+  /** The replica is the Raft leader, and `serves` is true. */
   readonly leads: boolean;
+  /** The replica is neither stopped nor corrupt. */
   readonly serves: boolean;
   readonly stopped: SherdError | undefined;
   readonly keyspace: Keyspace;
   readonly stateMachine: StateMachine;
+  /** The applied index up to which the store has flushed the rows. */
   readonly durable: Index;
   readonly clusterSnapshots: ClusterSnapshotPins;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */

@@ -2,19 +2,27 @@ import { type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { type FutureLengths, NUMBER_BYTES_MAX } from "../../execution/commands/index.ts";
 
 /**
- * Returns the length of a key's value in the present state, or undefined if it is unknown. `mayMove` says that an
- * unapplied write may give the key another key's value.
+ * Returns the length of a key's value in the applied state.
+ *
+ * The result must be undefined if the length is unknown, or if the value may be replaced in a way that this leader has
+ * not counted. That happens when an earlier leader's entries are not applied yet, or when `mayMove` is true: an
+ * unapplied write, such as RENAME, may give the key another key's value.
+ *
+ * Above format level 1 the result is only an estimate, and need not follow these rules.
  */
 export type AppliedLengthOf = (slot: Slot, key: Uint8Array, mayMove: boolean) => number | undefined;
 
 /**
- * Computes an upper bound on the length that a value will have when a newly batched write is applied. The earlier
- * writes that are not applied yet will run first. Each of them lengthens a value by at most its own bytes and its
- * `growth`, so their sum bounds the growth of any value.
+ * Computes an upper bound on the length that a value will have when a new write is applied. The leader needs it to
+ * estimate the write's cost, because an APPEND, for example, copies the whole value.
+ *
+ * The leader's unapplied writes will run first. Each of them lengthens a value by at most its own size plus its
+ * `growthOf`. The bound is therefore the applied length plus the sum of those bytes.
  */
 export class ValueLengthBounds implements FutureLengths {
   readonly #appliedLengthOf: AppliedLengthOf;
   readonly #cumulativeBytes: () => number;
+  /** The value of `cumulativeBytes` up to which all writes have been applied or lost. */
   #resolvedBytes = 0;
   /** The value of `cumulativeBytes` when the last write arrived that may move values between keys. */
   #movedAt = -1;

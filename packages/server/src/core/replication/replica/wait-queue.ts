@@ -30,8 +30,8 @@ function countBefore<E>(all: readonly E[], one: QueuedClient, waitingOf: (elemen
 
 /**
  * Blocked clients in the order in which they blocked, each at most once. Every client leaves and returns once a second,
- * when its node polls again. The queue is a list of blocks, because a single array would move thousands of clients each
- * time.
+ * when its node polls again. The queue is a sorted list of small arrays, because a single array would move thousands of
+ * clients each time.
  */
 export class WaitQueue<T extends QueuedClient> {
   /** No block is empty. */

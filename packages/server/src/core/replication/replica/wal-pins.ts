@@ -13,9 +13,9 @@ interface Pin {
 }
 
 /**
- * Pins in the WAL the entries that peers need after their snapshots. A pin lasts from before the snapshot is opened
- * until the peer has caught up with the log as it was at the installation. If the entries were dropped earlier, the
- * snapshot would be useless, and so might the next one. A peer that makes no progress loses its pin.
+ * Keeps the WAL from dropping the entries that a peer needs after its snapshot. A pin lasts from before the snapshot is
+ * opened until the peer has caught up with the log as it was at the installation. If the entries were dropped earlier,
+ * the snapshot would be useless, and so might the next one. A peer that makes no progress loses its pin.
  */
 export class WalPins {
   readonly #node: NodeServices;

@@ -1,7 +1,7 @@
 /**
- * The arrival time of requests. The clock is read once for all requests between two event-loop iterations, or within
- * one, because reading it for each costs more than routing the request. A time can therefore be too early by the length
- * of one iteration.
+ * A cached clock for the arrival time of requests, because reading the real clock costs more than routing a request.
+ * The cache is cleared at the start and at the end of each event-loop iteration. A time can therefore be too early by
+ * the length of one iteration.
  */
 export class ArrivalClock {
   readonly #monotonicMs: () => number;

@@ -15,17 +15,20 @@ export interface RoutingDependencies {
   readonly links: PeerLinks;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** Tells where the leaders are, and whether this node's disk is nearly full. */
   readonly hints: Pick<LeaderHints, "reachableLeader" | "eligibility">;
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {
-    /** Why the level will not come into force without the operator. Returns undefined if it will. */
+    /**
+     * Returns the reason why the cluster cannot reach this format level without an operator, or undefined if it can.
+     */
     obstacleTo(level: Level): string | undefined;
     /**
-     * A level that the node is known to understand. Returns undefined until the node has said which version it runs.
+     * Returns a format level that the node is known to support, or undefined until the node has reported its version.
      */
     levelOf(node: NodeId): Level | undefined;
   };
-  /** Handling a large request blocks the event loop, which the node must tell its peers. */
+  /** Copying a large request blocks the event loop. The meter counts that work, so that the node can warn its peers. */
   readonly busy: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: LargeRequestLimits;
   /** A shard drops a node's session that has not been used for this long. */
@@ -37,7 +40,7 @@ export interface RoutingDependencies {
     readonly accepts: boolean;
     submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void;
   };
-  /** Request ids. None is given out twice. */
+  /** The source of request ids. It never returns the same number twice. */
   readonly numbers: { next(): number };
 }
 

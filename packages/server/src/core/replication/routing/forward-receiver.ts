@@ -101,9 +101,9 @@ export function validateForward(
 }
 
 /**
- * Whether the slot that the sender named agrees with the slot that this node found for the keys. If the sender allowed
- * any slots of the shard, only the shards must be equal: an EXEC with watched keys may name another slot than that of
- * its first key.
+ * Whether the slot that the sender gave agrees with the slot that this node has computed from the keys. For a request
+ * with keys in several slots, only the shards must be equal: an EXEC with watched keys may be sent with another slot
+ * than that of its first key.
  */
 const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>
   hasMultiSlotFlag(sent) ? shardOf(hashSlotOf(sent)) === shardOf(hashSlotOf(computed)) : hashSlotOf(sent) === computed;
@@ -111,7 +111,10 @@ const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>
 const unknownCommand = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
-/** For `repeatable`, see `ReplyFlowControl.send`. `group` is given if the command has run. */
+/**
+ * Sends a response to the node that forwarded a command. `repeatable` says that the command may be run again if its
+ * reply cannot be sent (see `ReplyFlowControl`). `group` is given if the command has run.
+ */
 export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean, group?: GroupId) => void;
 
 /**
@@ -130,7 +133,8 @@ export class ForwardedRequest implements Request {
   readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;
   /**
-   * The error with which a leader rejects the command, if any. A node that does not lead returns the command instead.
+   * The error of a command that has failed validation. Only a leader replies with it. Any other node returns the
+   * command to its sender.
    */
   readonly refusal: ErrorReply | undefined;
   readonly #id: number;
@@ -139,6 +143,7 @@ export class ForwardedRequest implements Request {
   readonly #from: NodeId;
   readonly #respond: ReplyTarget;
   readonly #traced: boolean;
+  /** The read has been retried, so later requests may have run before it. */
   #late = false;
 
   constructor(validated: CommandSpec | ErrorReply, forward: Forward, from: NodeId, respond: ReplyTarget) {
@@ -163,8 +168,8 @@ export class ForwardedRequest implements Request {
   complete(reply: Reply): void {
     const response = { id: this.#id, reply, late: this.#late };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
-    // Only a command without a session is repeatable. Flow control may replace a repeatable reply by a request to
-    // retry, and the sender of a session's command would take that as proof that the command has not run.
+    // Flow control may replace the reply to a repeatable command with "send it again". For a write in a session, the
+    // sender would wrongly conclude that the write has not run. So only commands without a session are repeatable.
     this.#respond(
       this.#from,
       scriptCalls === undefined ? response : { ...response, scriptCalls },
@@ -250,8 +255,8 @@ export class ForwardReceiver {
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    // With a coordinator, slots can move, and the sender's map may differ. The shard itself refuses keys of other
-    // shards.
+    // In a cluster with a coordinator, slots can move, so the sender's cluster map may differ from this node's. The
+    // check of the shard is then skipped here, and the state machine itself rejects keys that it does not own.
     const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
     const validated = validateForward(forward, this.#commandOf, shardOf);
     const request = new ForwardedRequest(validated, forward, from, this.#respond);

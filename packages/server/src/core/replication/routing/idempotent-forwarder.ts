@@ -17,31 +17,34 @@ const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confir
 interface InFlight extends PendingRequest {
   readonly group: GroupId;
   readonly target: NodeId;
-  /** The ids of the read's attempts, in order. */
+  /** The id of each message in which the request has been sent, oldest first. */
   attempts: readonly number[];
-  /** When the read was last sent. */
+  /** When the request was last sent. */
   sentMs: number;
-  /** A large request has this much more time. */
+  /** The time that is added to the timeouts. It is 0 unless the request is large, and so is sent in parts. */
   readonly extraMs: number;
 }
 
-/** The reads of one group that are in flight. */
+/** The requests in flight to one group. */
 interface GroupInFlight {
-  /** The reads in the order of their arrival. */
+  /** The requests in the order of their arrival. */
   items: Set<InFlight>;
   /** When the last reply arrived. */
   heardMs: number;
-  /** When the latest read that has been answered was sent. */
+  /** The latest `sentMs` among the requests that have their reply. */
   completedSentMs: number;
 }
 
 /**
- * Forwards the reads of this node's clients to the leaders on other nodes. A read has no effect, so when the leader
- * changes or the link breaks, the reads go back to the router in their original order. If only the reply is missing,
- * the same leader is asked again. Either reply will do, because both were read after the client asked.
+ * Forwards the requests that are safe to repeat, and so need no session of this node. Nearly all are reads. If a reply
+ * seems lost, the request is sent to the same leader again. Either reply is valid, because both reads ran after the
+ * client asked. When the leader changes or the link breaks, the requests go back to the router in their original order.
  *
- * Writes that their clients have numbered take the same path, because sending them twice does no harm. But they may
- * have had an effect, so they never go back to the router: the client is told that the outcome is unknown, and retries.
+ * Writes to the meta group and messages from the coordinator are idempotent, and are handled like reads.
+ *
+ * A write in a client's own session (one with a `sessionHeader`) is safe to repeat too, because the shard deduplicates
+ * it. But once it may have taken effect, it never goes back to the router, whose errors promise that a request had no
+ * effect. The client gets INDETERMINATE instead, and retries.
  */
 export class IdempotentForwarder {
   readonly #dependencies: ForwardDependencies;
@@ -50,9 +53,9 @@ export class IdempotentForwarder {
   readonly #inFlight: InFlightLimit;
   readonly #receiver: ReplyReceiver;
   #byId: Map<number, InFlight> = new Map();
-  /** The reads by group, so that a change of one leader does not have to visit all reads. */
+  /** The requests by group, so that a change of one leader does not have to visit all requests. */
   #groups: Map<GroupId, GroupInFlight> = new Map();
-  /** The reads that other nodes have returned, in that order. */
+  /** The requests that other nodes have returned without running them, in the order of their return. */
   #returnedByPeers: Map<GroupId, InFlight[]> = new Map();
 
   constructor(
@@ -88,7 +91,7 @@ export class IdempotentForwarder {
   }
 
   #sendAttempt(item: InFlight): void {
-    // All repetitions have one id, by which the coordinator recognizes a request that is still in its queue.
+    // All retries to the coordinator share one id, by which it recognizes a request that is still in its queue.
     const repeatedId = item.attempts.length > 1 && this.#isCoordinator(item.group) ? item.attempts[1] : undefined;
     const id = repeatedId ?? this.#dependencies.numbers.next();
     item.attempts = item.attempts.length === 0 ? [id] : [...item.attempts, id];
@@ -115,7 +118,10 @@ export class IdempotentForwarder {
     });
   }
 
-  /** States the local replica's present term. A read that is sent in parts would gain nothing from that. */
+  /**
+   * Returns the local replica's term, which may save the leader a ReadIndex round (see `confirmsLeader`). It is omitted
+   * for writes, and for large reads, which would gain nothing.
+   */
   #confirmationOf({ group, request, extraMs }: InFlight): TermConfirmation | undefined {
     const replica = this.#dependencies.replicas.get(group);
     if (replica?.serves !== true || replica.stateMachine.level < LEVEL_3) return undefined;
@@ -123,7 +129,7 @@ export class IdempotentForwarder {
     return { replica: replica.id, term: replica.term };
   }
 
-  /** Returns false if the reply is not for a read in flight. */
+  /** Returns false if the response is not for one of these requests. */
   onReply(response: ForwardReply, offer: ReplyOffer | undefined): boolean {
     const item = this.#byId.get(response.id);
     if (item === undefined) return false;
@@ -135,7 +141,7 @@ export class IdempotentForwarder {
     }
     const { request } = item;
     if (response.reply !== undefined || offer !== undefined) {
-      // The client's later reads may have overtaken a repeated attempt, but not the first.
+      // The client's later reads may have run before this one if the leader says so, or if the reply is to a retry.
       if (response.late === true || response.id !== item.attempts[0]) request.retried?.();
       if (offer === undefined) request.complete(response.reply as Reply);
       else this.#fetch(item, offer);
@@ -148,8 +154,8 @@ export class IdempotentForwarder {
   }
 
   /**
-   * Hands the returned reads to the router once per iteration. Doing it for each would be slow, because the router may
-   * hold thousands.
+   * Hands the returned requests to the router. The node calls this once per iteration, because each call copies the
+   * router's queue, which may hold thousands of requests.
    */
   rerouteReturned(): void {
     if (this.#returnedByPeers.size === 0) return;
@@ -180,8 +186,8 @@ export class IdempotentForwarder {
   }
 
   /**
-   * Takes back the reads that were sent to a node that no longer leads. Its replies might be later than those of the
-   * new leader.
+   * Takes back the requests that were sent to a node that no longer leads. Otherwise that node might answer them after
+   * the new leader has answered later ones.
    */
   retarget(group: GroupId): void {
     const inGroup = this.#groups.get(group);
@@ -196,7 +202,7 @@ export class IdempotentForwarder {
 
   tick(graceMs = 0): void {
     const now = this.#dependencies.env.monotonicMs() - graceMs;
-    // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
+    // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
     for (const [group, inGroup] of this.#groups) {
@@ -223,8 +229,7 @@ export class IdempotentForwarder {
     for (const item of items) {
       if (!which(item)) continue;
       this.#remove(item);
-      // A write may have taken effect, so only its client may retry it. The router might reject it with an error that
-      // says it had none.
+      // A write in a client's session may have taken effect, so only its client may retry it.
       if (item.request.sessionHeader === undefined) taken.push(item);
       else item.request.complete(INDETERMINATE);
     }
@@ -241,8 +246,8 @@ export class IdempotentForwarder {
 }
 
 /**
- * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
- * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
+ * Whether the request's message seems lost: no reply has come at all, or requests that were sent much later have been
+ * answered. A false alarm is harmless, because the reply to the first attempt still counts.
  */
 function isLost(item: InFlight, { heardMs, completedSentMs }: GroupInFlight, nowMs: number): boolean {
   const sentMs = item.sentMs + item.extraMs;

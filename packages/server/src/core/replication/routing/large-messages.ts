@@ -59,7 +59,7 @@ export class LargeMessages {
     const { env, links, largeRequests } = this.#deps;
     for (let left = PARTS_PER_ITERATION_MAX; left > 0; left -= 1) {
       const transfer = queue[0];
-      // A link that has drained causes another iteration.
+      // No iteration is requested here, because the link requests one when its queue has drained.
       if (transfer === undefined || links.queuedBytes(to) >= largeRequests.partBytes) return;
       const { id, bytes, offset } = transfer;
       const part = bytes.subarray(offset, offset + largeRequests.partBytes);

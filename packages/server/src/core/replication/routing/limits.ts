@@ -8,7 +8,7 @@ import {
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
 
-/** The time that is added to the timeout of a request to the coordinator, for the wait in its queue. */
+/** A request to the coordinator may wait in the coordinator's queue, so its timeout is longer by this much. */
 export const COORDINATOR_QUEUE_MS: number = COORDINATED_MS_MAX - REQUEST_MS_MAX;
 
 /**
@@ -17,14 +17,15 @@ export const COORDINATOR_QUEUE_MS: number = COORDINATED_MS_MAX - REQUEST_MS_MAX;
  */
 export const FORWARD_RETRY_MS = 2_000;
 /**
- * A single command is sent again when one that was sent this much later has been answered. This time is longer because
- * large replies queue behind each other and are overtaken by small ones.
+ * A command counts as lost, and is sent again, when a command that was sent this much later has been answered. This is
+ * longer than FORWARD_RETRY_MS, because small replies routinely overtake large ones.
  */
 export const FORWARD_OVERTAKEN_MS = 5_000;
 
 /**
- * The size with which a request counts against the limits for waiting and forwarded requests. A large request counts as
- * one part, or it alone would keep all others out. The input limits of the client's node bound its memory.
+ * The size with which a request counts against the limits for waiting and forwarded requests. A large request, which is
+ * sent in parts, counts only as one part, because its full size would exhaust those limits. The input limits of the
+ * client's node already bound the memory of large requests.
  */
 export const countedBytesOf = (args: readonly Uint8Array[], limits: LargeRequestLimits): number =>
   isLargeRequest(args, limits) ? limits.partBytes : encodedBytesOf(args) - 4 * args.length;

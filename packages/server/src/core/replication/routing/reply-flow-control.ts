@@ -16,7 +16,7 @@ export const REPLIES_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;
 /** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
 export const REPLIES_SMALL_QUEUE_BYTES_MAX: number = REPLIES_QUEUE_BYTES_MAX + 4 * MIB;
-/** After this many bytes of small replies, a large one is sent. */
+/** When small replies of this total size have overtaken a large one, the large one is sent next. */
 export const REPLIES_PASSED_BYTES_MAX: number = 16 * MIB;
 /** The limit for the waiting replies to all peers together. Replies beyond it have to be requested again. */
 export const REPLIES_HELD_BYTES_MAX: number = 128 * MIB;
@@ -37,12 +37,14 @@ interface Waiting {
 
 /**
  * Flow control for the replies to forwarded commands. Replies can be megabytes long and share their links with Raft
- * messages, so beyond a few megabytes they wait here. Small replies overtake large ones, or one client with large reads
- * would delay all clients of the same node. They do so only up to a limit, so that large ones are not starved.
+ * messages, so they wait here while a link has a few megabytes queued. Small replies overtake large ones, or one client
+ * with large reads would delay all clients of the same node. The overtaking is limited, so that large replies do not
+ * starve. Waiting replies refer to their values, which are copied only when they are sent.
  *
- * If too much is waiting, a read is told to try again, and its sender does so when its client can take the reply. Any
- * other reply is dropped like a lost message: the write is sent again and answered from its session. Waiting replies
- * refer to their values, which are copied only when they are sent.
+ * If too many bytes are waiting, a further reply is discarded:
+ * - For a read, the other node is told so, and sends the read again when its client can take the reply.
+ * - Any other reply is dropped like a lost message. The write is sent again, and is answered with its session's stored
+ *   reply.
  */
 export class ReplyFlowControl {
   /** Counters since the start of the process. */
@@ -74,8 +76,8 @@ export class ReplyFlowControl {
   }
 
   /**
-   * Sends the replies that the links have room for now. It is called at the end of each iteration, after the links were
-   * flushed.
+   * Sends the replies that the links have room for now. It is called at the end of each iteration, after the node has
+   * written to the links.
    */
   pump(): void {
     if (this.#waiting.size === 0) return;

@@ -13,9 +13,10 @@ export interface ReplyOffer extends Pick<ForwardReply, "id" | "scriptCalls"> {
 }
 
 /**
- * The kind of request that a reply answers. A client's read gets an error if the node has no memory for its reply.
- * A write's reply waits for memory but is never replaced. An internal request's reply does not wait, because other
- * requests depend on it, and its sender limits its size.
+ * The kind of request that a reply answers, which decides what happens when this node is short of memory:
+ * - `read`: the reply waits for memory. The client gets an error if the reply is too large or the memory stays full.
+ * - `write`: the reply waits for as long as it takes, because the write has taken effect.
+ * - `internal`: the reply does not wait, because other requests depend on it. Its sender limits its size.
  */
 export type ReplyOwner = "read" | "write" | "internal";
 
@@ -27,6 +28,7 @@ interface Transfer extends ReplyOffer {
   readonly done: Done;
   /** Undefined while the transfer waits for memory. */
   assembler: ReplyAssembler | undefined;
+  /** The number of pieces received. */
   next: number;
   askedMs: number;
   /** When the transfer started or the last piece arrived. */
@@ -130,7 +132,7 @@ export class ReplyReceiver {
     env.requestIteration();
   }
 
-  /** The memory is released after `done`, by which time a connection has taken it over. */
+  /** The memory is released only after `done`, in which the client's connection starts to account for the reply. */
   #end(transfer: Transfer, reply: Reply | undefined): void {
     if (reply === undefined) coverageProbe("forward: large reply lost");
     this.#transfers.delete(transfer.id);

@@ -16,8 +16,9 @@ interface HeldReply {
   /** The pieces from number `acknowledged` on that have been encoded. They may have to be sent again. */
   readonly window: Uint8Array[];
   acknowledged: number;
-  /** The number of the next piece to send, and of the first that may not be sent yet. */
+  /** The number of the next piece to send. */
   next: number;
+  /** The pieces from this number on may not be sent yet. */
   end: number;
   heardMs: number;
 }
@@ -40,8 +41,8 @@ export class ReplySender {
   }
 
   /**
-   * Holds a reply of `bytes` bytes, which the caller then offers. Beyond the hard limit, the reply is not held, and the
-   * receiver finds it lost.
+   * Holds a reply of `bytes` bytes, which the caller then offers. A reply that would exceed `ReplyMemory.hardBytesMax`
+   * is not held, and the receiver is told that it is lost when it asks for a piece.
    */
   hold(to: NodeId, id: number, reply: Reply, bytes: number): void {
     if (this.#offered.get(to)?.has(id) === true || this.#bytes + bytes > this.#memory.hardBytesMax) return;
@@ -61,14 +62,14 @@ export class ReplySender {
       return this.#dependencies.links.sendParts(from, encodeReplyPiece({ id, number: next, bytes: EMPTY_BYTES }));
     }
     reply.heardMs = this.#dependencies.env.monotonicMs();
-    // Messages may arrive late.
+    // A pull that acknowledges fewer pieces than an earlier one has been delayed, and is ignored.
     if (kind === PullKind.keep || next < reply.acknowledged) return;
     reply.acknowledged += reply.window.splice(0, next - reply.acknowledged).length;
     reply.next = kind === PullKind.again ? reply.acknowledged : Math.max(reply.next, reply.acknowledged);
     reply.end = reply.acknowledged + WINDOW_PIECES;
   }
 
-  /** Sends pieces. It is called at the end of each iteration, after the links were flushed. */
+  /** Sends pieces. It is called at the end of each iteration, after the node has written to the links. */
   pump(): void {
     if (this.#offered.size === 0) return;
     const { env, links } = this.#dependencies;

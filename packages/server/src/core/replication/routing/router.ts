@@ -25,29 +25,26 @@ import { noLeaderError } from "./no-leader.ts";
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
-/**
- * A write fails if it needs a higher format level (the version of the formats that nodes store and send) than its shard
- * has. The error gives this reason if nothing is known to prevent the upgrade to that level.
- */
+/** The reason that a client is given when its write has waited in vain for a higher format level. */
 const NOT_YET = "the newest level is not in force yet";
 
 /**
  * The state of this node's replica of a shard.
  * - `leader`, `follower`: the replica serves requests in that role. A candidate counts as a follower.
  * - `inDoubt`: the replica was the leader, and does not know yet whether some of its proposals are committed.
- * - `unavailable`: the replica is stopped or corrupt, and the shard has no other.
- * - `absent`: this node has no replica of the shard, or none that serves requests.
+ * - `unavailable`: the replica is stopped or corrupt, and it is the shard's only replica.
+ * - `absent`: this node has no replica of the shard, or its replica is stopped or corrupt and others exist.
  */
 type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
 
 /**
- * The kinds of requests that are routed differently. A session numbers a sender's writes to a shard, so that the shard
- * can deduplicate retries. A node forwards writes in its own session, and a client may have a session too.
- * - `forwarded`: forwarded by another node, or by this node to itself.
+ * The kinds of requests that are routed differently.
+ * - `forwarded`: a request that another node has forwarded, or that this node has forwarded to itself.
  * - `staleRead`: a read that any replica may serve.
  * - `write`: a write whose order this node has to keep.
- * - `nextWrite`: a `write` that arrives while earlier writes are still in flight in this node's session with the shard.
- * - `unordered`: a request whose order this node does not have to keep.
+ * - `nextWrite`: a `write` that arrives while earlier writes to the shard are still being forwarded. It must not
+ *   overtake them.
+ * - `unordered`: a linearizable read, or a write whose sender keeps the order itself.
  */
 type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
 
@@ -55,8 +52,8 @@ type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordere
  * Where a request goes:
  * - `local`: to the local replica, which is the leader.
  * - `localStale`: to the local replica, without a ReadIndex round.
- * - `remote`: to the leader's node, by MOVED or by forwarding.
- * - `session`: to the leader as the next write of this node's session with the shard, whichever node leads.
+ * - `remote`: to the leader's node. The request is forwarded, or the client is redirected with MOVED.
+ * - `session`: to the leader behind the writes that are being forwarded, in the same session (see `SessionForwarder`).
  * - `return`: back to the node that forwarded it.
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
@@ -76,10 +73,9 @@ const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>
 type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInSession" | "sendIdempotent">;
 
 /**
- * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
- * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect. Cross-shard requests run on one node, the coordinator. They have a longer timeout
- * while they wait for room in the coordinator's queue.
+ * Chooses the route of each request from the table `ROUTES`. A request that has no route at present waits in its
+ * group's FIFO queue. After LEADERLESS_HOLD_MS it fails with CLUSTERDOWN, which promises that it had no effect. A
+ * request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -112,15 +108,17 @@ export class Router {
   }
 
   /**
-   * Routes a forwarded write that this node has sent to itself, because it has become the leader. The write bypasses
-   * the queue, because the queued requests may be waiting for this write to complete. The session's sequence numbers
-   * keep the write in order.
+   * Routes a write that this node has forwarded to itself, because it has become the leader. The write skips the queue,
+   * because the queued requests may be waiting for this write to complete. Its sequence number keeps it in order.
    */
   routeSelfForwarded(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
   }
 
-  /** Puts requests back at the front of the queue. They must have had no effect so far. */
+  /**
+   * Puts requests back at the front of the queue. Forwarded requests are returned to their senders instead. The
+   * requests must have had no effect so far.
+   */
   requeue(group: GroupId, items: readonly PendingRequest[]): void {
     const again: PendingRequest[] = [];
     for (const item of items) {
@@ -158,8 +156,8 @@ export class Router {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
-      // Do not time out requests just after the replica has stepped down. The requests that the replica handed back may
-      // have used up their timeout while the replica was still the leader.
+      // A replica that steps down hands its requests back, and they may have used up their timeout while it still led.
+      // They get time to reach the next leader.
       const replica = replicas.get(group);
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
@@ -239,7 +237,7 @@ export class Router {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
       return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
-    // A client that follows redirections, or has its own session, is responsible for the order of its writes.
+    // The sender keeps the order of its writes if it follows redirections, has its own session, or is the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
       return "unordered";
@@ -256,6 +254,7 @@ export class Router {
     return group !== coordinatorOf(this.#dependencies.map.current);
   }
 
+  /** Passes the request to the local leader, or rejects it. Returns false if the request has to wait. */
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { coordinator } = this.#dependencies;
     const isCoordinated = coordinator.handles(replica.group, request);
@@ -266,20 +265,22 @@ export class Router {
     let refusal = leaderErrorFor(replica, request, this.#dependencies);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
+      // If nothing blocks the upgrade, the write waits for the new format level.
       if (obstacle === undefined) return false;
       refusal = tooNew(obstacle);
     }
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
+    // The coordinator's fetch of rows needs no ReadIndex round, because two-phase commit validates the rows later.
     else if (request.spec === FETCH) replica.requests.readStale(request, args, arrivedMs);
     else replica.requests.submitRead(request, args, arrivedMs);
     return true;
   }
 
   /**
-   * Rejects a command with an error for the client. If the command is in a session, the error must go through the log,
-   * because the session's sequence numbers must not have gaps (see `Refusal`). Otherwise the error is sent at once.
+   * Rejects a command with an error. If the command is in a session, the error goes through the log, because the
+   * session's sequence numbers must not have gaps (see `Refusal`). Otherwise the error is sent at once.
    */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
     if (request.sessionHeader === undefined) return request.complete(error);
@@ -289,7 +290,10 @@ export class Router {
     else replica.requests.submitWrite(refusal, refusal.args);
   }
 
-  /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
+  /**
+   * Forwards the request to the leader's node, or redirects its client. Returns false if the request has to wait, for
+   * example because that node is unknown or unreachable.
+   */
   #sendToLeader(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { hints, map, self } = this.#dependencies;
     const node = hints.reachableLeader(group);
@@ -300,10 +304,10 @@ export class Router {
     }
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
     if (this.#forwarder.isFull && !isCoordinatorMessage) return false;
-    // How a client's session is encoded depends on the leader's version.
+    // The encoding of a client's session header depends on the version of the leader's node, which must be known first.
     if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
-    // Some writes need no session of this node, because repeating them is harmless. These are writes to the meta group
-    // (which replicates the cluster map), messages from the coordinator, and writes in a client's own session.
+    // Three kinds of writes are safe to repeat without this node's session: writes to the meta group, messages from the
+    // coordinator, and writes in a client's own session.
     const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.sessionHeader !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write"))
       this.#forwarder.sendInSession(group, request, args, arrivedMs);

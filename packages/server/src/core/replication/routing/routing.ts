@@ -26,8 +26,8 @@ import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 /**
- * Below format level 3 a reply must fit into one frame, which has twice REPLY_BYTES_MAX. The limits of those levels do
- * not count the statuses that scripts return.
+ * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice REPLY_BYTES_MAX. A
+ * reply can exceed REPLY_BYTES_MAX, because those levels do not count the status replies that scripts return.
  */
 const WHOLE_REPLY_BYTES_MAX: number = 1.5 * REPLY_BYTES_MAX;
 const NOT_FORWARDED = err(
@@ -43,16 +43,18 @@ export interface RoutingCounts {
   readonly forwardsTotal: number;
   /** Bytes of replies to other nodes that are waiting for capacity on their link. */
   readonly repliesHeldBytes: number;
+  /**
+   * How often a reply could not be held, so that its request was postponed or the reply dropped (`ReplyFlowControl`).
+   */
   readonly repliesPostponed: number;
   readonly repliesDropped: number;
 }
 
 /**
- * The entry point of routing. It connects the router, the commands that this node forwards, and the commands that are
- * forwarded to it. A node may also forward to itself.
+ * The entry point of this folder. It connects the classes that `index.ts` lists, and passes the node's events to them.
  */
 export class Routing {
-  /** The node sends every message through this that may be too large for one frame. */
+  /** Sends and receives the messages that are too large for one frame. */
   readonly largeMessages: LargeMessages;
   readonly replySender: ReplySender;
   readonly replyReceiver: ReplyReceiver;
@@ -64,11 +66,14 @@ export class Routing {
   readonly #forwardReceiver: ForwardReceiver;
   readonly #replyFlow: ReplyFlowControl;
   /**
-   * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
-   * request.
+   * A node that becomes the leader forwards its session's writes to itself. These are the replies to such writes. They
+   * are delivered in the next iteration, never inside the call that sent the write.
    */
   #selfReplies: ForwardReply[] = [];
-  /** The time by which every traced request will have its reply. Undefined once that time has passed. */
+  /**
+   * The time by which every request that is traced for MONITOR will have its reply. Undefined once that time has
+   * passed.
+   */
   #tracingUntilMs: number | undefined;
 
   constructor(
@@ -124,8 +129,8 @@ export class Routing {
   }
 
   /**
-   * Whether a request in flight on this node may be traced (`Request.traced`). If so, scripts record the commands that
-   * they call.
+   * Whether a MONITOR may be waiting for a request on this node (see `Request.traced`). If so, scripts record the
+   * commands that they call.
    */
   get isTracing(): boolean {
     return this.#tracingUntilMs !== undefined;
@@ -135,6 +140,7 @@ export class Routing {
     this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
   }
 
+  /** Routes a request that originates on this node. */
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (request.traced === true) this.#trace();
     if (!request.stale && isClientCommand(request.spec.opcode))
@@ -142,7 +148,7 @@ export class Routing {
     this.#router.route(group, request, args);
   }
 
-  /** See `HostingNode.reroute`. */
+  /** Routes requests again that had no effect at the local replica. They go before all later requests. */
   reroute(group: GroupId, items: readonly PendingRequest[]): void {
     if (items.length > 0) this.#router.requeue(group, items);
   }
@@ -153,11 +159,15 @@ export class Routing {
     this.#router.drain(group);
   }
 
-  /** The group's writes that were in doubt have been resolved, so later ones may proceed. */
+  /**
+   * The local replica has lost its leadership, and now knows the outcome of all writes that it proposed. The later
+   * writes that waited for this may proceed.
+   */
   onWritesResolved(group: GroupId): void {
     this.#router.drain(group);
   }
 
+  /** Routes a request that a node, which may be this one, has forwarded. */
   onForward(from: NodeId, forward: Forward): void {
     if (forward.traced === true) this.#trace();
     const request = this.#forwardReceiver.receive(from, forward);
@@ -195,7 +205,7 @@ export class Routing {
     this.replyReceiver.startWaiting();
   }
 
-  /** The node calls this at the end of each iteration, after it has flushed the links. */
+  /** The node calls this at the end of each iteration, after it has written to the links. */
   endIteration(): void {
     this.#arrivals.invalidate();
     this.#replyFlow.pump();
@@ -203,7 +213,7 @@ export class Routing {
     this.largeMessages.pump();
   }
 
-  /** `graceMs` extends the timeouts of requests, because a node was busy with a long command. */
+  /** `graceMs` is added to the timeouts of requests, for the time in which a node was busy with a long command. */
   tick(graceMs: number): void {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
@@ -239,7 +249,10 @@ export class Routing {
     env.requestIteration();
   }
 
-  /** Below level 3 no reply is large, because an old node may have asked. */
+  /**
+   * Whether a reply is offered for fetching instead of being sent whole. Below format level 3 it never is, because the
+   * receiver may run a release that cannot fetch replies.
+   */
   #isLarge(bytes: number, group: GroupId | undefined): boolean {
     const { admission, replicas } = this.#dependencies;
     if (group === undefined || bytes <= admission.replies.limits.largeBytes) return false;

@@ -30,8 +30,8 @@ const NOT_TAKEN: Reply = {
 };
 
 /**
- * These errors leave a write's outcome open. The write is sent again in its session, where the shard deduplicates it.
- * If the shard no longer knows the session, see `#abandon`.
+ * After these errors the write is sent again, and the shard deduplicates it. If the shard no longer knows the session,
+ * that is possible only for a write that has certainly not run (see `#abandon`).
  */
 const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
@@ -44,11 +44,11 @@ interface Write extends PendingRequest {
   /** The sequence number in the session, or 0 until the write is first sent. */
   sequence: number;
   /**
-   * Each sending of the write is an attempt. These are the ids of the attempts that have no reply yet, oldest first. A
-   * reply to any of them is valid, because the session deduplicates the attempts.
+   * The ids of the write's attempts that have no reply yet, oldest first. A reply to any of them is valid, because the
+   * shard deduplicates the attempts.
    */
   attempts: readonly number[];
-  /** A leader has received an attempt and does not know its outcome. */
+  /** A leader has answered an attempt with INDETERMINATE, so the write may have been committed. */
   isInDoubt: boolean;
   /** When the write was last sent. */
   sentMs: number;
@@ -57,27 +57,29 @@ interface Write extends PendingRequest {
 
 const mayTakeEffect = (write: Write): boolean => write.isInDoubt || write.attempts.length > 0;
 
-/**
- * The writes to one shard that have no reply yet, in order, and the session in which they are sent. This is unrelated
- * to Redis streams.
- */
+/** The sender's side of one session with one shard. */
 interface ForwardSession {
   readonly group: GroupId;
   /** How many writes may be in flight. */
   readonly window: number;
-  /** The time that is added to the timeouts of the writes. */
+  /** The time that is added to the timeouts of the writes. It is 0 except in a session for large writes. */
   readonly extraMs: number;
   /** When the shard last had a reachable leader. */
   leaderSeenMs: number;
+  /** The id that the shard has given the session, or 0 if the session is not open. */
   id: number;
-  /** The id of the request that opens the session, or 0. All attempts use the same id. */
+  /**
+   * The id of the request that opens the session, or 0 if there is none. That request keeps its id when it is repeated.
+   */
   openingId: number;
   /** The request that opens the session has been sent to `target`. */
   isOpening: boolean;
   nextSequence: number;
+  /** The writes in order, from the oldest one that has no reply. Later ones may already be completed. */
   writes: Write[];
   /** How many of the first `writes` have been sent to `target`. */
   sentCount: number;
+  /** The leader's node. Undefined until the next send looks it up. */
   target: NodeId | undefined;
   /** When a message was last sent or a reply received. */
   activeMs: number;
@@ -85,6 +87,7 @@ interface ForwardSession {
   completedSentMs: number;
 }
 
+/** A message that has been sent and has no reply yet. A write that is sent again has several attempts. */
 type Attempt =
   | { readonly kind: "write"; readonly session: ForwardSession; readonly write: Write }
   | { readonly kind: "open"; readonly session: ForwardSession };
@@ -92,17 +95,18 @@ type Attempt =
 const NO_SLOT = 0 as Slot;
 
 /**
- * Forwards the commands of this node's clients to the leaders on other nodes.
+ * Forwards writes exactly once, with the client sessions of the Raft thesis (section 6.3). This node is the client: it
+ * opens a session with each shard, and gives each write the session's next sequence number. The shard's state machine
+ * applies a write only if it has applied the previous one, and answers a duplicate with the stored reply.
  *
- * Writes run in this node's session with the shard (Raft thesis, section 6.3). They are numbered, and each is applied
- * once and in order, however often it is sent. So when the leader is lost, all writes without a reply are simply sent
- * again to the next leader. For a write that has already run, the state machine returns the stored reply. It rejects a
- * write whose predecessor is missing (`SESSION_ERROR.gap`). If this node becomes the leader, it forwards the writes to
- * itself. Reads need no session: see `IdempotentForwarder`.
+ * When the leader changes or a message is lost, all writes without a reply can therefore be sent again, as in
+ * go-back-N. If this node becomes the leader, it forwards the writes to itself.
  *
- * Large writes have a second session, in which they are sent one at a time, so that smaller writes need not wait behind
- * them. Log operations for the coordinator's group have a third. They go straight to its log, so in a shared session
- * they would overtake the requests that wait for a batch, and each would make the session report a gap.
+ * A node has up to three sessions with a group:
+ * - One is for ordinary writes.
+ * - One is for large writes, which are sent one at a time. Ordinary writes need not wait behind them.
+ * - One is for log operations, in the coordinator's group only. The coordinator logs those at once, while it queues
+ *   client requests. In a shared session the operations would arrive in the log out of order, and be rejected.
  */
 export class SessionForwarder {
   readonly #dependencies: ForwardDependencies;
@@ -127,8 +131,8 @@ export class SessionForwarder {
   }
 
   /**
-   * Whether writes to the group are in flight in this node's session. If so, no later write may take another route,
-   * because it could overtake them.
+   * Whether ordinary writes to the group have no reply yet. If so, no later write may take another route, because it
+   * could overtake them.
    */
   hasWritesInFlight(group: GroupId): boolean {
     return (this.#sessions.get(group)?.writes.length ?? 0) > 0;
@@ -152,7 +156,8 @@ export class SessionForwarder {
   }
 
   /**
-   * Handles a leader's response. A large reply is not sent with the response, and `offer` then says how to fetch it.
+   * Handles a response, and ignores it if its write is already completed. `offer` is set if the reply has to be
+   * fetched.
    */
   onReply(response: ForwardReply, offer?: ReplyOffer): void {
     const attempt = this.#attempts.get(response.id);
@@ -163,7 +168,7 @@ export class SessionForwarder {
     else this.#onLargeReply(attempt.session, attempt.write, response, offer);
   }
 
-  /** The group's leader has changed, or a link has gone up or down. */
+  /** Sends the group's writes again if their node is no longer the reachable leader. */
   retarget(group: GroupId): void {
     this.#retarget(this.#sessions.get(group));
     this.#retarget(this.#largeWriteSessions.get(group));
@@ -185,7 +190,8 @@ export class SessionForwarder {
     const now = this.#dependencies.env.monotonicMs() - graceMs;
     for (const session of this.#allSessions()) {
       this.#expire(session, now);
-      // A write that is sent twice in an expired session has an unknown outcome, so the session is given up long before.
+      // The shard expires idle sessions, and a write that is retried in an expired session has an unknown outcome. This
+      // node therefore stops using a session after half the idle time.
       if (session.writes.length === 0 && now - session.activeMs > this.#dependencies.sessionIdleMs / 2) session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
       if (isLost(session, now)) this.#rewind(session);
@@ -267,6 +273,7 @@ export class SessionForwarder {
     });
   }
 
+  /** Returns the lowest sequence number without a reply. The shard may drop the stored replies below it. */
   #ackedBelow(session: ForwardSession): number {
     const first = session.writes.find((write) => !write.isCompleted && write.sequence !== 0);
     return first === undefined ? session.nextSequence : first.sequence;
@@ -303,6 +310,7 @@ export class SessionForwarder {
     const error = reply?.type === "error" ? reply.kind : undefined;
     if (reply !== undefined && !RETRYABLE_IN_SESSION.has(error)) {
       session.completedSentMs = Math.max(session.completedSentMs, write.sentMs);
+      // `acknowledged` means that the shard no longer has the write's reply.
       this.#complete(session, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
       return this.#sendWrites(session);
     }
@@ -320,18 +328,18 @@ export class SessionForwarder {
   }
 
   /**
-   * Handles a write whose reply is large. If `offer` is undefined, this node is itself the leader, and `response`
-   * already contains the reply. Otherwise the reply is fetched from the leader.
+   * Handles a write whose reply is large. The shard stores such a reply until it is released. If `offer` is undefined,
+   * this node is itself the leader, and `response` already contains the reply. Otherwise the reply is fetched.
    */
   #onLargeReply(session: ForwardSession, write: Write, response: ForwardReply, offer: ReplyOffer | undefined): void {
-    const storedReply = { group: session.group, session: session.id, sequence: write.sequence, request: write.request };
+    const keptWrite = { group: session.group, session: session.id, sequence: write.sequence, request: write.request };
     if (offer === undefined) {
-      this.#largeReplies.release(storedReply);
+      this.#largeReplies.release(keptWrite);
       return this.#onWriteReply(session, write, response);
     }
     session.activeMs = this.#dependencies.env.monotonicMs();
     this.#remove(session, write);
-    this.#largeReplies.fetch(storedReply, offer);
+    this.#largeReplies.fetch(keptWrite, offer);
     this.#sendWrites(session);
   }
 
@@ -386,10 +394,7 @@ export class SessionForwarder {
     this.#sendWrites(session);
   }
 
-  /**
-   * Fails writes that have waited too long. Only the oldest write's timeout is checked, because later ones cannot be
-   * answered before it.
-   */
+  /** Fails writes that have waited too long. The oldest write decides, because later ones cannot run before it. */
   #expire(session: ForwardSession, now: number): void {
     const first = session.writes.find((write) => !write.isCompleted);
     if (first === undefined) return;
@@ -397,8 +402,8 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = now;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the cross-shard coordinator get a longer timeout, but the extension covers only the
-    // time until the shard last had a reachable leader.
+    // Large writes and writes to the coordinator get a longer timeout. The extension is at most the time from the
+    // write's arrival until a leader was last seen, so it does not prolong the wait for a missing leader.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

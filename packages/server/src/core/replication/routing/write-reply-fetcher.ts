@@ -20,7 +20,7 @@ export interface KeptWrite {
   readonly request: Request;
 }
 
-/** An operation on a kept reply. It is routed like a client's write. */
+/** The log operation TAKE_REPLY or RELEASE_REPLY. It is routed like a client's write. */
 class ReplyOperation implements Request {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -40,9 +40,12 @@ class ReplyOperation implements Request {
 }
 
 /**
- * Gets the large replies of the writes in this node's sessions. Such a write is acknowledged in its session as soon as
- * its reply is offered, so that later writes are not held up. The shard keeps the reply until it is released. If the
- * transfer fails, the reply is taken from the shard by another write, whose own reply is then kept in the same way.
+ * Fetches the large replies of the writes that this node has forwarded in its sessions. Such a write counts as answered
+ * in its session as soon as its reply is offered, so that later writes are not held up. The shard keeps the reply until
+ * this node sends RELEASE_REPLY.
+ *
+ * If the transfer fails, this node sends TAKE_REPLY. That is itself a write whose reply is the lost reply, so it is
+ * offered and fetched in the same way.
  */
 export class WriteReplyFetcher {
   readonly #receiver: ReplyReceiver;
@@ -64,7 +67,7 @@ export class WriteReplyFetcher {
     });
   }
 
-  /** If this operation fails, the reply expires instead. */
+  /** Lets the shard drop the reply. If this request fails, the shard drops the reply when it expires. */
   release(write: KeptWrite): void {
     this.#operations.push([write.group, new ReplyOperation(RELEASE_REPLY, write, 0, () => {})]);
   }
