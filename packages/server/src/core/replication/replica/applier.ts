@@ -197,7 +197,7 @@ export class Applier {
 
   #proposalOf(entry: Entry): Proposal | undefined {
     const { own, lost } = this.#proposals.matchCommitted(entry);
-    if (lost.length > 0) coverageProbe("replica: lost batch requeued");
+    if (lost.length > 0) coverageProbe("replica: lost proposal requeued");
     if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
     return own;
   }

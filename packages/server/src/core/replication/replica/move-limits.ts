@@ -5,7 +5,10 @@
 export interface MoveLimits {
   /** Slots are moved in ranges of about this size, because a failed transfer starts its range again. */
   readonly rangeBytes: number;
-  /** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
+  /**
+   * A handover reads the garbage collection queues while the range is locked, so it waits until they have at most this
+   * many items.
+   */
   readonly gcItemsMax: number;
   /** A chunk ends with the row that reaches this size, or after `chunkRowsMax` rows. */
   readonly chunkBytes: number;

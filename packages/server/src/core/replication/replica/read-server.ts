@@ -1,27 +1,18 @@
-import {
-  CONNECTION_OUTPUT_BYTES_MAX,
-  coverageProbe,
-  type GroupId,
-  REQUEST_MS_MAX,
-  type Slot,
-  slot,
-} from "../../base/index.ts";
-import type { ScheduledWork } from "../../execution/admission/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, coverageProbe, type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { ABORTED, errorReply, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import {
   isClientCommand,
   isKeyRead,
-  type LockingBatch,
   Opcode,
-  type RestartTracker,
   SlicedRead,
   type StateMachine,
-  TIME,
 } from "../../execution/state-machine/index.ts";
-import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
+import { type Keyspace, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { KeyReads } from "./key-reads.ts";
-import type { NodeServices, PendingRequest, Request } from "./types.ts";
+import { LogTimeWaits, type Writer } from "./log-time-waits.ts";
+import { PendingRead, unpin } from "./pending-read.ts";
+import type { NodeServices, PendingRequest } from "./types.ts";
 
 /** What serving reads needs of the replica. */
 export interface ServingReplica {
@@ -32,10 +23,6 @@ export interface ServingReplica {
   readonly clusterSnapshots: ClusterSnapshotPins;
 }
 
-interface Writer {
-  submitWrite(request: Request, args: readonly Uint8Array[]): void;
-}
-
 /** The clock is read after this many cheap reads. */
 export const READS_PER_CLOCK_CHECK = 512;
 /**
@@ -43,8 +30,6 @@ export const READS_PER_CLOCK_CHECK = 512;
  * without interruption.
  */
 const SLICED_ATTEMPTS_MAX = 3;
-const NO_ARGS: readonly Uint8Array[] = [];
-const NO_SLOT: Slot = slot(0);
 /**
  * A forwarded read that has waited this long is postponed: its sender is told to send it again. This is shorter than
  * FORWARD_RETRY_MS, after which the sender would assume that the read was lost.
@@ -58,53 +43,6 @@ const STILL_LOCKED: Reply = errorReply(
   "The keys are locked by a cross-shard batch, whose coordinator does not answer",
 );
 
-/** The state of a read that the fast path could not answer. */
-class PendingRead implements ScheduledWork {
-  readonly read: PendingRequest;
-  readonly stale: boolean;
-  /**
-   * The applied LSN when the read first had to wait. If the read's keys have changed since then, the client's later
-   * requests may have run before it (see `Request.retried`).
-   */
-  firstRunLsn: number | undefined = undefined;
-  /** The time against which the read checks TTLs. It is undefined until an attempt fixes it for all later attempts. */
-  clockMs: number | undefined = undefined;
-  /** The rows that have been fetched for the read. They stay in the cache until the read is done. */
-  pinned: Pins[] | undefined = undefined;
-  /** The last cross-shard batch whose locks the read has waited for. */
-  awaitedBatch: LockingBatch | undefined = undefined;
-  /** Records the read's cache misses, so that a read that keeps missing can load its rows synchronously. */
-  restarts: RestartTracker | undefined = undefined;
-  /** The progress of a read-only transaction that runs in time slices. */
-  slices: SlicedRead | undefined = undefined;
-  /** The applied LSN at which the replies in `slices` were last known to be valid. */
-  slicesLsn = 0;
-  slicedAttempts = 0;
-  /**
-   * Since when the read has been waiting for reply memory. It is set if the read is known or likely to have a large
-   * reply, so that it does not run while that memory is full.
-   */
-  needsMemorySinceMs: number | undefined = undefined;
-  readonly owner: ReadServer;
-  /** The seed for random elements in the reply. */
-  readonly seed: number;
-
-  constructor(owner: ReadServer, read: PendingRequest, stale: boolean, seed: number) {
-    this.owner = owner;
-    this.seed = seed;
-    this.read = read;
-    this.stale = stale;
-  }
-
-  get client(): unknown {
-    return this.read.request.client ?? this;
-  }
-
-  runTimeSlice(workMax: number): boolean {
-    return this.owner.runTimeSlice(this, workMax);
-  }
-}
-
 /**
  * Runs reads on the local state machine. A linearizable read comes here once its read index has been applied. Most
  * reads are answered at once by `#tryFastPath`. Any other read becomes a `PendingRead`, which is run again from the
@@ -114,24 +52,18 @@ class PendingRead implements ScheduledWork {
  *   admission control, and its client's later reads queue behind it.
  * - `#waitForMemory`: the reply is large, and the node's memory for large replies is full (`ReplyMemory`).
  * - `#waitForUnlock`: a cross-shard batch has locked some of the keys.
- * - `#waitForLogTime`: a key has expired by the leader's clock, but not yet by log time. If the read reported the key
- *   as gone, a later leader with a slower clock could show the key again. So an entry that advances log time is
- *   committed first.
+ * - `#waitForLogTime`: a key has expired by the leader's clock, but not yet by log time (`LogTimeWaits`).
  */
 export class ReadServer {
   readonly #node: NodeServices;
   readonly #replica: ServingReplica;
-  readonly #writer: Writer;
   readonly #keyReads: KeyReads;
   /**
    * The reads that wait for a callback from the store or from `ReplyMemory`. A fetch that meets a corrupt row never
    * calls back, and `takeAll` then reroutes its read.
    */
   #awaitingCallback: Set<PendingRead> = new Set();
-  /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
-  #awaitingLogTime: PendingRead[] = [];
-  /** The reads for which log time has advanced. They run again in `resume`, because no read may run within an entry. */
-  #resumable: PendingRead[] = [];
+  readonly #logTimeWaits: LogTimeWaits;
   /** The reads that wait for a cross-shard batch to release its locks, oldest first. */
   #locked: PendingRead[] = [];
   /** The number of reads that wait for admission. */
@@ -142,21 +74,15 @@ export class ReadServer {
   #snapshotLsn = 0;
 
   constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
-    this.#writer = writer;
     this.#node = node;
     this.#replica = replica;
     this.#keyReads = new KeyReads(node, replica);
+    this.#logTimeWaits = new LogTimeWaits(writer, () => this.#reroute(this.#takeAwaitingEntries()));
   }
 
   /** The number of reads that wait for anything. */
   get size(): number {
-    return (
-      this.#awaitingCallback.size +
-      this.#awaitingLogTime.length +
-      this.#resumable.length +
-      this.#locked.length +
-      this.#awaitingAdmission
-    );
+    return this.#awaitingCallback.size + this.#logTimeWaits.size + this.#locked.length + this.#awaitingAdmission;
   }
 
   get isExportingSlots(): boolean {
@@ -245,9 +171,9 @@ export class ReadServer {
     this.#keyReads.blockedClients.sendHeldReplies();
     const { lockingBatch } = this.#replica.stateMachine;
     const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.awaitedBatch !== lockingBatch;
-    if (this.#resumable.length === 0 && !isUnlocked) return;
-    const resumable = this.#resumable.concat(this.#takeLocked(({ awaitedBatch }) => awaitedBatch !== lockingBatch));
-    this.#resumable = [];
+    if (!this.#logTimeWaits.hasResumable && !isUnlocked) return;
+    const unlocked = this.#takeLocked(({ awaitedBatch }) => awaitedBatch !== lockingBatch);
+    const resumable = this.#logTimeWaits.takeResumable().concat(unlocked);
     const nowMs = this.#nowMs();
     for (const pending of resumable) this.#runOrQueue(pending, nowMs);
   }
@@ -288,10 +214,7 @@ export class ReadServer {
 
   /** Removes and returns the reads that wait for log time or for locks, which both take an entry to resolve. */
   #takeAwaitingEntries(): PendingRequest[] {
-    const taken = this.#awaitingLogTime.concat(this.#resumable, this.#locked.splice(0));
-    this.#awaitingLogTime = [];
-    this.#resumable = [];
-    return taken.map((pending) => unpin(pending));
+    return this.#logTimeWaits.takeAll().concat(this.#locked.splice(0)).map(unpin);
   }
 
   #nowMs(): number {
@@ -480,7 +403,7 @@ export class ReadServer {
   #runKeyRead(pending: PendingRead, nowMs: number): void {
     const { request, args } = pending.read;
     // A scan or a count may include any key, so it waits for the cross-shard batch that holds locks when it arrives,
-    // but not for later ones. The internal reads from `keyWait` on do not wait.
+    // but not for later ones. Scans, counts and RANDOMKEY have the opcodes below `keyWait`.
     const mayMeetLocks = !pending.stale && pending.awaitedBatch === undefined && request.spec.opcode < Opcode.keyWait;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.
@@ -496,7 +419,7 @@ export class ReadServer {
 
   #waitForUnlock(pending: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
-    coverageProbe("replica: read waits for a batch");
+    coverageProbe("replica: read waits for a cross-shard batch");
     const { applied, lockingBatch } = this.#replica.stateMachine;
     pending.firstRunLsn ??= applied.lsn;
     pending.awaitedBatch = lockingBatch;
@@ -507,36 +430,10 @@ export class ReadServer {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
     coverageProbe("replica: read waits for log time");
     pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
-    this.#awaitingLogTime.push(pending);
-    // Only the first waiting read proposes an entry. Its command, TIME, does nothing, but the entry carries the clock.
-    if (this.#awaitingLogTime.length > 1) return;
-    const reroute = (): void => this.#reroute(this.#takeAwaitingEntries());
-    const complete = (reply: Reply): void => {
-      if (reply.type === "error") return reroute();
-      // This runs in the middle of an entry. The reads continue when `resume` is called after it.
-      this.#resumable = this.#resumable.concat(this.#awaitingLogTime);
-      this.#awaitingLogTime = [];
-    };
-    const request: Request = {
-      spec: TIME,
-      args: NO_ARGS,
-      slot: NO_SLOT,
-      redirect: false,
-      stale: false,
-      complete,
-      returnToSender: reroute,
-    };
-    this.#writer.submitWrite(request, NO_ARGS);
+    this.#logTimeWaits.add(pending);
   }
 
   #reroute(reads: readonly PendingRequest[]): void {
     if (reads.length > 0) this.#node.reroute(this.#replica.group, reads);
   }
-}
-
-function unpin(pending: PendingRead): PendingRequest {
-  // Most reads have no pins.
-  if (pending.pinned !== undefined) for (const pins of pending.pinned) pins.release();
-  pending.pinned = undefined;
-  return pending.read;
 }

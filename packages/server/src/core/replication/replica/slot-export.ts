@@ -49,9 +49,9 @@ interface Exporter {
 }
 
 /**
- * Exports the rows of a range of slots while commands go on changing them. It needs no snapshot: a scan finds the names of
- * the rows, an observer adds the name of every row that changes, and each chunk carries the rows' present values. When the
- * range is locked and no name is left, the chunks together are its exact state.
+ * Exports the rows of a range of slots while commands keep changing them. It needs no snapshot: a scan finds the names
+ * of the rows, an observer adds the name of every row that changes, and each chunk carries the rows' present values.
+ * When the range is locked and no name is left, the chunks together are its exact state.
  */
 export class SlotExport implements RowObserver {
   readonly transfer: BatchId;
@@ -199,7 +199,9 @@ export class SlotExport implements RowObserver {
   }
 }
 
-/** Collects the present values of rows. They are views of the store's memory, so `encode` must follow in the same event. */
+/**
+ * Collects the current values of rows. They are views of the store's memory, so `encode` must follow in the same event.
+ */
 class ChunkBuilder {
   bytes = 0;
   readonly #keyspace: Keyspace;
@@ -241,7 +243,7 @@ class ChunkBuilder {
   }
 }
 
-/** Answers the coordinator's requests for chunks. A replica has one export at a time, which lives only in its memory. */
+/** Answers the coordinator's requests for chunks. A replica runs one export at a time, and keeps it only in memory. */
 export class SlotExports {
   readonly #node: ExportingNode;
   readonly #replica: Exporter;
