@@ -136,8 +136,7 @@ function survives(cluster: Cluster, messages: readonly Uint8Array[]): void {
       replica.core.step(GROUP, bytes);
       replica.core.stepSnapshot(GROUP, index(snapshotIndex(bytes)), bytes);
       replica.core.tick(GROUP);
-      // Events are ignored, because the test driver cannot install unstaged snapshots. Only the Raft core is under
-      // test.
+      // Events are ignored, because the test driver has no rows for forged snapshots. Only the Raft core is under test.
       replica.core.exec(silent);
     }
   }
@@ -197,7 +196,7 @@ test("forged messages that decode never trap", () => {
   );
 });
 
-test("a snapshot message is accepted only at the index of the staged rows", () => {
+test("a snapshot message is accepted only at the index of the received rows", () => {
   const cluster = new Cluster(1);
   cluster.bootstrap([1, 2, 3]);
   cluster.get(1).core.campaign(GROUP);

@@ -89,7 +89,7 @@ export class Replica implements RaftEvents {
   readonly #observer: Observer;
   /** The writes in flight, oldest first. They become durable when `sync` completes them. */
   readonly writes: Ready[] = [];
-  /** Snapshots from peers, which are staged until their Ready arrives. */
+  /** Snapshots from peers, which are kept until their Ready arrives. */
   readonly staged: Map<Index, MachineState> = new Map<Index, MachineState>();
   /** Snapshots provided to the Raft core, which are sent along with its snapshot message. */
   readonly offered: Map<Index, MachineState> = new Map<Index, MachineState>();

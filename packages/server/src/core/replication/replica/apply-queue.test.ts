@@ -15,17 +15,17 @@ const entry = (at: number): Entry => ({
 
 const found = (name: string): ScannedKey => ({ slot: slot(0), key: name, expiresAtMs: 0 });
 
-/** Which rows are pinned, and how often; fetches are answered when the test says so, the oldest first. */
+/** Counts the pins of each row. Fetches complete when the test says so, oldest first. */
 class World {
   readonly pinned: Map<string, number> = new Map();
   readonly answers: (() => void)[] = [];
-  /** Pages of keys that were asked for. */
+  /** The callbacks of the scan steps that were requested. */
   readonly pages: ((page: ScannedKeys) => void)[] = [];
   keys = "";
   ready = 0;
-  /** What the state machine says that entries will want. */
+  /** The rows that the state machine names for prefetching. */
   wanted: readonly RowKey[] = [];
-  /** How often it was asked. */
+  /** How often the state machine was asked for those rows. */
   looked = 0;
   readonly queue: ApplyQueue;
 
@@ -142,7 +142,7 @@ test("an undecodable entry causes no error before it is applied, because it may 
   expect(world.looked).toBe(1);
 });
 
-test("a command that needs all keys waits for every page of them, and blocks later commands", () => {
+test("a command that needs all keys waits for the whole scan, and blocks later commands", () => {
   const world = new World();
   world.queue.push([entry(1)]);
   world.queue.waitForKeys(0);

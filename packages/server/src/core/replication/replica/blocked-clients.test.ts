@@ -12,7 +12,7 @@ import { Rows } from "../../execution/commands/testing/rows.ts";
 import { decodeKeyOffer, encodeKeyWait, type StateMachine } from "../../execution/state-machine/index.ts";
 import { BlockedClients, KEY_WAIT_MS } from "./blocked-clients.ts";
 
-/** Rows that tell which keys are written, as a machine does. */
+/** Rows that report the written keys, as the state machine does. */
 class WatchedRows extends Rows {
   written: (at: Slot, key: Uint8Array) => void = () => undefined;
 
@@ -45,7 +45,7 @@ class Leader {
     this.rows.written = (at, key) => this.waits.written(at, key);
   }
 
-  /** What was said since the last time: who should send which command now, or has to ask again. */
+  /** The replies to polls since the last call: which client should send which command now, or has to poll again. */
   get said(): string[] {
     return this.#said.splice(0);
   }
@@ -60,7 +60,7 @@ class Leader {
     });
   }
 
-  /** One command, or a transaction; then whoever waits is told. */
+  /** Runs one command or a transaction, and then serves the blocked clients. */
   run(...lines: readonly string[]): string[] {
     for (const line of lines) this.rows.ask(line);
     if (this.waits.hasReadyKeys) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
@@ -189,7 +189,7 @@ test("a stream wakes all blocked readers, and one consumer of each group", () =>
   for (const name of ["g1", "g2"]) leader.ask(name, `xreadgroup group g ${name} block 0 streams s >`);
   leader.ask("h1", "xreadgroup group h h1 block 0 streams s >");
   const told = (names: string[]): string[] => names.map((line) => line.split(":")[0] as string).sort();
-  // It changes, and has nothing for them.
+  // The stream changes, but has no entries for the blocked clients.
   expect(leader.run("xgroup createconsumer s g other")).toEqual([]);
   expect(told(leader.run("xadd s 0-5 f v"))).toEqual(["g1", "h1"]);
   expect(leader.run("xreadgroup group g g1 streams s >")).toEqual([]);

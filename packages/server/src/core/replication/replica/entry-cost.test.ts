@@ -62,21 +62,21 @@ function exec(lines: readonly string[], at: Slot = SLOTS[0]): Write {
   return { spec: transactions.grow, args: [encoder.finish([])], slot: at };
 }
 
-/** What applying one entry really took. */
+/** The measured cost of applying one entry. */
 class Cost {
-  /** Values that were in memory for it, by the state before it. */
+  /** The size of the values that were loaded for the entry, measured before it was applied. */
   held = 0;
-  /** Values that its commands looked at, repeats counted; of transactions only what they do (`work`). */
+  /** The size of the values that its commands accessed, including repeats. Transactions count in `work` instead. */
   looked = 0;
   made = 0;
-  /** What transactions did. */
+  /** The work of its transactions. */
   work = 0;
-  /** What its other commands did, and what of that their arguments cost. */
+  /** The work of its other commands, and the part of it that was for their arguments. */
   plainWork = 0;
   argumentWork = 0;
 }
 
-/** Counts what is written through it. */
+/** A context that counts the bytes that commands write. */
 class Counting implements CommandContext {
   readonly nowMs: number;
   readonly version: number;
@@ -124,7 +124,7 @@ class Counting implements CommandContext {
   };
 }
 
-/** What the commands of a transaction do until one would be too much: by running them, without any effect. */
+/** Measures a transaction's work up to the command that would exceed the limit, by running it without effect. */
 function workDone(context: CommandContext, at: Slot, commands: Iterable<QueuedCommand>): number {
   const overlay = new Overlay(context);
   let work = 0;
@@ -145,7 +145,7 @@ class Leader {
   readonly proposals: Proposals;
   readonly costMax: number;
   readonly log: Entry[] = [];
-  /** Of the entry that is applied. */
+  /** The cost of the entry that is being applied. */
   cost: Cost = new Cost();
   readonly #counted: Map<number, CommandSpec> = new Map();
   #applying: Proposal | undefined;
@@ -184,7 +184,7 @@ class Leader {
     const counting: CommandSpec = {
       ...known,
       run: (context, at, args) => {
-        // All rows of the entry are in memory, and nothing of it is done.
+        // All rows of the entry are in memory, and none of its commands has run.
         if (this.machine.applied.commandsApplied === 0) this.cost.held = this.#held(this.#applying as Proposal);
         if (known.commandsIn === undefined) {
           for (const key of level1.valuesOf(known, args)) this.cost.looked += context.lengthOf(at, key) as number;
@@ -207,7 +207,7 @@ class Leader {
     }
   }
 
-  /** The core takes the next batch. */
+  /** The Raft core accepts the next proposal. */
   propose(): void {
     if (!this.proposals.canPropose(TERM)) return;
     const data = this.proposals.next(++this.#proposalId, TERM, this.#clocks);
@@ -216,7 +216,7 @@ class Leader {
     this.proposals.accepted(this.#proposalId, TERM, index(this.#last));
   }
 
-  /** The core refuses the next batch; it and what waits behind it come again. */
+  /** The Raft core drops the next proposal. Its writes and all later ones are submitted again. */
   refuse(): void {
     if (!this.proposals.canPropose(TERM)) return;
     this.proposals.next(++this.#proposalId, TERM, this.#clocks);
@@ -224,25 +224,25 @@ class Leader {
     this.gather(...lost.map(({ request, args }) => ({ spec: request.spec, slot: request.slot, args })));
   }
 
-  /** What waits is too old. */
+  /** Lets the waiting writes time out. */
   expire(): void {
     this.#nowMs += 1;
     this.proposals.expire(this.#nowMs);
   }
 
-  /** The next entry is committed. Undefined: there is none. */
-  apply(): { readonly batch: Proposal; readonly cost: Cost } | undefined {
+  /** Commits and applies the next entry. Returns undefined if there is none. */
+  apply(): { readonly proposal: Proposal; readonly cost: Cost } | undefined {
     const entry = this.log.shift();
     if (entry === undefined) return undefined;
-    const batch = this.proposals.matchCommitted(entry).own as Proposal;
-    this.#applying = batch;
-    const replies = { reply: (at: number, reply: Reply): void => batch.reply(at, reply) };
+    const proposal = this.proposals.matchCommitted(entry).own as Proposal;
+    this.#applying = proposal;
+    const replies = { reply: (at: number, reply: Reply): void => proposal.reply(at, reply) };
     this.cost = new Cost();
     applyEntry(this.machine, this.keyspace, entry, replies, (rows) =>
       this.world.get<Pins>((done) => this.keyspace.fetch(rows, done)),
     );
     this.proposals.onEntryApplied();
-    return { batch, cost: this.cost };
+    return { proposal, cost: this.cost };
   }
 
   #held({ requests }: Proposal): number {
@@ -257,36 +257,36 @@ class Leader {
     return bytes;
   }
 
-  /** Nothing stays in memory: until it is read again, nothing is known of any row. */
+  /** Empties the cache, so that nothing is known about a row until it is read again. */
   forget(): void {
     this.world.done((done) => this.world.store?.flush(done));
     this.world.settle();
   }
 
-  /** All that waits, and what each entry took; each must keep what its leader promised of it. */
+  /** Applies all waiting writes, and checks that no entry costs more than the leader estimated. */
   finish(): Proposal[] {
-    const batches: Proposal[] = [];
+    const proposals: Proposal[] = [];
     while (!this.proposals.empty) this.propose();
-    for (let applied = this.applyWithin(); applied !== undefined; applied = this.applyWithin()) batches.push(applied);
-    return batches;
+    for (let applied = this.applyWithin(); applied !== undefined; applied = this.applyWithin()) proposals.push(applied);
+    return proposals;
   }
 
   applyWithin(): Proposal | undefined {
     const applied = this.apply();
     if (applied === undefined) return undefined;
-    const { batch, cost } = applied;
-    const weighed = batch.requests.filter(({ spec, args }) => level1.valuesOf(spec, args).length > 0).length;
-    if (weighed > 1) expect(batch.cost).toBeLessThanOrEqual(this.costMax);
-    expect(cost.held).toBeLessThanOrEqual(batch.cost);
-    expect(cost.looked).toBeLessThanOrEqual(batch.cost);
-    expect(cost.work).toBeLessThanOrEqual(batch.cost);
-    expect(cost.made).toBeLessThanOrEqual(batch.cost + batch.bytes);
-    expect(cost.plainWork).toBeLessThanOrEqual(2 * batch.cost + batch.bytes + cost.argumentWork);
-    return batch;
+    const { proposal, cost } = applied;
+    const weighed = proposal.requests.filter(({ spec, args }) => level1.valuesOf(spec, args).length > 0).length;
+    if (weighed > 1) expect(proposal.cost).toBeLessThanOrEqual(this.costMax);
+    expect(cost.held).toBeLessThanOrEqual(proposal.cost);
+    expect(cost.looked).toBeLessThanOrEqual(proposal.cost);
+    expect(cost.work).toBeLessThanOrEqual(proposal.cost);
+    expect(cost.made).toBeLessThanOrEqual(proposal.cost + proposal.bytes);
+    expect(cost.plainWork).toBeLessThanOrEqual(2 * proposal.cost + proposal.bytes + cost.argumentWork);
+    return proposal;
   }
 }
 
-/** Mostly short, so that what the few long ones do is not lost among what others may do. */
+/** Most texts are short, so that the estimates for other writes do not hide an error for a long one. */
 const text: fc.Arbitrary<string> = fc
   .oneof({ weight: 5, arbitrary: fc.nat(10) }, { weight: 1, arbitrary: fc.nat(10_000) })
   .map((bytes) => "7".repeat(bytes));
@@ -336,7 +336,7 @@ const step: fc.Arbitrary<(leader: Leader) => void> = fc.oneof(
   fc.constant((leader: Leader) => leader.forget()),
 );
 
-// Without any room each command that weighs something has an entry of its own, and so is judged alone.
+// With a limit of 0, each command that has a cost gets its own entry, and so is checked alone.
 test.each([0, 50_000])(
   "no entry exceeds its leader's cost estimate, whatever is in flight: with a limit of %i bytes",
   (costMax) => {
@@ -358,7 +358,7 @@ describe("commands on values that grow through writes in flight", () => {
   const LIMIT = 8 * MIB;
   const grow = (n: number): Write => write(`setrange k${n} ${MIB - 1} x`);
 
-  test("are batched as if the values were already long", () => {
+  test("are divided into entries as if the values were already long", () => {
     const leader = new Leader(LIMIT);
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`set k${n} 1`));
     leader.finish();
@@ -382,7 +382,7 @@ describe("commands on values that grow through writes in flight", () => {
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`setrange k${n} ${VALUE_BYTES_MAX - 1} x`));
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`append k${n} x`));
     while (!leader.proposals.empty) leader.propose();
-    // The state knows nothing of them yet.
+    // None of the writes has been applied yet.
     const counts = leader.log.map(({ data }) => new DataView(data.buffer, data.byteOffset).getUint16(9, true));
     expect(counts).toEqual([...Array.from({ length: COUNT }, () => 1), 32, 8]);
   });
@@ -403,8 +403,8 @@ test("applied writes are forgotten, so a value that was briefly long is cheap ag
   leader.gather(write(`setrange k ${VALUE_BYTES_MAX - 1} x`), write("copy k l"), write("del k l"));
   leader.finish();
   leader.gather(write("append k x"), write("append l x"));
-  const [batch] = leader.finish();
-  expect(batch?.cost).toBeLessThan(1_000);
+  const [proposal] = leader.finish();
+  expect(proposal?.cost).toBeLessThan(1_000);
 });
 
 test("each transaction at the work limit has an entry of its own", () => {
@@ -415,15 +415,15 @@ test("each transaction at the work limit has an entry of its own", () => {
   for (let n = 0; n < 300; n += 1) leader.gather(costly);
   while (!leader.proposals.empty) leader.propose();
   expect(leader.log).toHaveLength(300);
-  const batch = leader.applyWithin();
-  // It ends before the table that would be too much.
+  const proposal = leader.applyWithin();
+  // The transaction ends before the hash that would exceed the limit.
   expect(leader.cost.work).toBeGreaterThan(TRANSACTION_WORK_MAX - 1_400 ** 2 * LCS_CELL_WORK_BYTES);
-  expect(leader.cost.work).toBeLessThanOrEqual(batch?.cost as number);
+  expect(leader.cost.work).toBeLessThanOrEqual(proposal?.cost as number);
 });
 
 test("a leader with a backlog of work stops proposing until it has applied some of it", () => {
   const leader = new Leader(ENTRY_COST_MAX, INFLIGHT_COST_MAX);
-  // Nobody knows how long it is.
+  // The value's length is unknown.
   leader.gather(write("set k x"));
   leader.finish();
   leader.forget();
@@ -435,7 +435,7 @@ test("a leader with a backlog of work stops proposing until it has applied some 
   leader.applyWithin();
   for (let n = 0; n < 4 * entries; n += 1) leader.propose();
   expect(leader.log).toHaveLength(entries);
-  // All of it comes to its end.
+  // All writes complete.
   while (!leader.proposals.empty) {
     leader.propose();
     leader.applyWithin();
@@ -450,10 +450,10 @@ test("ordinary transactions share an entry up to its size limit", () => {
   for (let n = 0; n < clients; n += 1) leader.gather(ordinary(n));
   leader.finish();
   for (let n = 0; n < clients; n += 1) leader.gather(ordinary(n));
-  const [batch, ...others] = leader.finish();
+  const [proposal, ...others] = leader.finish();
   expect(others).toEqual([]);
-  expect(batch?.requests).toHaveLength(clients);
-  // Nothing of it is near the limits: the bytes of an entry come first.
-  expect((batch as Proposal).cost / ENTRY_COST_MAX).toBeLessThan(1);
-  expect((batch as Proposal).bytes).toBeLessThan(ENTRY_BYTES_TARGET);
+  expect(proposal?.requests).toHaveLength(clients);
+  // The cost is far from its limit, so an entry would reach its size limit first.
+  expect((proposal as Proposal).cost / ENTRY_COST_MAX).toBeLessThan(1);
+  expect((proposal as Proposal).bytes).toBeLessThan(ENTRY_BYTES_TARGET);
 });

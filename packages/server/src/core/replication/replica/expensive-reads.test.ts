@@ -14,7 +14,7 @@ import { READS_PER_CLOCK_CHECK } from "./read-server.ts";
 import { ServingWorld } from "./testing/serving-world.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
-/** Values of which BITCOUNT costs much, and small ones. */
+/** Has large values, on which BITCOUNT is expensive, and small ones. */
 class World extends ServingWorld {
   constructor(...large: readonly string[]) {
     super();
@@ -34,7 +34,7 @@ class World extends ServingWorld {
     this.serving.serve(reads, false);
   }
 
-  /** What is answered in the pass that comes next. */
+  /** Runs one iteration, and returns its replies. */
   pass(): string[] {
     const before = this.answered.length;
     this.admission.runIteration();
@@ -49,7 +49,7 @@ test("a cheap read overtakes the reads of other clients, but not those of its ow
   expect(world.serving.size).toBe(2);
   expect(world.pass()).toEqual(["a=3", "small=v"]);
   expect(world.serving.size).toBe(0);
-  // Nothing of its client waits any more.
+  // The client has no waiting reads any more.
   world.serve(...world.of(1, ["get small"]));
   expect(world.answered).toHaveLength(5);
 });
@@ -86,7 +86,7 @@ test("a delayed read sees the newest state, and its client's later reads see no 
   world.serve(...world.of(1, ["bitcount a", "get small"]));
   world.write("set a \xff");
   world.write("set small w");
-  // Not told to have been tried again: nothing that was sent behind it has its answer.
+  // The read is not reported as retried, because no later read has been answered.
   expect(world.pass()).toEqual(["a=8", "small=w"]);
 });
 
@@ -94,12 +94,12 @@ test("missing rows are fetched, and the read is then charged for their size", ()
   const world = new World("a");
   world.forget("a");
   world.serve(...world.of(1, ["bitcount a", "get small"]));
-  // What stood behind it is answered before it.
+  // The later read is answered first.
   expect(world.answered).toEqual(["small=v"]);
   world.fetched();
   expect(world.pinned).toBe(1);
   world.write("set a \xff");
-  // Told to have been tried again: what stood behind it may have seen an older state.
+  // The read is reported as retried, because the later read may have seen an older state.
   expect(world.pass()).toEqual(["!a=8"]);
   expect(world.pinned).toBe(0);
 });
@@ -130,7 +130,7 @@ test("an EXEC that reads much runs in time slices, and all its replies come from
   const undisturbed = exec();
   for (let pass = 1; pass <= 4; pass += 1) {
     expect(undisturbed).toEqual([]);
-    // Of no interest to it.
+    // The transaction does not read this key.
     world.write("set small w");
     world.pass();
   }
@@ -152,7 +152,7 @@ test("an EXEC that reads much runs in time slices, and all its replies come from
   for (let pass = 2; pass <= 5; pass += 1) world.pass();
   expect(replaced).toEqual(["3 3 3 3"]);
 
-  // What changes all the time is read at once in the end.
+  // A transaction whose keys keep changing finally runs without interruption.
   const changing = exec();
   for (let pass = 1; changing.length === 0; pass += 1) {
     expect(pass).toBeLessThan(10);
@@ -213,7 +213,7 @@ test("an abandoned read is not run", () => {
   expect(world.serving.size).toBe(0);
 });
 
-test("forwarded reads are returned in batches before their node considers them lost", () => {
+test("forwarded reads are returned together before their node considers them lost", () => {
   const world = new World("a");
   const postponed: number[] = [];
   const returnToSender = (): void => expect.fail("its way is right");

@@ -39,7 +39,7 @@ test("a nearly empty shard is read at once, whatever number of slots it has", ()
   expect([page.examined, page.next]).toEqual([3, undefined]);
 });
 
-test("a full page of keys ends between slots, so the leader keeps no cursor", () => {
+test("a full scan step ends between slots, so the leader keeps no cursor", () => {
   const { replica } = filled(...numbered(1_000, String));
   const pages: number[] = [];
   for (let at = 0; ; ) {
@@ -53,7 +53,7 @@ test("a full page of keys ends between slots, so the leader keeps no cursor", ()
   expect(Math.max(...pages)).toBeLessThan(20);
 });
 
-test("a small slot is returned whole, and a large one in pages with a continuation number", () => {
+test("a small slot is returned whole, and a large one in steps with a cursor", () => {
   const small = filled(...numbered(SMALL_SLOT_KEYS, tagged)).replica;
   expect(small.page(0, { keysMax: 1 })).toMatchObject({ examined: SMALL_SLOT_KEYS, next: undefined });
   const { replica } = filled(...numbered(SMALL_SLOT_KEYS + 1, tagged));
@@ -88,7 +88,7 @@ test("a slow scan completes beside fast ones, because each keeps its current and
   for (let reads = 0; reads < 3; reads += 1) {
     const last = at;
     at = step(at);
-    // The answer was lost: asked again, it goes on from where it did.
+    // The reply was lost, so the step is repeated with the same cursor.
     slow.splice(-100);
     at = step(last);
     for (let quick = 0, cursorId = 0; quick < SCAN_CURSORS_MAX; quick += 1) {
@@ -98,7 +98,7 @@ test("a slow scan completes beside fast ones, because each keeps its current and
   expect(slow).toEqual(numbered(300, tagged));
 });
 
-test("an expensive pattern ends the page early, and the next page continues", () => {
+test("an expensive pattern ends the scan step early, and the next step continues", () => {
   const keys = numbered(400, (n) => `{user}${"a".repeat(900)}${String(n).padStart(4, "0")}`);
   const { replica } = filled(...keys);
   const pattern = utf8Bytes(`*${"a".repeat(400)}b*`);
@@ -220,7 +220,7 @@ test("FLUSHALL is atomic: after a crash at any moment the shard is full or empty
   }
 });
 
-test("pages and counts end before slots that have moved, and a read that starts there is refused", () => {
+test("scan steps and counts end before slots that have moved, and a read that starts there is refused", () => {
   // These keys are in the slots 3300, 7365 and 15495.
   const { replica } = filled("b", "c", "a");
   replica.stateMachine.slotSource.ownership.release({ from: 7_000, to: 7_999 });

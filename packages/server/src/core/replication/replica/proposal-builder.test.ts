@@ -33,9 +33,9 @@ test("an entry's size includes the large values that its short commands create, 
     for (let n = 0; n < 3; n += 1) add(builder, line);
     add(builder, "setrange k 8000000 ");
     expect(builder.bytes, line).toBeGreaterThan(3 * 8_000_000);
-    const batches = builder.take(1);
+    const proposals = builder.take(1);
     expect(
-      batches.map(({ requests }) => requests.length),
+      proposals.map(({ requests }) => requests.length),
       line,
     ).toEqual([1, 1, 1, 1]);
     expect(builder.bytes, line).toBeLessThan(100);
@@ -47,13 +47,13 @@ test("an entry is closed before its estimated cost exceeds the limit", () => {
   const builder = new ProposalBuilder(
     (_, [key, suffix]) => (suffix?.length ?? 0) * ((key?.length ?? 0) > 1 ? 8 : 1) * part,
   );
-  // Four parts fill an entry; one more, or a command that needs more than an entry may, has one of its own.
+  // Four of these writes fill an entry. A fifth starts a new one, and a write above the limit gets its own.
   for (const line of ["append a x", "append b xx", "append c x", "append d x", "append large x", "append e x"]) {
     add(builder, line);
   }
   expect(builder.commands).toBe(6);
   expect(builder.take(1).map(({ requests }) => requests.length)).toEqual([3, 1, 1, 1]);
-  // What an entry before had does not count.
+  // The cost of the previous entry does not count.
   for (let n = 0; n < 4; n += 1) add(builder, "append a x");
   expect(builder.take(1)).toHaveLength(1);
 });

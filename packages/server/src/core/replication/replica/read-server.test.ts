@@ -15,7 +15,7 @@ test("a key that has expired by the leader's clock is reported missing only once
   expect(world.proposed).toHaveLength(1);
   world.decide();
   expect(world.answered).toEqual(["k=v", "!k=nil", "!k=nil"]);
-  // It is decided: a leader whose clock is behind says the same.
+  // The expiry is committed, so a leader whose clock is behind gives the same reply.
   world.clockMs -= 50;
   world.get("k");
   expect(world.answered.at(-1)).toBe("k=nil");
@@ -35,7 +35,7 @@ test("reads that run together use one clock reading", () => {
   expect(world.proposed).toHaveLength(1);
 });
 
-test("a page with a key that has expired by the leader's clock waits for log time, too", () => {
+test("a scan step with a key that has expired by the leader's clock waits for log time, too", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -49,7 +49,7 @@ test("a page with a key that has expired by the leader's clock waits for log tim
   expect(world.proposed).toEqual([]);
 });
 
-test("a page of keys waits for log time only once, even if another key expires at each attempt", () => {
+test("a scan step waits for log time only once, even if another key expires at each attempt", () => {
   const world = new ServingWorld();
   for (const end of [100, 200]) {
     world.write(`set k${end} v`);

@@ -5,7 +5,7 @@ import { recoverGroup } from "./recover.ts";
 
 const GROUP = groupId(3);
 
-/** A log whose entries are (truncatedAt, last], of term 2 up to index 10 and of term 5 behind it. */
+/** A log with the entries (truncatedAt, last], of term 2 up to index 10 and of term 5 after it. */
 function logWith(truncatedAt: number, last: number, commit: number): RecoveredGroup {
   const runs = [
     { first: index(truncatedAt + 1), term: term(2) },
@@ -106,7 +106,7 @@ for (const row of matrix) {
     expect(plan.reset).toBe(row.reset);
     expect([hardState.term, hardState.vote, hardState.commit]).toEqual(row.state);
     expect(plan.last).toBe(row.last);
-    // What raft-rs panics on: commit below applied, applied outside of the log.
+    // raft-rs panics if the commit index is below the applied index, or the applied index is outside the log.
     expect(hardState.commit).toBeGreaterThanOrEqual(row.at.index);
     expect(plan.truncated.index).toBeLessThanOrEqual(row.at.index);
     expect(plan.last).toBeGreaterThanOrEqual(row.at.index);

@@ -29,26 +29,29 @@ import type { PendingRequest, Request } from "./types.ts";
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
 const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
 
-/** A leader's replica. What it proposes waits for the core's word; what it gives back is submitted again, in order. */
+/**
+ * A leader with a fake Raft core, which answers proposals when the test says so. Rerouted writes are submitted again,
+ * in order.
+ */
 class World {
   readonly replica: Replica;
   owner!: KeyspaceOwner;
   nowMs = 0;
   full = false;
-  /** The machine's; entries are counted in it. */
+  /** The state machine's applied position. */
   readonly applied = { index: index(0), term: term(1) };
   level: Level = LEVEL_1;
-  /** What applying one entry takes. */
+  /** The time that applying one entry takes. */
   applyMs = 0;
-  /** How often the replica asked to be visited. */
+  /** How often the replica asked for an iteration. */
   wakes = 0;
-  /** Proposed, and not yet answered by the core. */
+  /** The proposals that the Raft core has neither accepted nor dropped. */
   readonly asked: { readonly proposalId: number; readonly keys: readonly string[] }[] = [];
   /** Keys in the order of the log. */
   readonly log: string[] = [];
   readonly replies: Map<string, Reply> = new Map();
   readonly givenBack: string[] = [];
-  /** What the router holds. */
+  /** The requests in the router's queue. */
   waiting: PendingRequest[] = [];
   /** What the router sent to another leader. */
   readonly forwarded: string[] = [];
@@ -116,7 +119,7 @@ class World {
     return dependencies as unknown as HostingNode;
   }
 
-  /** A write comes in. */
+  /** Routes a new write. */
   write(
     key: string,
     options: { readonly bytes?: number; readonly forwarded?: boolean; readonly spec?: CommandSpec } = {},
@@ -138,7 +141,7 @@ class World {
     this.drain();
   }
 
-  /** As the router does it. */
+  /** Submits the waiting requests, as the router would. */
   drain(): void {
     while (this.waiting.length > 0 && this.replica.requests.accepts) {
       const { request, args } = this.waiting.shift() as PendingRequest;
@@ -147,7 +150,7 @@ class World {
     this.replica.submitToRaft();
   }
 
-  /** As the router does it when another node leads. */
+  /** Sends the waiting requests to another leader, as the router would. */
   forward(): void {
     while (this.waiting.length > 0 && !this.replica.requests.hasWritesInDoubt) {
       const { args } = this.waiting.shift() as PendingRequest;
@@ -160,7 +163,7 @@ class World {
     this.drain();
   }
 
-  /** The core answers for the oldest proposal. */
+  /** The Raft core accepts the oldest proposal. */
   takes(): void {
     const { proposalId, keys } = this.asked.shift() as (typeof this.asked)[number];
     this.log.push(...keys);
@@ -194,7 +197,7 @@ test("a replica knows that an election is in progress until there is a leader", 
   expect(replica.electing).toBe(true);
   replica.onRole(Role.preCandidate, none, term(3));
   expect(replica.electing).toBe(true);
-  // ... and has them.
+  // ... and wins the election.
   replica.onRole(Role.follower, replicaId(2), term(3));
   expect(replica.electing).toBe(false);
 });
@@ -224,7 +227,7 @@ describe("a leader's knowledge of value lengths", () => {
   const APPENDS = 40;
   const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / VALUE_BYTES_MAX;
 
-  /** How many commands its entries have. */
+  /** Returns the number of commands in each entry. */
   function entriesOf(world: World): number[] {
     world.full = true;
     for (let n = 0; n < APPENDS; n += 1) world.write(`${world.log.length} ${n}`, { spec: APPEND });
@@ -314,7 +317,7 @@ describe("a full store", () => {
     world.replica.applyAndServe();
     expect(world.applied.index).toBe(3);
 
-    // The flush may have been one of other groups; then a tick does it.
+    // If the flush wrote only other groups' rows, the next tick wakes the replica.
     world.full = true;
     world.replica.onCommitted([entry(4)]);
     world.replica.applyAndServe();
@@ -332,12 +335,12 @@ describe("a full store", () => {
 });
 
 describe("a full Raft core", () => {
-  test("drops a batch while others are queued: their order is kept, and nothing is proposed twice", () => {
+  test("drops a proposal while others are queued: their order is kept, and nothing is proposed twice", () => {
     const world = new World();
     for (const key of ["1", "2", "3", "4"]) world.write(key, { bytes: ENTRY_BYTES_TARGET });
     world.takes();
     world.drops(DropReason.full);
-    // Nothing overtakes what was dropped: neither those behind it nor what comes now.
+    // Neither the queued writes nor a new one may overtake the dropped writes.
     world.write("5");
     expect(world.asked).toEqual([]);
     world.tick();

@@ -22,21 +22,21 @@ import type { NodeServices } from "./types.ts";
 const US = replicaId(1);
 const PEER = replicaId(2);
 
-/** A replica's transfers, with everything around them recorded: messages out, flushes, pins, reports to the core. */
+/** A replica's transfers. It records the sent messages, flushes, pins, and reports to the Raft core. */
 class World {
   readonly sent: TransferMessage[] = [];
   readonly reports: boolean[] = [];
   readonly provided: Index[] = [];
-  /** Snapshots opened and not yet answered: each costs a flush. */
+  /** The snapshots that are being opened. Each costs a flush. */
   readonly opening: ((reader: SnapshotReader) => void)[] = [];
   readonly stages: { dropped: boolean; kept: boolean }[] = [];
-  /** Chunks that are here of snapshots that broke off. */
+  /** The number of chunks that are kept from each interrupted transfer. */
   readonly kept: Map<string, number> = new Map();
   /** Chunks that are not durable yet. */
   readonly adding: ((sound: boolean) => void)[] = [];
-  /** That a snapshot has. */
+  /** The chunks of the snapshot. */
   readonly chunks: Uint8Array[] = [];
-  /** From where snapshots went on. */
+  /** The chunks at which transfers resumed. */
   readonly sought: number[] = [];
   opened = 0;
   closed = 0;
@@ -58,7 +58,7 @@ class World {
     wake: () => {},
     replaceKeyspace: () => {},
   };
-  /** Ends the switch to the rows of a snapshot. */
+  /** Completes the installation of a snapshot. */
   committed: (() => void) | undefined;
   readonly transfers: SnapshotTransfers;
 
@@ -114,13 +114,13 @@ class World {
     this.transfers.receive(from, encodeTransfer(message));
   }
 
-  /** The peer answers what it was sent last. */
+  /** The peer answers the last message. */
   answer(type: "granted" | "refused" | "received" | "installed"): void {
     const id = this.sent.at(-1)?.id as number;
     this.hear(type === "granted" ? { type, id, chunks: 0 } : { type, id });
   }
 
-  /** The flush is done: an empty snapshot at index 50. */
+  /** Completes the flush, and opens an empty snapshot at index 50. */
   opens(change: Partial<SnapshotReader> = {}): void {
     const next = (done: (chunk: Uint8Array | undefined) => void): void => done(this.chunks.shift());
     const reader = { applied: index(50), next, seek: (chunk: number) => this.sought.push(chunk) };
@@ -162,7 +162,7 @@ describe("sending", () => {
   test("an unreadable snapshot is abandoned at once for a new one", () => {
     world.transfers.send(PEER);
     world.answer("granted");
-    // The rows of the cluster map are rewritten from memory when they are corrupt, and nobody answers the reader.
+    // Corrupt rows of the cluster map are rewritten from memory, and the snapshot's reader then never gets a reply.
     world.opens({ isLost: true, next: () => {} });
     world.tick();
     expect([world.closed, world.reports, world.sent.at(-1)?.type]).toEqual([1, [false], "cancelled"]);
@@ -250,7 +250,7 @@ describe("sending", () => {
     world.answer("received");
     world.tick(SNAPSHOT_STALL_TICKS);
     expect(world.reports).toEqual([false]);
-    // The core was waiting for a sign of the peer before it used what it was given.
+    // The Raft core sends MsgSnapshot late, because it waited for a message from the peer.
     world.transfers.sendInstall(PEER, new Uint8Array(1));
     observeCoverage(undefined);
     expect(world.reports).toEqual([false, false]);

@@ -49,7 +49,7 @@ const PAGE = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, p
 
 test("what any replica can apply is admitted", () => {
   expect(admitted({})).toBe(SET);
-  // An EXEC names the slot of its first command, and has the keys that it watches before that.
+  // An EXEC is sent with the slot of its first command, but its watched keys come first in its arguments.
   expect(admitted({ slot: withMultiSlotFlag(slot(1)) })).toBe(SET);
   expect(admitted({ opcode: Opcode.sessionOpen, args: [] })).toBe(SESSION_OPEN);
   expect(admitted({ group: META_GROUP, opcode: Opcode.announce, args: [announcement({})] })).toBe(ANNOUNCE);

@@ -117,12 +117,12 @@ function write(name: string, spec = SPEC): void {
   out.sendInSession(GROUP, request, args, now);
 }
 
-/** The leader takes what was sent to it and answers. */
+/** The leader applies the sent commands and replies. */
 function serve(count = sent.length): void {
   for (const { forward } of sent.splice(0, count)) out.onReply({ id: forward.id, reply: shard.apply(forward) });
 }
 
-/** It takes effect, but the answer never arrives. */
+/** The leader applies the sent commands, but the replies are lost. */
 function applySilently(count: number): void {
   for (const { forward } of sent.splice(0, count)) shard.apply(forward);
 }
@@ -363,7 +363,7 @@ test("the first reply of a slow leader to a read is used, and later replies are 
   out.onReply({ id: ids[0]!, reply: { type: "nil" } });
   expect([...replies.keys()]).toEqual(["r1"]);
   expect(told).toEqual([]);
-  // The first attempt at this one was lost: what its client sent since may have overtaken it.
+  // This read's first attempt was lost, so the client's later reads may have overtaken it.
   out.onReply({ id: ids[3]!, reply: { type: "nil" } });
   expect([...replies.keys()]).toEqual(["r1", "r2"]);
   expect(told).toEqual(["retried"]);
@@ -374,7 +374,7 @@ test("the first reply of a slow leader to a read is used, and later replies are 
 
 test("reads that are queued at the leader are not resent, unless later reads have overtaken them", () => {
   for (let n = 0; n < 4; n += 1) read(`r${n}`);
-  // A leader that answers one read in almost the time after which silence counts as loss; the answer to r1 gets lost.
+  // The leader answers each read just before FORWARD_RETRY_MS has passed. The reply to r1 is lost.
   for (const answered of [0, 2]) {
     now += FORWARD_RETRY_MS - 1;
     out.onReply({ id: sent[answered]!.forward.id, reply: { type: "nil" } });

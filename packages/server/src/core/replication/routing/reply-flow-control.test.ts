@@ -38,7 +38,7 @@ class Links implements PeerLinks {
     return true;
   }
 
-  /** The network takes everything: the ids of the answers, negative where the reply was too large. */
+  /** Empties the link's queue, and returns the ids of the replies. A negative id means that the reply was too large. */
   take(to: NodeId): number[] {
     const queue = this.queues.get(to) ?? [];
     this.queues.delete(to);
@@ -96,7 +96,7 @@ test("a steady stream of small replies does not starve a large one", () => {
   answer(SLOW, 2, VALUE_BYTES_MAX);
   let passed = 0;
   for (let id = 100; !links.take(SLOW).includes(2); id += 1) {
-    // There is never room for a large one behind them.
+    // The small replies never leave room for a large one.
     for (let n = 0; n < 4; n += 1) answer(SLOW, id, small);
     answers.pump();
     passed += 4 * small;
@@ -105,7 +105,7 @@ test("a steady stream of small replies does not starve a large one", () => {
   expect(passed).toBeGreaterThan(REPLIES_PASSED_BYTES_MAX / 2);
 });
 
-/** Lets the slow link take what it has, and pumps, until nothing is held: the ids in the order in which they left. */
+/** Empties the slow link until no reply is held, and returns the ids in the order in which they were sent. */
 function drain(): number[] {
   const arrived: number[] = [];
   for (let pass = 0; answers.heldBytes > 0; pass += 1) {

@@ -36,7 +36,7 @@ const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 const GET = commandByName(utf8Bytes("get")) as CommandSpec;
 const REFUSAL: ErrorReply = { type: "error", kind: "MISCONF", text: "no room" };
 
-/** What the router sees of the replica here, and what it gave to it. */
+/** The local replica, which records what the router submits. */
 interface FakeReplica {
   leads: boolean;
   accepts: boolean;
@@ -44,10 +44,10 @@ interface FakeReplica {
   hasRoomForReads: boolean;
   steppedDownMs: number;
   serves: boolean;
-  /** Of its state. */
+  /** The format level. */
   level: number;
   readonly given: string[];
-  /** When the reads among them came. */
+  /** The arrival times of the submitted reads. */
   readonly arrivedMs: number[];
 }
 
@@ -55,9 +55,9 @@ let now: number;
 let replica: FakeReplica | undefined;
 let remote: NodeId | undefined;
 let eligibility: LeaderEligibility;
-/** Replicas of the group, in the map. */
+/** The group's replicas in the cluster map. */
 let members: readonly number[];
-/** Writes run in the node's session with the shard. */
+/** Writes are in flight in the node's session with the shard. */
 let busy: boolean;
 let forwarded: string[];
 /** `name reply`, in the order of their completion. */
@@ -154,7 +154,7 @@ function client(name: string, spec: CommandSpec = SET): Request {
   return { spec, args, slot: slot(1), redirect: false, stale: false, complete, retried };
 }
 
-/** As this node forwards to itself. */
+/** Returns a write that this node has forwarded to itself. */
 function own(name: string, sessionHeader = { session: 1, sequence: 1, ackedBelow: 1 }): Request {
   const returnToSender = (): void => void done.push(`${name} given back`);
   return { ...client(name), sessionHeader, returnToSender };

@@ -49,18 +49,18 @@ const shown = (reply: Reply): string => {
 };
 const spec = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as CommandSpec;
 
-/** A leader's state, a clock beside its log time, and what the leader puts in the log. */
+/** A leader's state machine and `ReadServer`, with a fake clock. It records what the leader proposes. */
 export class ServingWorld {
   /** These tests read no pinned snapshot. */
   declare readonly clusterSnapshots: ClusterSnapshotPins;
   clockMs = 1_000;
-  /** How far the clock goes between two looks at it. */
+  /** How far the wall clock advances each time that it is read. */
   clockStepMs = 0;
-  /** The clock of the passes. */
+  /** The monotonic clock. */
   iterationMs = 0;
-  /** What answering a read takes of it. */
+  /** How far the monotonic clock advances with each reply. */
   answerMs = 0;
-  /** How often a pass was asked for. */
+  /** How often an iteration was requested. */
   passes = 0;
   leads = true;
   readonly group = groupId(1);
@@ -74,7 +74,7 @@ export class ServingWorld {
   });
   readonly proposed: Request[] = [];
   readonly rerouted: string[] = [];
-  /** In the order of their replies; a `!` in front: told before that it was tried again. */
+  /** The reads in the order of their replies. A leading `!` marks a read that was reported as retried. */
   readonly answered: string[] = [];
   readonly #rows: Map<string, Row> = new Map();
   readonly #absent: Set<string> = new Set();
@@ -149,7 +149,7 @@ export class ServingWorld {
     this.proposed.push(request);
   }
 
-  /** An entry with one command, at the clock's time. */
+  /** Applies an entry with one command, at the clock's time. */
   apply(opcode: number, ...args: string[]): Reply {
     const encoder = new EntryEncoder();
     encoder.add(opcode, SLOT, undefined, args.map(latin1Bytes));
@@ -166,7 +166,7 @@ export class ServingWorld {
     return answer as Reply;
   }
 
-  /** To the newest level. */
+  /** Raises the shard to the newest format level. */
   raise(): void {
     this.apply(Opcode.level, latin1(encodeLevel(LEVEL_NEWEST)));
   }
@@ -193,7 +193,7 @@ export class ServingWorld {
     return { request, args, arrivedMs: 0 };
   }
 
-  /** A page of all keys, of which only the number is noted. */
+  /** Scans all keys in one step, and records only their number. */
   page(stale = false): void {
     const args = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
     const complete = (reply: Reply): void => {
@@ -203,7 +203,7 @@ export class ServingWorld {
     this.serving.serve([{ request, args, arrivedMs: 0 }], stale);
   }
 
-  /** What the leader proposed for its reads is applied. */
+  /** Applies the entries that the leader has proposed to advance log time. */
   decide(): void {
     for (const request of this.proposed.splice(0)) {
       expect(request.spec.opcode).toBe(Opcode.time);

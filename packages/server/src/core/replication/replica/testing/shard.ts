@@ -28,7 +28,7 @@ export class ShardLog {
   readonly entries: Entry[] = [];
   logTimeMs = 1_000;
 
-  /** One entry of these commands: `set k v`, `flush`. */
+  /** Appends one entry with these commands, such as `set k v` or `flush`. */
   add(...lines: string[]): void {
     const encoder = new EntryEncoder();
     for (const line of lines) {
@@ -92,7 +92,7 @@ export class ShardReplica {
     return new KeyReads({ env, store: this.world.store, meter: new WorkMeter() } as unknown as NodeServices, this);
   }
 
-  /** Applies what it has not applied, up to so many entries; rows are fetched as a replica does. */
+  /** Applies up to `entriesMax` further entries, and fetches rows as a replica does. */
   apply(log: ShardLog, entriesMax: number = Number.POSITIVE_INFINITY): void {
     let left = entriesMax;
     for (const entry of log.entries) {
@@ -104,7 +104,7 @@ export class ShardReplica {
     }
   }
 
-  /** The power goes; what was not flushed is applied again from the log by whoever calls `apply`. */
+  /** Simulates a power loss. The next `apply` replays the entries that were not flushed. */
   crash(): ShardReplica {
     return new ShardReplica(this.#id, this.world.crash());
   }
@@ -123,7 +123,7 @@ export class ShardReplica {
     return { ...page, texts: page.keys.map((key) => Buffer.from(key).toString("latin1")) };
   }
 
-  /** Every key, page by page. */
+  /** Scans all keys, in steps of `keysMax`. */
   keys(keysMax = 1_000): string[] {
     const found: string[] = [];
     for (let at = { slot: slot(0), cursorId: 0 }; ; ) {
