@@ -416,7 +416,7 @@ test("each transaction at the work limit has an entry of its own", () => {
   while (!leader.proposals.empty) leader.propose();
   expect(leader.log).toHaveLength(300);
   const proposal = leader.applyWithin();
-  // The transaction ends before the hash that would exceed the limit.
+  // The transaction ends before the LCS whose table would exceed the limit.
   expect(leader.cost.work).toBeGreaterThan(TRANSACTION_WORK_MAX - 1_400 ** 2 * LCS_CELL_WORK_BYTES);
   expect(leader.cost.work).toBeLessThanOrEqual(proposal?.cost as number);
 });

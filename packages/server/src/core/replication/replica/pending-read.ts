@@ -13,8 +13,8 @@ export class PendingRead implements ScheduledWork {
   readonly read: PendingRequest;
   readonly stale: boolean;
   /**
-   * The applied LSN when the read first had to wait. If the read's keys have changed since then, the client's later
-   * requests may have run before it (see `Request.retried`).
+   * The applied LSN when the read first waited for anything other than admission. If the read's keys have changed since
+   * then, the client's later requests may have run before it (see `Request.retried`).
    */
   firstRunLsn: number | undefined = undefined;
   /** The time against which the read checks TTLs. It is undefined until an attempt fixes it for all later attempts. */

@@ -47,7 +47,8 @@ test("an entry is closed before its estimated cost exceeds the limit", () => {
   const builder = new ProposalBuilder(
     (_, [key, suffix]) => (suffix?.length ?? 0) * ((key?.length ?? 0) > 1 ? 8 : 1) * part,
   );
-  // Four of these writes fill an entry. A fifth starts a new one, and a write above the limit gets its own.
+  // Each appended byte costs a quarter of an entry's limit. A write that does not fit starts a new entry, and a write
+  // above the limit gets its own.
   for (const line of ["append a x", "append b xx", "append c x", "append d x", "append large x", "append e x"]) {
     add(builder, line);
   }

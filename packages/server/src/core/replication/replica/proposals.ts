@@ -101,10 +101,11 @@ export class Proposals {
     return this.#builder.bytes;
   }
 
-  /** Whether there is a proposal that may be proposed now, in this term. */
+  /** Whether writes are waiting, and the next entry may be submitted now, in this term. */
   canPropose(term: Term): boolean {
     if ((this.#builder.empty && !this.#largeWrites.canPropose) || this.awaitsRaftCore) return false;
-    // A proposal of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
+    // A proposal of an older term may still turn out to be lost. Its writes would then be routed again, so nothing may
+    // overtake them.
     const oldest = this.#inLog[0];
     return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#costMax);
   }

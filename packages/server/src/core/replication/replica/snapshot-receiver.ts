@@ -72,7 +72,8 @@ export class SnapshotReceiver {
     this.#idleTicks = 0;
     switch (message.type) {
       case "chunk":
-        // A repeated or skipped chunk means that messages were lost. The transfer then starts again.
+        // A repeated or skipped chunk means that messages were lost. This transfer then fails, and the next one resumes
+        // it.
         if (message.sequence !== this.#received || this.#received - this.#written >= SNAPSHOT_WINDOW_CHUNKS)
           return false;
         this.#received += 1;

@@ -14,7 +14,7 @@ export type AppliedLengthOf = (slot: Slot, key: Uint8Array, mayMove: boolean) =>
 
 /**
  * Computes an upper bound on the length that a value will have when a new write is applied. The leader needs it to
- * estimate the write's cost, because an APPEND, for example, copies the whole value.
+ * estimate the write's cost, because an APPEND, for example, may copy the whole value.
  *
  * The leader's unapplied writes will run first. Each of them lengthens a value by at most its own size plus its
  * `growthOf`. The bound is therefore the applied length plus the sum of those bytes.
