@@ -36,7 +36,7 @@ const NOT_TAKEN: Reply = {
 const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
   SESSION_ERROR.gap,
-  SESSION_ERROR.isFull,
+  SESSION_ERROR.full,
   INDETERMINATE.kind,
 ]);
 
