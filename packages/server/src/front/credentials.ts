@@ -37,7 +37,7 @@ export function userFor(
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): User | Refusal {
-  const user = knownUser(node, access, requester);
+  const user = authenticate(node, access, requester);
   if (typeof user === "string" || user.unrestricted) return user;
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
@@ -54,11 +54,11 @@ export function authRefusalOf(
   access: Access,
   requester: Requester,
 ): "unauthenticated" | "loading" | undefined {
-  const user = knownUser(node, access, requester);
+  const user = authenticate(node, access, requester);
   return typeof user === "string" ? user : undefined;
 }
 
-function knownUser(node: NodeApi, access: Access, requester: Requester): User | "unauthenticated" | "loading" {
+function authenticate(node: NodeApi, access: Access, requester: Requester): User | "unauthenticated" | "loading" {
   const { authorization, address, protocol } = requester;
   const user = userOf(access, requester);
   if (user !== undefined) return user;
@@ -68,7 +68,7 @@ function knownUser(node: NodeApi, access: Access, requester: Requester): User | 
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
   logDenial(access, requester, "auth", protocol, name);
-  node.warnRateLimited(`auth ${host}`, "a client offered a wrong password", { address: host, user: name, protocol });
+  node.warnRateLimited(`auth ${host}`, "a client sent a wrong password", { address: host, user: name, protocol });
   return "unauthenticated";
 }
 

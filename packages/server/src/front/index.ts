@@ -1,8 +1,10 @@
 /**
- * front: the adapters between a node and its clients: RESP, gRPC, HTTP and the browser console.
+ * front: the servers that connect clients to a node: RESP, gRPC, HTTP and the browser console. Each running server is a
+ * `Front`.
  *
- * Invariants: a front makes no decisions about data, and malformed input can at worst close the connection that sent
- * it.
+ * Invariants
+ * - A server makes no decisions about data.
+ * - Malformed input can at worst close the connection that sent it.
  *
  * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */

@@ -2,12 +2,12 @@ import { createServer, type Server, type ServerOpts, type Socket } from "node:ne
 import { LEADERLESS_HOLD_MS, SherdError } from "../core/base/index.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
 
-/** The address that a front listens on. Port 0 picks a free port, which `Front.port` reports. */
+/** The address that a server listens on. Port 0 picks a free port, which `Front.port` reports. */
 export interface ListenOptions {
   readonly host: string;
   readonly port: number;
   /**
-   * Called when a connection could not be accepted, for example because of too many open files. The front keeps
+   * Called when a connection could not be accepted, for example because of too many open files. The server keeps
    * listening.
    */
   readonly onError?: (error: Error) => void;
@@ -45,20 +45,20 @@ export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADERLESS_HOLD_MS + 1_00
 /** Creates a server that calls `onSocket` for every connection, after the TLS handshake if there is one. */
 export function socketServer(
   { tls }: ListenOptions,
-  what: string,
+  portName: string,
   options: ServerOpts & { readonly ALPNProtocols?: string[] },
   onSocket: (socket: Socket) => void,
 ): SocketServer {
-  if (tls !== undefined) return createTlsServer(tls, `${what} port`, options, onSocket);
+  if (tls !== undefined) return createTlsServer(tls, `${portName} port`, options, onSocket);
   return { server: createServer(options, onSocket), endHandshakes: () => {} };
 }
 
 /** Throws SHERD_ADDRESS_IN_USE, or SHERD_CONFIG_INVALID for an address that this host does not have. */
-export function listen(server: Server, what: string, { host, port, onError }: ListenOptions): Promise<number> {
+export function listen(server: Server, portName: string, { host, port, onError }: ListenOptions): Promise<number> {
   return new Promise((resolve, reject) => {
     server.on("error", (error: NodeJS.ErrnoException) => {
       if (server.listening) onError?.(error);
-      else reject(listenError(error, what, host, port));
+      else reject(listenError(error, portName, host, port));
     });
     server.listen({ host, port, backlog: BACKLOG }, () => {
       const address = server.address();
@@ -67,11 +67,11 @@ export function listen(server: Server, what: string, { host, port, onError }: Li
   });
 }
 
-function listenError(error: NodeJS.ErrnoException, what: string, host: string, port: number): SherdError {
+function listenError(error: NodeJS.ErrnoException, portName: string, host: string, port: number): SherdError {
   if (error.code === "EADDRINUSE") {
-    return new SherdError("SHERD_ADDRESS_IN_USE", `The ${what} port ${host}:${port} is taken.`, { cause: error });
+    return new SherdError("SHERD_ADDRESS_IN_USE", `The ${portName} port ${host}:${port} is taken.`, { cause: error });
   }
-  return new SherdError("SHERD_CONFIG_INVALID", `Cannot listen for ${what} on ${host}:${port}: ${error.message}.`, {
+  return new SherdError("SHERD_CONFIG_INVALID", `Cannot listen for ${portName} on ${host}:${port}: ${error.message}.`, {
     cause: error,
   });
 }

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-/** The build puts the files there (scripts/bundle-console.mjs). */
+/** The directory into which the build bundles the console (scripts/bundle-console.mjs). */
 export const CONSOLE_DIRECTORY: URL = new URL("../../../program/console/", import.meta.url);
 
 /** The name and the content type of the file under each path. A path is never used as a file name. */

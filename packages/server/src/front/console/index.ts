@@ -2,7 +2,7 @@
  * console: the HTTP side of the browser console: its files, its JSON routes, and a WebSocket that carries RESP.
  *
  * Invariants
- * - Every request and every WebSocket is put to the `ConsoleService` first.
+ * - Every request and every WebSocket is checked by the `ConsoleService` first.
  * - Every response has the content security policy, and none has a CORS header.
  * - HTTP requests change nothing. Changes are commands on the WebSocket, which is an ordinary `Connection`.
  *

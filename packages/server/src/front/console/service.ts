@@ -18,18 +18,18 @@ export class Refused {
   }
 }
 
-/** How the connection of a WebSocket begins. See the fields of `Client` and `ClientSocket`. */
+/** The initial state of a WebSocket's connection. `Client` and `ClientSocket` explain the fields. */
 export interface Admitted {
   readonly user: User;
   readonly needsPassword: boolean;
   readonly isRemote: boolean;
 }
 
-/** Makes the console's decisions. */
+/** Decides who may use the console, and answers its JSON routes. `daemon/console` implements it. */
 export interface ConsoleService {
-  /** Decides on a request for the page or one of its files. */
+  /** Checks a request for one of the console's static files. */
   admitToFiles(request: ConsoleRequest): Refused | undefined;
-  /** Decides on a WebSocket. */
+  /** Checks a request to open a WebSocket, over which the browser then sends commands. */
   admitToCommands(request: ConsoleRequest): Refused | Admitted;
   /** Answers a request for `/console/api/ROUTE` with a JSON value, or with `Refused`. */
   answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown>;

@@ -9,17 +9,17 @@ import { InputThrottle, ThrottledInput } from "../resp/input-throttle.ts";
 import { socketAddress } from "../resp/socket.ts";
 import { type Admitted, Refused } from "./service.ts";
 
-/** An open page has up to four. The limit leaves most HTTP connections to health checks and metrics. */
+/** A browser tab opens up to four WebSockets. This limit leaves most HTTP connections to health checks and metrics. */
 export const TUNNELS_MAX = 256;
-/** The page sends a large command in several messages, so that the connection's own limits on input apply. */
+/** The browser splits a large command into several messages, so that the connection's own limits on input apply. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
 const PROTOCOL = "resp";
 
 const TOO_MANY = new Refused(503, `The console already has ${TUNNELS_MAX} connections to this node.`);
 
 /**
- * WebSockets that carry RESP. Each is a `Connection` with the ACL rules and the limits on memory of any client. As on the
- * RESP port, input is throttled, and commands in flight get their replies before the node stops.
+ * WebSockets that carry RESP. Each is a `Connection` with the ACL rules and the limits on memory of any client. As on
+ * the RESP port, input is throttled, and commands in flight get their replies before the node stops.
  */
 export class Tunnels {
   readonly #open = new Set<Connection>();
@@ -125,7 +125,7 @@ class WebClientSocket extends ThrottledInput implements ClientSocket {
     this.#webSocket.terminate();
   }
 
-  /** Without the lingering close, the library would wait 30 s for a client that does not confirm. */
+  /** Without the lingering close, the library would wait 30 s for a client that does not answer the close frame. */
   #finish(): void {
     if (this.#webSocket.readyState !== this.#webSocket.OPEN) return;
     this.#webSocket.close();

@@ -9,8 +9,8 @@ import type { PartialRequests } from "./partial-requests.ts";
 import { limitUnauthenticatedCall } from "./unauthenticated-services.ts";
 
 /**
- * Separate budgets for the data services and for the services that need no password, so that unauthenticated clients
- * cannot use up the former.
+ * The memory budgets for partially received requests. `store` is for the data services. `open` is for health and
+ * reflection, which need no password, so that unauthenticated clients cannot use up the budget of the data services.
  */
 export interface PartialRequestBudgets {
   readonly store: PartialRequests;

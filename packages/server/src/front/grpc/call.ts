@@ -24,8 +24,8 @@ export interface Caller {
   /** The call never started, because too many calls are in flight. */
   exhausted(text: string): void;
   /**
-   * Called before each attempt of a call that had to wait. If the call is no longer allowed, it returns a function that
-   * rejects the call.
+   * Checks the permissions again before each attempt of a call that had to wait. If the call is no longer allowed, this
+   * returns a function that rejects the call.
    */
   refusal(): (() => void) | undefined;
 }
@@ -118,8 +118,8 @@ export class DeadlineCall implements LimitedCall {
     }
     this.#end();
     // If the session has expired meanwhile, the outcome of the earlier attempt is still unknown.
-    const isLost = reply.type === "error" && reply.kind === SESSION_ERROR.unknown;
-    this.#caller.reply(isLost ? (this.#indeterminateError ?? reply) : reply);
+    const isSessionLost = reply.type === "error" && reply.kind === SESSION_ERROR.unknown;
+    this.#caller.reply(isSessionLost ? (this.#indeterminateError ?? reply) : reply);
   }
 
   #mayRepeat(kind: string): boolean {
@@ -132,7 +132,8 @@ export class DeadlineCall implements LimitedCall {
     this.#end();
     if (!this.#hasStarted) this.#caller.exhausted(exhausted);
     else if (this.#indeterminateError !== undefined) this.#caller.reply(this.#indeterminateError);
-    // A write in a session may have been sent along several routes, and "no leader" describes only the last of them.
+    // For a write in a session, the retryable error is not reported. The node may have tried several routes, and the
+    // error describes only the last of them.
     else if (this.#retryableError !== undefined && !this.#work.isInSession) this.#caller.reply(this.#retryableError);
     else if (this.#work.isWrite) this.#caller.reply(this.#unknownOutcome());
     else this.#caller.reply(errorReply("TIMEOUT", `no answer within ${this.#timeoutMs} ms; try again`));

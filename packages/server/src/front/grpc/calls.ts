@@ -74,8 +74,8 @@ export class Calls {
   }
 
   /**
-   * Runs any work under the ACL permissions of the given command. `user` returns the current user, or undefined without
-   * ACLs.
+   * Runs any work under the ACL permissions of the given command. `workOf` builds the work. It gets a function that
+   * returns the call's current user, which is undefined if the node has no ACLs.
    */
   runWork(
     call: AnyCall,
@@ -85,9 +85,9 @@ export class Calls {
   ): DeadlineCall | undefined {
     let user: User | undefined;
     const refusal = (): (() => void) | undefined => {
-      const found = this.#userOf(call, spec, args);
-      if (found !== undefined && "code" in found) return () => receiver.refuse(found);
-      user = found;
+      const result = this.#userOf(call, spec, args);
+      if (result !== undefined && "code" in result) return () => receiver.refuse(result);
+      user = result;
       return undefined;
     };
     const refuse = refusal();
@@ -107,7 +107,7 @@ export class Calls {
       reply: (reply) => {
         const why = this.#largeReplies.refusalOf(call, reply);
         if (why === undefined) receiver.reply(reply, true);
-        // Clients retry RESOURCE_EXHAUSTED, because it says that nothing was done.
+        // A write must not fail with RESOURCE_EXHAUSTED, which tells the client that nothing was done.
         else if (work.isWrite)
           receiver.reply(errorReply(INDETERMINATE.kind, `the command took effect, but ${why}`), true);
         else receiver.refuse({ code: status.RESOURCE_EXHAUSTED, details: why });
@@ -118,8 +118,8 @@ export class Calls {
   }
 
   checkPermission(call: AnyCall, spec: CommandSpec, args: readonly Uint8Array[]): Refusal | undefined {
-    const found = this.#userOf(call, spec, args);
-    return found !== undefined && "code" in found ? found : undefined;
+    const result = this.#userOf(call, spec, args);
+    return result !== undefined && "code" in result ? result : undefined;
   }
 
   /**

@@ -31,7 +31,7 @@ export interface Command {
   readonly args: readonly Uint8Array[];
   /** An additional check of the arguments, which the service requires. */
   readonly check?: ((args: readonly Uint8Array[]) => ErrorReply | undefined) | undefined;
-  /** Returns the command's sequence number in the client's session with a shard. */
+  /** Returns the session and the sequence number under which the shard deduplicates retries of this command. */
   readonly sessionHeaderFor?: ((shard: GroupId, haveSlotsMoved: boolean) => SessionHeader | ErrorReply) | undefined;
 }
 
@@ -55,8 +55,8 @@ export class CommandWork {
    */
   of(command: Command, client: string, user: () => User | undefined): Work | Reply {
     const { spec, args, check } = command;
-    const refusal = check?.(args) ?? this.#sizeRefusalOf(spec, args);
-    if (refusal !== undefined) return refusal;
+    const error = check?.(args) ?? this.#sizeRefusalOf(spec, args);
+    if (error !== undefined) return error;
     if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
     const dispatcher = this.#dispatcher;
     let route = dispatcher.route(spec, args, GRPC_CLIENT, false);

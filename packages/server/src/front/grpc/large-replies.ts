@@ -12,7 +12,8 @@ export class LargeReplies {
   #heldBytes = 0;
 
   /**
-   * Returns why the reply cannot be sent. Otherwise a large reply counts toward the limit until the call has closed.
+   * Returns an error message if the reply is too large to send. An accepted large reply counts toward the limit until
+   * its call has closed.
    */
   refusalOf(call: ClosingCall, reply: Reply): string | undefined {
     const bytes = replyBytes(reply);
@@ -31,7 +32,7 @@ export class LargeReplies {
   }
 }
 
-/** Stops counting beyond the limit. */
+/** Counts the elements of a reply, including nested ones. It stops once the count exceeds the limit. */
 function elementsOf(reply: Reply): number {
   if (!isAggregate(reply)) return 0;
   let count = itemCountOf(reply);

@@ -17,8 +17,8 @@ export const INFLIGHT_DEFAULT = 1_024;
 /** The total size of their keys and values. A write is held in memory until it is durable. */
 export const INFLIGHT_BYTES_MAX: number = 64 * MIB;
 /**
- * Large calls (see `isLargeRequest`) have limits of their own, because one alone could keep all other calls out. This
- * many bytes may be in flight, and as many may be queued.
+ * Large calls (see `isLargeRequest`) have separate limits, because one of them could use up INFLIGHT_BYTES_MAX and
+ * block all other calls. This many bytes may be in flight, and as many may be queued.
  */
 export const LARGE_CALLS_BYTES_MAX: number = REQUEST_LIMITS.commandBytesMax;
 /** The maximum number of queued calls. Further calls are rejected immediately instead of timing out. */
@@ -54,11 +54,12 @@ export const FRAGMENT_OVERHEAD_BYTES = 512;
 export const SEND_BYTES_MAX: number = 144 * MIB;
 /** The maximum number of elements in a reply. Encoding them blocks the node. */
 export const REPLY_ELEMENTS_MAX = 524_288;
-/** Replies of this size or more may be sent only while the others of them take less than LARGE_REPLIES_BYTES_MAX. */
+/** A reply of at least this size is large. */
 export const LARGE_REPLY_BYTES_MIN: number = 16 * MIB;
+/** A large reply is rejected while the large replies that are being sent add up to this size. */
 export const LARGE_REPLIES_BYTES_MAX: number = 256 * MIB;
 
-/** The maximum number of operations in a batch. */
+/** The maximum number of operations in a call of `Store.Batch`. */
 export const BATCH_OPERATIONS_MAX = 1_000;
 /** The maximum number of a batch's operations in flight, which equals the number of calls on one connection. */
 export const BATCH_IN_FLIGHT_MAX: number = STREAMS_PER_CONNECTION_MAX;
@@ -67,7 +68,8 @@ export const BATCHES_MAX: number = WAITING_MAX / BATCH_IN_FLIGHT_MAX;
 /** The maximum total size of the values in a batch's reply, which is one message. */
 export const BATCH_VALUES_BYTES_MAX: number = VALUE_BYTES_MAX;
 /**
- * The approximate number of keys in a Scan message. They fit into one batch, even if the last slot is returned whole.
+ * The approximate number of keys in a Scan message. A scan may add the rest of a small slot, and the keys still fit
+ * into one Batch call.
  */
 export const SCAN_KEYS: number = BATCH_OPERATIONS_MAX - SMALL_SLOT_KEYS;
 

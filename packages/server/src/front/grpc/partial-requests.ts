@@ -37,7 +37,10 @@ export class PartialRequests {
   /** `call` must be the object that grpc-js passes to the first interceptor. */
   watch(call: ServerInterceptingCallInterface): void {
     const { stream, decoder } = call as unknown as GrpcCallInternals;
-    assert(typeof stream.close === "function" && typeof decoder.write === "function", "grpc-js reads as it did");
+    assert(
+      typeof stream.close === "function" && typeof decoder.write === "function",
+      "a grpc-js call has the private fields `stream` and `decoder`",
+    );
     const request: PartialRequest = { call, bytes: 0, bytesSeen: undefined };
     this.#requests.add(request);
     const write = decoder.write.bind(decoder);
@@ -70,8 +73,8 @@ export class PartialRequests {
   }
 
   /**
-   * Must be called every PARTIAL_COMMAND_CHECK_MS. Ends the calls that received less than PARTIAL_COMMAND_GROWTH_BYTES_MIN since the
-   * last check.
+   * Must be called every PARTIAL_COMMAND_CHECK_MS. Ends the calls that received less than
+   * PARTIAL_COMMAND_GROWTH_BYTES_MIN since the last check.
    */
   check(): void {
     for (const request of this.#requests) {

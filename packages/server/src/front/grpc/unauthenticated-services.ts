@@ -15,7 +15,7 @@ interface GrpcCallInternals {
 /** Limits the compressed and the uncompressed size of messages to the services that need no password. */
 export const limitUnauthenticatedCall: ServerInterceptor = (_method, call) => {
   const inner = call as unknown as GrpcCallInternals;
-  assert(typeof inner.decoder.maxReadMessageLength === "number", "grpc-js decodes messages as it did");
+  assert(typeof inner.decoder.maxReadMessageLength === "number", "a grpc-js call has the private field `decoder`");
   inner.decoder.maxReadMessageLength = UNAUTHENTICATED_MESSAGE_BYTES_MAX;
   inner.maxReceiveMessageSize = UNAUTHENTICATED_MESSAGE_BYTES_MAX;
   return new ServerInterceptingCall(call);

@@ -1,7 +1,7 @@
 /**
  * http: the health, status and metrics endpoints for operators and orchestrators.
  *
- * Invariants: requests to these change nothing, and are served without accessing the disk or another node.
+ * Invariant: a request changes nothing, and never waits for another node. Only `/status?usage` reads from the disk.
  */
 export { openHttp } from "./open.ts";
 export { type ExtraRoutes, startHttp } from "./server.ts";

@@ -11,10 +11,10 @@ import { type HttpPort, openHttp } from "./open.ts";
 /** The maximum number of HTTP connections. Further connections are closed. */
 export const HTTP_CONNECTIONS_MAX = 1_024;
 
-/** The status must arrive in time even if the disk hangs. */
+/** `/status?usage` waits at most this long for the sizes of the shards, so that it answers even if the disk hangs. */
 const USAGE_MS_MAX = 1_000;
 
-/** Routes that share the port. The first two functions return false if the request is not for them. */
+/** Other routes on the same port. `onRequest` and `onUpgrade` return false if the request is not for them. */
 export interface ExtraRoutes {
   /** Gets only GET and HEAD requests. */
   onRequest(request: IncomingMessage, response: ServerResponse, path: string): boolean;
@@ -27,7 +27,7 @@ export interface HttpOptions extends ListenOptions {
   readonly access?: Access;
   /** Returns the number of commands that Redis clients have sent to this node, which `/status` shows. */
   readonly commandCount?: () => number;
-  /** The page that `/metrics` serves. */
+  /** The content that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
   readonly further?: ExtraRoutes | undefined;
 }
@@ -115,7 +115,9 @@ function serve(node: NodeApi, path: string, response: ServerResponse, commandCou
   }
 }
 
-/** Serves the status with the size and load of the shards that the node leads, or without them if the engine is slow. */
+/**
+ * Serves the status with the size and load of the shards that the node leads, or without them if the engine is slow.
+ */
 function serveUsage(node: NodeApi, response: ServerResponse, commandCount: HttpOptions["commandCount"]): void {
   const answer = (usage?: readonly ShardUsage[]): void => {
     clearTimeout(timer);

@@ -10,12 +10,12 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_coordinator_batches_total",
-    "Batches in which this node has committed those requests.",
+    "Cross-shard batches that this node has committed as the coordinator. Each is one two-phase commit for several requests.",
     ({ node }) => node.coordinator.batches,
   ),
   gauge(
     "sherd_coordinator_largest_batch_requests",
-    "Requests in the largest of those batches.",
+    "Requests in the largest cross-shard batch that this node has committed.",
     ({ node }) => node.coordinator.batchRequestsMax,
   ),
   counter(
@@ -25,7 +25,7 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_coordinator_retries_total",
-    "Batches that had to run again, because a key had changed or a shard did not answer.",
+    "Cross-shard batches that had to run again, because a key had changed or a shard did not answer.",
     ({ node }) => node.coordinator.retries,
   ),
   counter(
@@ -35,7 +35,7 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_atomic_read_conflicts_total",
-    "Attempts of such reads during which a key changed. After two, the coordinator runs the read.",
+    "Attempts of an atomic MGET, EXISTS or TOUCH that failed because a key changed meanwhile. After two failed attempts, the coordinator runs the command.",
     ({ node }) => node.atomicReads.conflicts,
   ),
 ];

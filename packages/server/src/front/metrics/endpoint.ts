@@ -21,7 +21,7 @@ function processMetrics(): NonNullable<typeof processState> {
   return processState;
 }
 
-/** The metrics page of one node. */
+/** The `/metrics` endpoint of one node. */
 export class MetricsEndpoint {
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
@@ -45,7 +45,7 @@ export class MetricsEndpoint {
     }
   }
 
-  /** Renders the page. All samples of the node are taken at the same moment. */
+  /** Renders the response. All samples of the node are taken at the same moment. */
   async text(): Promise<string> {
     const { inspect, ...rest } = this.#sources;
     this.#scrape = { ...rest, node: inspect() };
@@ -56,7 +56,7 @@ export class MetricsEndpoint {
   }
 
   #now(): Scrape {
-    if (this.#scrape === undefined) throw new Error("metrics are collected for a page");
+    if (this.#scrape === undefined) throw new Error("metrics are collected only during a scrape");
     return this.#scrape;
   }
 }

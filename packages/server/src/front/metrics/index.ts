@@ -1,9 +1,9 @@
 /**
- * metrics: the `/metrics` page, in Prometheus' text format.
+ * metrics: the `/metrics` endpoint, in Prometheus' text format.
  *
  * Invariants
- * - `definitions.ts` is the only list of metrics. The page, docs/run/metrics.md and the dashboard's test are built from
- *   it.
+ * - `definitions.ts` is the only list of metrics. The endpoint, docs/run/metrics.md and the dashboard's test are built
+ *   from it.
  * - Nothing is counted here. Core keeps plain counters, which are read on each scrape, mostly through the status model.
  * - The number of series is bounded by the numbers of commands, shards and nodes, never by what clients send.
  *

@@ -10,7 +10,7 @@ export const MEMORY: readonly MetricDefinition[] = [
   ),
   gauge(
     "sherd_cache_limit_bytes",
-    "Present limit of the row cache, which gets the part of the memory budget that nothing else uses.",
+    "Current limit of the row cache, which gets the part of the memory budget that nothing else uses.",
     ({ connections }) => connections.serverInfo.budgetUse?.rowCacheLimitBytes ?? 0,
   ),
   gauge(

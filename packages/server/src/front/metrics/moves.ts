@@ -10,7 +10,7 @@ export const MOVES: readonly MetricDefinition[] = [
   ),
   gauge(
     "sherd_move_stalled_seconds",
-    "For how long the move that this node coordinates has made no progress, or 0.",
+    "Time for which the move of slots that this node coordinates has made no progress. 0 if it is progressing or there is none.",
     ({ node }) => (node.move?.stalledMs ?? 0) / 1_000,
   ),
   counter(
@@ -20,7 +20,7 @@ export const MOVES: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_moved_bytes_total",
-    "Bytes that it has copied for them, including those of failed attempts.",
+    "Bytes that this node has copied as the coordinator in order to move slots, including those of failed attempts.",
     ({ node }) => node.coordinator.movedBytes,
   ),
   counter(

@@ -67,7 +67,7 @@ export const NODE: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_forwarded_requests_total",
-    "Requests forwarded to another node. A request that is returned and forwarded again counts twice.",
+    "Requests forwarded to another node. A request that has to be forwarded again, for example after a change of leader, counts again.",
     ({ node }) => node.requests.forwardsTotal,
   ),
 ];

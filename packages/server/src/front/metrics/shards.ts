@@ -93,7 +93,7 @@ export const SHARDS: readonly MetricDefinition[] = [
   perReplica(
     "gauge",
     "sherd_batch_locks_held_seconds",
-    "For how long the current cross-shard batch has held locks in the replica. 0 if there is none.",
+    "Time for which the current cross-shard batch has held locks in the replica. 0 if there is none.",
     ({ locksHeldMs }) => locksHeldMs / 1_000,
   ),
   perReplica("gauge", "sherd_keys", "Keys in the replica.", ({ keys }) => keys),

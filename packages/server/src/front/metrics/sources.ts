@@ -18,7 +18,7 @@ export interface Scrape extends Omit<MetricSources, "inspect"> {
   readonly node: StatusModel;
 }
 
-/** One line of the page. */
+/** One line of the response. */
 export interface Sample {
   /** Set if the name differs from the metric's, as with the suffixes `_bucket`, `_sum` and `_count`. */
   readonly metricName?: string;

@@ -31,12 +31,12 @@ export const STORAGE: readonly MetricDefinition[] = [
   ),
   gauge(
     "sherd_pinned_bytes",
-    "Size of the values that commands have pinned in memory, or are waiting for, while their rows are read.",
+    "Size of the memory blocks that are pinned because they hold rows that commands have fetched and still need.",
     ({ node }) => node.store.pinnedBytes,
   ),
   gauge(
     "sherd_store_filters_bytes",
-    "Size of the in-memory key index, which tells for which keys the storage engine has to be read.",
+    "Size of the in-memory key index, which tells without a disk read whether a key exists.",
     ({ node }) => node.store.keyIndexBytes,
   ),
   counter("sherd_cache_hits_total", "Row reads that were served from memory.", ({ node }) => node.store.cacheHits),

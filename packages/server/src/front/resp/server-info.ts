@@ -9,7 +9,7 @@ export interface ProcessSettings {
   readonly debugCommand?: DebugCommand;
 }
 
-/** Returns the information about this process that INFO reports. */
+/** Implements `ServerInfo`, through which core reads this process' clocks, memory use and CPU time. */
 export const processServerInfo = (version: string, settings: ProcessSettings = {}): ServerInfo => ({
   version,
   processId: process.pid,

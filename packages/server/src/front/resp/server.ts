@@ -11,32 +11,32 @@ export interface RespOptions extends ListenOptions {
   readonly redirect: boolean;
 }
 
-const TOO_MANY = "-ERR max number of clients reached\r\n";
+const TOO_MANY_CLIENTS = "-ERR max number of clients reached\r\n";
 
-/** Listens for RESP clients. Both ports of a node share one `Connections`, and therefore its limits. */
+/** Listens for Redis clients on one port. Both ports of a node share one `Connections`, and therefore its limits. */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
   const sockets = new RespSockets(connections, options.redirect);
   const { open } = sockets;
-  const what = options.redirect ? "cluster" : "RESP";
+  const portName = options.redirect ? "cluster" : "RESP";
   const socketOptions = { allowHalfOpen: true, noDelay: true };
-  const { server, endHandshakes } = socketServer(options, what, socketOptions, (socket) => {
+  const { server, endHandshakes } = socketServer(options, portName, socketOptions, (socket) => {
     sockets.accept(socket);
   });
-  const port = await listen(server, what, options);
+  const port = await listen(server, portName, options);
   return {
     host: options.host,
     port,
     close: () =>
       new Promise((resolve) => {
-        const served = setTimeout(() => {
+        const shutdownDeadline = setTimeout(() => {
           for (const connection of open.values()) connection.onShutdownDeadline();
         }, CLOSE_SERVE_MS);
-        const grace = setTimeout(() => {
+        const destroyDeadline = setTimeout(() => {
           for (const socket of open.keys()) socket.destroy();
         }, CLOSE_GRACE_MS);
         server.close(() => {
-          clearTimeout(served);
-          clearTimeout(grace);
+          clearTimeout(shutdownDeadline);
+          clearTimeout(destroyDeadline);
           resolve();
         });
         endHandshakes();
@@ -45,7 +45,7 @@ export async function startResp(connections: Connections, options: RespOptions):
   };
 }
 
-/** The sockets of one port. */
+/** Gives each accepted socket of one port a `Connection`, and passes the socket's events to that connection. */
 export class RespSockets {
   readonly open: Map<Socket, Connection> = new Map();
   readonly #connections: Connections;
@@ -65,7 +65,7 @@ export class RespSockets {
     const client = new TcpClientSocket(socket);
     const connection = this.#connections.open(client, this.#redirect);
     if (connection === undefined) {
-      socket.end(TOO_MANY);
+      socket.end(TOO_MANY_CLIENTS);
       this.#lingering.add(socket);
       return undefined;
     }

@@ -13,15 +13,16 @@ import { RespSockets } from "./server.ts";
 
 const PROGRAM = fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url));
 const LOOPBACK = "127.0.0.1";
-/** The export pauses while the client has this many bytes to read, and is checked at this interval. */
+/** The export pauses while the client has more unread bytes than this. */
 const PENDING_BYTES_MAX = 1024 * 1024;
+/** The interval at which a paused export checks whether the client has read its bytes. */
 const PENDING_CHECK_MS = 5;
-/** A client that reads nothing for this long loses its export, which keeps a snapshot open. */
+/** The export is cancelled if its client reads nothing for this long, because it keeps a cluster snapshot open. */
 const STALLED_MS_MAX = 60_000;
 /** The time in which a connection to the private port must send the token. */
 const TOKEN_TIMEOUT_MS = 10_000;
 const PRIVATE_CONNECTIONS_MAX = 256;
-/** The end of the export's messages that is kept for the error. */
+/** The error of a failed export quotes this many characters from the end of its stderr. */
 const MESSAGE_CHARACTERS_MAX = 2_000;
 
 export interface TransferOptions {
@@ -31,7 +32,7 @@ export interface TransferOptions {
   readonly onExportFailed: (message: string) => void;
 }
 
-/** The sockets of MIGRATE and the process of SYNC. */
+/** Implements `Transfers`: the outgoing connections of MIGRATE, and the child process that exports for SYNC. */
 export const nodeTransfers = (options: TransferOptions): Transfers => ({
   connect: (host, port, timeoutMs) => connect(host, port, timeoutMs, options.tls),
   exportRdb(job) {
@@ -55,7 +56,7 @@ function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort
       connection.send(command, (result) => {
         if (result instanceof ClientError) done({ status: "lost", text: result.message.split(". ", 1).join() });
         else if (result instanceof RespError) done({ status: "refused", text: result.message });
-        // The key is deleted after this, so only the reply that RESTORE has counts as success.
+        // MIGRATE deletes the key after a success, so an unexpected reply must count as a failure.
         else done(result === "OK" ? { status: "done" } : { status: "lost", text: "the reply is not OK" });
       }),
     close: () => connection.destroy(),
@@ -63,8 +64,10 @@ function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort
 }
 
 /**
- * Runs `sherd export` in a process of its own, which keeps its work and its memory away from the node's event loop.
- * The node does not know the user's password, so the process connects to a private port that only it has the token for.
+ * Runs `sherd export` in a child process, which keeps its work and its memory away from the node's event loop.
+ *
+ * The child must act as the user who sent SYNC, but the node does not know that user's password. The node therefore
+ * opens a private port, and gives the child a random token. A connection that presents the token acts as that user.
  */
 async function runExport(job: RdbJob, connections: Connections, signal: AbortSignal): Promise<void> {
   const token = randomBytes(32).toString("hex");
@@ -90,7 +93,7 @@ async function runExport(job: RdbJob, connections: Connections, signal: AbortSig
   }
 }
 
-/** The client sends AUTH with the token, and perhaps further commands behind it. */
+/** Calls `accept` if the socket's first command is AUTH with the token. Any further input stays in the socket. */
 function expectToken(socket: Socket, token: string, accept: () => void): void {
   const expected = encodeCommand(["AUTH", "default", token]);
   const check = (): void => {
@@ -117,7 +120,7 @@ async function runProgram(job: RdbJob, port: number, token: string, signal: Abor
       signal,
     },
   );
-  // Without free file descriptors, the child has no pipes, and an event reports the error.
+  // If no file descriptors are free, `spawn` returns a child without pipes, and reports the error in an event.
   if (child.pid === undefined) throw (await once(child, "error"))[0] as Error;
   let messages = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {

@@ -6,7 +6,13 @@ import { DEFAULT_USER, DEFAULT_USER_RULES, parseUser, type StoredUser, type User
 
 const DEFAULT: User = parseUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
 
-/** The ACL users of a node, as the cluster map defines them, and the authentication of clients. */
+/**
+ * The ACL users of a node, as the cluster map defines them, and the authentication of clients.
+ *
+ * A node that has just started knows only the users that it stored before it stopped, and a password may have been set
+ * since. Until it has loaded the current users, it accepts the last known passwords, but no anonymous client (one that
+ * has not authenticated). See docs/inside/users.md.
+ */
 export class Access {
   readonly log: AccessLog = new AccessLog();
   readonly #secrets: Secrets;
@@ -24,11 +30,7 @@ export class Access {
     return this.#secrets;
   }
 
-  /**
-   * True once the users are known to have been up to date at some moment since the node started. Until then, the last
-   * known passwords are accepted, but no client is admitted without a password, because one may have been set in the
-   * meantime.
-   */
+  /** True once the node has received an up-to-date list of users since it started. */
   get areUsersLoaded(): boolean {
     return this.#areUsersLoaded;
   }
@@ -39,17 +41,18 @@ export class Access {
   }
 
   /**
-   * Installs a user list. Returns false if nothing changed. A user whose rules are unchanged keeps its object identity.
+   * Installs a list of users. `isUpToDate` is false for a list that the node stored before it started. Returns false if
+   * nothing has changed. A user whose rules are unchanged keeps its `User` object.
    */
-  update(stored: readonly StoredUser[] | undefined, current: boolean): boolean {
-    if (stored === this.#stored && current === this.#areUsersLoaded) return false;
-    this.#areUsersLoaded = current;
+  update(stored: readonly StoredUser[] | undefined, isUpToDate: boolean): boolean {
+    if (stored === this.#stored && isUpToDate === this.#areUsersLoaded) return false;
+    this.#areUsersLoaded = isUpToDate;
     this.#stored = stored;
     const users = new Map<string, User>([
       [DEFAULT_USER, this.#parseIfChanged({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES })],
     ]);
     for (const one of stored ?? []) users.set(one.name, this.#parseIfChanged(one));
-    this.#users = new Map([...users].sort(([left], [right]) => (left < right ? -1 : 1)));
+    this.#users = new Map([...users].sort(([left], [isAccepted]) => (left < isAccepted ? -1 : 1)));
     if (!this.isAwaitingUsers) this.#releaseWaiting();
     return true;
   }
@@ -60,27 +63,24 @@ export class Access {
   }
 
   /**
-   * The user of a connection that has not authenticated. Undefined if the client must authenticate, or wait until
-   * `current`.
+   * The user as whom an anonymous client acts. Undefined if the client must authenticate, or if the users are not
+   * loaded yet.
    */
   get anonymousUser(): User | undefined {
     return this.#areUsersLoaded ? this.lastKnownAnonymousUser : undefined;
   }
 
-  /** True if the users are not yet `current`, and clients without a password may be admitted once they are. */
+  /** True if the users are not loaded yet, and the last known ones allowed anonymous clients. */
   get isAnonymousAccessUnknown(): boolean {
     return !this.#areUsersLoaded && this.lastKnownAnonymousUser !== undefined;
   }
 
-  /**
-   * True if a client without a password should wait: the node has just started and expects to learn the current users
-   * soon.
-   */
+  /** True if an anonymous client should wait, because the node has just started and expects to load the users soon. */
   get isAwaitingUsers(): boolean {
     return !this.#gaveUp && this.isAnonymousAccessUnknown;
   }
 
-  /** Calls `decided` as soon as `undecided` is false. The caller must limit the number of waiting callbacks. */
+  /** Calls `callback` as soon as `isAwaitingUsers` is false. The caller must limit the number of waiting callbacks. */
   afterAwaitingUsers(callback: () => void): void {
     if (this.isAwaitingUsers) this.#waiting.push(callback);
     else callback();
@@ -103,7 +103,9 @@ export class Access {
     for (const callback of waiting) callback();
   }
 
-  /** Like `initial`, but based on the last known users. Use it only for the node's status, never for client data. */
+  /**
+   * Like `anonymousUser`, but from the last known users. Use it only for status and recovery, never for client data.
+   */
   get lastKnownAnonymousUser(): User | undefined {
     const user = this.#users.get(DEFAULT_USER) as User;
     return user.enabled && user.nopass ? user : undefined;
@@ -117,17 +119,17 @@ export class Access {
 
   /**
    * Returns the user if the password is correct. The password is hashed even for an unknown user, so that timing does
-   * not reveal user names. While the users are not `current`, undefined does not prove that the password is wrong.
+   * not reveal user names. Until the users are loaded, undefined does not prove that the password is wrong.
    */
   authenticate(name: Uint8Array, password: Uint8Array): User | undefined {
     if (password.length > PASSWORD_BYTES_MAX) return undefined;
     const hash = this.#secrets.sha256Hex(password);
     const user = this.#users.get(latin1(name));
-    let right = this.#areUsersLoaded && user?.nopass === true;
+    let isAccepted = this.#areUsersLoaded && user?.nopass === true;
     for (const known of user?.passwords ?? []) {
       // Compare with every password, so that timing does not reveal which one matched.
-      if (constantTimeEqual(known, hash)) right = true;
+      if (constantTimeEqual(known, hash)) isAccepted = true;
     }
-    return right && user?.enabled === true ? user : undefined;
+    return isAccepted && user?.enabled === true ? user : undefined;
   }
 }

@@ -124,12 +124,13 @@ function useOf(spec: CommandSpec, args: readonly Uint8Array[], at: number): Use 
   const uses = usesOf.get(spec) ?? [];
   const use = uses[Math.min(at, uses.length - 1)] ?? READS_AND_WRITES;
   if (!use.varies) return use;
-  if (spec.name === "set") return args.length > 2 && says(args, 2, "get") ? READS_AND_WRITES : WRITES;
-  if (spec.name === "bitfield") return says(args, 1, "set") || says(args, 1, "incrby") ? READS_AND_WRITES : READS;
+  if (spec.name === "set") return args.length > 2 && hasOption(args, 2, "get") ? READS_AND_WRITES : WRITES;
+  if (spec.name === "bitfield")
+    return hasOption(args, 1, "set") || hasOption(args, 1, "incrby") ? READS_AND_WRITES : READS;
   return READS_AND_WRITES;
 }
 
-const says = (args: readonly Uint8Array[], from: number, option: string): boolean =>
+const hasOption = (args: readonly Uint8Array[], from: number, option: string): boolean =>
   args.slice(from).some((arg) => word(arg) === option);
 
 /** Returns the first denied channel. As in Redis, a subscription pattern must literally equal an allowed pattern. */

@@ -1,5 +1,5 @@
 /**
- * access: access control lists as in Redis 7: users, their passwords and their rules.
+ * acl: access control lists as in Redis 7: users, their passwords and their rules.
  *
  * Invariants
  * - Only the text of a user's rules (`StoredUser.rules`) is stored. Permissions are derived from that text and the

@@ -152,7 +152,7 @@ export class Rules {
       case "reset":
         this.#reset();
         return undefined;
-      // These have no effect, because sherd has neither RESTORE nor selectors.
+      // These have no effect, because sherd always validates the payload of RESTORE, and has no selectors.
       case "sanitize-payload":
       case "skip-sanitize-payload":
       case "clearselectors":
@@ -213,8 +213,8 @@ export class Rules {
   }
 
   /**
-   * Applies a rule such as `+get`, `-config|set` or `+@read`. With `keepUnknown`, unknown names are kept for versions that
-   * know them.
+   * Applies a rule such as `+get`, `-config|set` or `+@read`. With `keepUnknown`, unknown names are kept for versions
+   * that know them.
    */
   #command(text: string, keepUnknown: boolean): string | undefined {
     const sign = text.slice(0, 1);
@@ -227,8 +227,8 @@ export class Rules {
     }
     // The new rule overrides earlier rules for the same name and for its subcommands.
     this.#commands = this.#commands.filter((rule, at) => {
-      const said = rule.slice(1);
-      return at === 0 || (said !== name && !said.startsWith(`${name}|`));
+      const ruleName = rule.slice(1);
+      return at === 0 || (ruleName !== name && !ruleName.startsWith(`${name}|`));
     });
     this.#commands.push(`${sign}${name}`);
     return undefined;

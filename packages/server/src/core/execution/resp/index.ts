@@ -3,9 +3,9 @@
  *
  * Invariants
  * - For any input, split into chunks in any way, the parser returns a command, reports an error, or waits for more.
- * - The memory that a client can make the parser hold is bounded: one command, its arguments, and the partial input of
- *   all clients.
- * - Large values are never copied on their way out.
+ * - The parser's memory is bounded. There are limits on each argument, on each command, and on the partially received
+ *   commands of all clients together.
+ * - `ReplyWriter` passes large values to the socket without copying them.
  *
  * It does not: know about clients, sockets, or the meaning of commands.
  */

@@ -3,8 +3,8 @@ import { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 
 const CRLF = new Uint8Array([0x0d, 0x0a]);
 /**
- * The last pieces of a long value are copied. A view would keep the whole value in memory while a client that has
- * stopped reading leaves it in the socket's buffer.
+ * This many pieces at the end of a long value are copied, and the others are views. If the client stops reading, the
+ * last pieces can stay in the socket's buffer, where a view would keep the whole value in memory.
  */
 const COPIED_PIECES = 3;
 
@@ -12,7 +12,7 @@ const COPIED_PIECES = 3;
 export class ReplyStream {
   readonly #out: ReplyWriter = new ReplyWriter();
   readonly #pieceBytes: number;
-  /** Yields whenever `#out` holds a piece. */
+  /** The encoder, as a generator that pauses whenever `#out` holds a full piece. */
   readonly #steps: Generator<void, void>;
 
   constructor(reply: Reply, resp: RespVersion, pieceBytes: number) {
@@ -21,7 +21,7 @@ export class ReplyStream {
     this.#steps = this.#item(reply);
   }
 
-  /** Passes the next piece to `send`, as `ReplyWriter.drain` does. Returns true if that was the last piece. */
+  /** Passes the next piece to `send`, as `ReplyWriter.sendTo` does. Returns true if that was the last piece. */
   sendPiece(send: (bytes: Uint8Array) => boolean): boolean {
     const { done } = this.#steps.next();
     this.#out.sendTo(send);

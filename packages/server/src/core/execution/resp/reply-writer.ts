@@ -30,11 +30,20 @@ const WIRE_ONE = utf8Bytes(":1\r\n");
 
 export type RespVersion = 2 | 3;
 
-/** Encodes one connection's replies as RESP, and buffers them until the connection is flushed. */
+/**
+ * Encodes one connection's replies as RESP, and buffers them until the connection writes them to its socket.
+ *
+ * Small replies are copied into one buffer, which is reused. A large value is not copied: the output then becomes a
+ * list of buffers, one of which is a view of the value.
+ *
+ * Some commands on collections return a `Packed` reply, whose items are already encoded as RESP2. The writer adds only
+ * the header, unless the client uses RESP3 and the items look different there.
+ */
 export class ReplyWriter {
   resp: RespVersion = 2;
+  /** The buffer to which new output is appended. */
   #buffer: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
-  /** The finished buffers that precede the tail: views of large values, and the output that came before each. */
+  /** The output that precedes `#buffer`: views of large values, and a copy of the output that came before each. */
   #finished: Uint8Array[] = [];
   #finishedBytes = 0;
 
@@ -48,8 +57,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Passes all output to `send`, in order. `send` returns true if the buffer may be reused, and false if it keeps the
-   * buffer. A large value is a view of a row's bytes, which is safe either way because those bytes never change.
+   * Passes all output to `send`, in order. `send` returns true if the writer may reuse the buffer, and false if the
+   * socket still needs it. Views of large values are safe either way, because a stored value's bytes never change.
    */
   sendTo(send: (bytes: Uint8Array) => boolean): void {
     if (this.#finished.length > 0) {
@@ -59,9 +68,9 @@ export class ReplyWriter {
       for (const bytes of finished) send(bytes);
     }
     if (this.#buffer.length === 0) return;
-    const done = send(this.#buffer.view());
+    const isReusable = send(this.#buffer.view());
     const capacity = this.#buffer.raw.length;
-    if (done && capacity <= POOLED_BYTES_MAX) {
+    if (isReusable && capacity <= POOLED_BYTES_MAX) {
       this.#buffer.reset();
       if (capacity <= OUTPUT_BYTES_KEPT) return;
       if (bufferPool.length < POOLED_BUFFERS_MAX) bufferPool.push(this.#buffer);
@@ -69,7 +78,7 @@ export class ReplyWriter {
     this.#buffer = new ByteWriter(OUTPUT_BYTES_INITIAL);
   }
 
-  /** Takes a buffer from the pool, if that avoids growing the current one. */
+  /** Switches to a buffer from the pool, if that avoids growing the current buffer for `bytes` more bytes. */
   #takePooledBuffer(bytes: number): void {
     const needed = this.#buffer.length + bytes;
     const pooled = needed <= this.#buffer.raw.length ? undefined : bufferPool.at(-1);
@@ -79,6 +88,7 @@ export class ReplyWriter {
     this.#buffer = pooled;
   }
 
+  /** Appends a reply. The most frequent replies, such as the OK of SET, are tested first. */
   reply(reply: Reply): void {
     if (reply === OK) this.#buffer.bytes(WIRE_OK);
     else if (reply.type === "bulk") this.#bulk(reply.bytes);
@@ -111,7 +121,7 @@ export class ReplyWriter {
     this.#header(DOLLAR, length);
   }
 
-  /** In RESP3, each member and its score form an array of their own, and the score is a double. */
+  /** Converts packed members and scores to RESP3, where each pair is an array and the score is a double. */
   #packedPairs({ count, bytes }: Packed): void {
     const out = this.#buffer;
     this.#header(STAR, count / 2);
@@ -130,6 +140,7 @@ export class ReplyWriter {
     out.rewind(to);
   }
 
+  /** Appends a line that consists of a type byte and a number, such as `*3`. */
   #header(type: number, value: number): void {
     const out = this.#buffer;
     const digits = digitsOf(value);
@@ -267,7 +278,7 @@ export class ReplyWriter {
     putNumberLine(out.raw, at, digits, value);
   }
 
-  /** Replaces line breaks in the text, because the client would read whatever follows one as another reply. */
+  /** Appends a simple string or an error. Line breaks become spaces, because a line break would end the reply early. */
   #line(type: number, text: string): void {
     this.#buffer.u8(type);
     this.#text(text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text);
@@ -296,18 +307,16 @@ const SHORT_TEXT_MAX = 32;
 const ASCII_MAX = 0x7f;
 
 const OUTPUT_BYTES_INITIAL = 1024;
-/** A buffer that grew beyond this size is released after it is sent, so that idle connections hold little memory. */
+/** A connection gives up a buffer that has grown beyond this size, so that idle connections hold little memory. */
 const OUTPUT_BYTES_KEPT = 16 * 1024;
-/**
- * Released buffers up to this size are pooled, because growing a buffer step by step costs as much as many commands.
- */
+/** Such a buffer is pooled if it is at most this large. Growing a new buffer costs as much time as many commands. */
 const POOLED_BYTES_MAX = 64 * 1024;
 const POOLED_BUFFERS_MAX = 32;
 const bufferPool: ByteWriter[] = [];
 /** The maximum length of an array header. */
 const HEADER_BYTES_MAX = 16;
 
-/** For the bulk string at `at`, returns the start of its text and the end of its line. */
+/** For the encoded bulk string at `at`, returns the offset of its text and the offset after its final CRLF. */
 function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
   let length = 0;
   let from = at + 1;

@@ -20,32 +20,33 @@ const KIB = 1024;
 const MIB = 1024 * 1024;
 /** The maximum length of an inline command, including its line ending. */
 export const INLINE_BYTES_MAX: number = 64 * KIB;
-/** An oversized argument is skipped, so that the connection stays usable. Above this size the connection is closed. */
+/**
+ * The parser skips an argument that is too long, so that the connection stays usable. An argument above this size is a
+ * protocol error instead, which closes the connection.
+ */
 export const SKIPPED_BYTES_MAX: number = 512 * MIB;
-/** A command with too many arguments is also skipped. Above this count the connection is closed. */
+/** Likewise, the parser skips a command with too many arguments, but more than this many are a protocol error. */
 const SKIPPED_ARGS_MAX: number = 64 * 1024 * 1024;
 /** The maximum number of arguments from an unauthenticated client, as in Redis. */
 const UNAUTHENTICATED_ARGS_MAX = 10;
 /** The maximum length of an argument from an unauthenticated client, as in Redis. */
 export const UNAUTHENTICATED_ARG_BYTES_MAX: number = 16 * KIB;
-/**
- * Each connection may buffer this much of a partial command outside the shared budget. It is the size of one socket
- * read.
- */
+/** This much of each connection's buffer is exempt from `InputBudget`. It is the size of one socket read. */
 export const INPUT_BYTES_EXEMPT: number = 64 * KIB;
 
 /** The results of `RequestParser.next`. */
 export const Parsed = {
   /** More input is needed. */
   needsInput: 0,
-  /** A complete command. `argCount`, `source`, `from`, `to` and `arg` describe it until the next call of `next`. */
+  /** A complete command. `argCount` and `arg` give its arguments until the next call of `next`. */
   command: 1,
-  /** A command that exceeds a limit, and is skipped. `problem` names the limit. The connection stays usable. */
+  /** A command that exceeds a limit, and is skipped. `errorText` names the limit. The connection stays usable. */
   overLimit: 2,
-  /** A protocol error, which `problem` describes. The connection must be closed. */
+  /** A protocol error, which `errorText` describes. The connection must be closed. */
   protocolError: 3,
   /**
-   * A command that is too large for an unauthenticated client arrived while the ACL users were loading. It is skipped.
+   * A command that exceeds the limits for unauthenticated clients, and is skipped. The connection stays usable, because
+   * the node is still loading the ACL users, and the client may turn out to need no password.
    */
   tooLargeWhileLoading: 4,
 } as const;
@@ -66,7 +67,7 @@ export interface AuthState {
 
 const AUTH_REQUIRED: AuthState = { isAnonymousAccessUnknown: false };
 
-/** Provides the limits, which rise when the cluster's format level does. */
+/** Provides the current limits on requests. They rise when an upgrade of the cluster finishes. */
 export interface LimitsSource {
   readonly requestLimits: RequestLimits;
 }
@@ -77,6 +78,7 @@ const STAR = 0x2a;
 const DOLLAR = 0x24;
 const MINUS = 0x2d;
 
+/** The results of `#parseLength` other than a length. */
 const INCOMPLETE = -1;
 const NEGATIVE = -2;
 const MALFORMED = -3;
@@ -84,10 +86,11 @@ const MALFORMED = -3;
 const DIGITS_MAX = 10;
 
 /**
- * An incremental RESP parser. It returns one command at a time, so that the connection decides when to take the next.
+ * An incremental, zero-copy RESP parser. The connection adds chunks of input with `push`, and takes one command at a
+ * time with `next`, so the connection decides when the next command starts.
  *
- * A command that lies within one chunk is parsed in place. The parser owns the chunks and never overwrites parsed
- * bytes, so views of them stay valid. The parsed part of a partial command is not parsed again when more input arrives.
+ * A command that lies within one chunk is parsed in place. A command that spans chunks is copied into a growing buffer,
+ * and parsing resumes where it stopped. The parser never overwrites parsed bytes, so views of the arguments stay valid.
  */
 export class RequestParser {
   /** The client has not authenticated, so smaller limits apply. */
@@ -95,9 +98,11 @@ export class RequestParser {
   readonly #budget: InputBudget;
   readonly #auth: AuthState;
   readonly #limits: LimitsSource;
+  /** The memory that the buffer has reserved from `#budget`. */
   #reservedBytes = 0;
+  /** The input: either the last chunk itself, or a buffer into which several chunks were copied. */
   #bytes: Uint8Array = EMPTY_BYTES;
-  /** The command's first byte. `#at` is the first unparsed byte, and `#end` is the end of the input. */
+  /** Offsets in `#bytes`: the current command's first byte, the first unparsed byte, and the end of the input. */
   #start = 0;
   #at = 0;
   #end = 0;
@@ -112,9 +117,11 @@ export class RequestParser {
    */
   readonly #bounds: number[] = [];
   #argCount = 0;
+  /** The bytes of the command that `next` returned last. For an inline command, they are an unescaped copy. */
   #source: Uint8Array = EMPTY_BYTES;
   /** Caches `#source.buffer`, because that getter calls into native code each time. */
   #sourceBuffer: ArrayBufferLike | undefined;
+  /** The offset of that command in `#source`. */
   #base = 0;
   /** The command was rejected, and its remainder is being skipped. */
   #skipping = false;
@@ -134,7 +141,7 @@ export class RequestParser {
     this.#auth = auth;
   }
 
-  /** Whether no part of another command has arrived. */
+  /** Whether all input has been returned as commands. */
   get isEmpty(): boolean {
     return this.#start === this.#end && this.#argsLeft === 0;
   }
@@ -144,7 +151,7 @@ export class RequestParser {
     return this.#end - this.#start;
   }
 
-  /** The buffer capacity in addition to `bufferedBytes`. */
+  /** The unused capacity of the parser's own buffer. */
   get spareBytes(): number {
     return this.#isOwnBuffer ? this.#bytes.length - (this.#end - this.#start) : 0;
   }
@@ -158,13 +165,16 @@ export class RequestParser {
     return this.#bounds[this.#argCount * 2 - 1] as number;
   }
 
-  /** Whether the command exceeds the limits of format level 2. */
+  /** Whether the command has more than 16,384 arguments or about 8 MiB. Those were the limits of format level 2. */
   get isLarge(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
     return this.#argCount > argumentsMax || this.receivedBytes > argumentBytesMax;
   }
 
-  /** Stops accounting for the memory of the command, which the caller does from now on. Its arguments stay valid. */
+  /**
+   * Releases the command's reservation in `InputBudget`, so that the caller can reserve the memory itself. The
+   * command's arguments stay valid.
+   */
   releaseCommand(): void {
     const rest = this.#bytes.slice(this.#start, this.#end);
     this.close();
@@ -175,7 +185,7 @@ export class RequestParser {
     return this.#errorText;
   }
 
-  /** The bytes that `from` and `to` point into. */
+  /** The bytes that `argStart` and `argEnd` point into. */
   get source(): Uint8Array {
     return this.#source;
   }
@@ -201,7 +211,7 @@ export class RequestParser {
     this.#sourceBuffer = undefined;
   }
 
-  /** Takes ownership of the chunk. */
+  /** Appends input. The parser takes ownership of the chunk, so the caller must not modify it afterwards. */
   push(chunk: Uint8Array): void {
     if (this.#start === this.#end) {
       this.#release();
@@ -213,7 +223,8 @@ export class RequestParser {
     }
     if (!this.#isOwnBuffer || this.#end + chunk.length > this.#bytes.length) {
       let capacity = this.#capacityFor(chunk);
-      // Between commands there is nothing to reject. The connection keeps further input in its backlog.
+      // If the budget is exhausted, reject the partial command. Between commands there is none to reject, and the
+      // connection itself stops pushing further input.
       if (!this.#reserve(capacity) && this.#argsLeft > 0) {
         this.#rejectAndSkip(INPUT_MEMORY_FULL_TEXT);
         this.#pendingError = this.#errorText;
@@ -236,6 +247,7 @@ export class RequestParser {
     this.#end = 0;
   }
 
+  /** Parses the next command, if it has arrived completely. */
   next(): Parsed {
     if (this.#pendingError !== undefined) {
       this.#errorText = this.#pendingError;
@@ -283,7 +295,7 @@ export class RequestParser {
     }
   }
 
-  /** Parses arguments until the command is complete. */
+  /** Parses the arguments that have arrived. Returns `Parsed.command` if the command is complete. */
   #parseArgs(): Parsed {
     while (this.#argsLeft > 0) {
       if (this.#bulkBytes < 0) {
@@ -330,6 +342,7 @@ export class RequestParser {
     return true;
   }
 
+  /** Parses the `$length` line of an argument, and checks the limits. Here `Parsed.command` means success. */
   #parseBulkHeader(): Parsed {
     if (this.#at === this.#end) return Parsed.needsInput;
     const type = this.#bytes[this.#at] as number;
@@ -350,7 +363,10 @@ export class RequestParser {
     return Parsed.command;
   }
 
-  /** Parses the number after the type byte at `#at`, and advances past the line. */
+  /**
+   * Parses a line such as `*3` or `$5` at `#at`, and advances past it. Returns the number, or else INCOMPLETE, NEGATIVE
+   * or MALFORMED.
+   */
   #parseLength(): number {
     const bytes = this.#bytes;
     const first = this.#at + 1;
@@ -401,8 +417,8 @@ export class RequestParser {
       this.#errorText = tooManyArguments(args.length, this.#limits.requestLimits);
       return Parsed.overLimit;
     }
-    // Protects against cross-protocol scripting: a browser can be made to send an HTTP request with commands in its
-    // body.
+    // As in Redis, this check prevents cross-protocol scripting. A web page can make a browser send an HTTP request to
+    // this port, with commands in the request's body.
     if (HTTP.test(latin1(first))) return this.#protocolError("this is not an HTTP server");
     this.#pointInto(new Uint8Array(first.buffer));
     this.#base = 0;
@@ -415,8 +431,8 @@ export class RequestParser {
   }
 
   /** Rejects the current command, and starts to skip it. */
-  #rejectAndSkip(problem: string): Parsed {
-    this.#errorText = problem;
+  #rejectAndSkip(errorText: string): Parsed {
+    this.#errorText = errorText;
     this.#skipping = true;
     this.#skipBytes = this.#bulkBytes < 0 ? 0 : this.#bulkBytes + 2;
     this.#bulkBytes = -1;
@@ -425,40 +441,44 @@ export class RequestParser {
   }
 
   /**
-   * Rejects an oversized command from an unauthenticated client. While the ACL users are loading, the client keeps its
-   * connection and may try again.
+   * Rejects an oversized command from an unauthenticated client. That is normally a protocol error, but while the ACL
+   * users are loading, the client keeps its connection and may try again.
    */
-  #rejectUnauthenticated(problem: string): Parsed {
-    if (!this.#auth.isAnonymousAccessUnknown) return this.#protocolError(problem);
-    this.#rejectAndSkip(problem);
+  #rejectUnauthenticated(errorText: string): Parsed {
+    if (!this.#auth.isAnonymousAccessUnknown) return this.#protocolError(errorText);
+    this.#rejectAndSkip(errorText);
     return Parsed.tooLargeWhileLoading;
   }
 
-  #protocolError(problem: string): Parsed {
-    this.#errorText = `Protocol error: ${problem}`;
+  #protocolError(errorText: string): Parsed {
+    this.#errorText = `Protocol error: ${errorText}`;
     return Parsed.protocolError;
   }
 
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
   #reserve(capacity: number): boolean {
-    const charge = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_EXEMPT);
-    if (charge > this.#reservedBytes && !this.#budget.reserve(charge - this.#reservedBytes)) return false;
-    if (charge < this.#reservedBytes) this.#budget.release(this.#reservedBytes - charge);
-    this.#reservedBytes = charge;
+    const bytes = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_EXEMPT);
+    if (bytes > this.#reservedBytes && !this.#budget.reserve(bytes - this.#reservedBytes)) return false;
+    if (bytes < this.#reservedBytes) this.#budget.release(this.#reservedBytes - bytes);
+    this.#reservedBytes = bytes;
     return true;
   }
 
   /** Returns the buffer size for the current command once this chunk is added. */
   #capacityFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
-    const parsed = this.#at - this.#start;
-    // A buffer that ended with the current argument would be copied again for each of many arguments.
-    const endsHere = this.#bulkBytes >= 0 && (this.#argsLeft === 1 || this.#bulkBytes > parsed);
-    // Options or the next command may follow, and a large argument must not be copied again for them.
+    const parsedBytes = this.#at - this.#start;
+    // Size the buffer for the current argument only if that is the last one, or makes up most of the command. Otherwise
+    // the buffer would be copied again for each of many arguments.
+    const isSizedForArg = this.#bulkBytes >= 0 && (this.#argsLeft === 1 || this.#bulkBytes > parsedBytes);
+    // Leave room after a very large argument, so that it is not copied again when options or the next command follow.
     const spare = this.#bulkBytes > COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_EXEMPT : 0;
-    const whole = endsHere ? parsed + this.#bulkBytes + 2 + spare : this.#limits.requestLimits.commandBytesMax;
-    // Doubling keeps the copying linear. A length in a header is not enough to reserve memory: the bytes must arrive.
-    return Math.max(needed, Math.min(whole, needed * 2));
+    const capacityMax = isSizedForArg
+      ? parsedBytes + this.#bulkBytes + 2 + spare
+      : this.#limits.requestLimits.commandBytesMax;
+    // Doubling keeps the total copying linear. The buffer grows only as bytes arrive, because a client could otherwise
+    // use up the budget by merely announcing a large argument.
+    return Math.max(needed, Math.min(capacityMax, needed * 2));
   }
 
   /** Moves the current command into a buffer that the parser owns. */

@@ -149,16 +149,16 @@ function generatePassword([requested, ...more]: readonly Uint8Array[], { access 
 }
 
 function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
-  const [userBytes, nameBytes, ...own] = args as [Uint8Array, Uint8Array, ...Uint8Array[]];
+  const [userBytes, nameBytes, ...commandArgs] = args as [Uint8Array, Uint8Array, ...Uint8Array[]];
   const user = access.users.get(latin1(userBytes));
   if (user === undefined) return err(`User '${quoted(userBytes)}' not found`);
   const command = commandByName(nameBytes);
-  const [first] = own;
+  const [first] = commandArgs;
   const named: CommandSpec | undefined =
     command?.subcommands === undefined || first === undefined ? command : findSubcommand(command, first);
   if (named === undefined) return err(`Command '${quoted(nameBytes)}' not found`);
-  if (!arityFits(named, own.length)) return wrongArity(named.name);
-  const denial = denialOf(user, named, own);
+  if (!arityFits(named, commandArgs.length)) return wrongArity(named.name);
+  const denial = denialOf(user, named, commandArgs);
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };
 }
 

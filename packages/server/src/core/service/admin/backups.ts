@@ -16,10 +16,13 @@ import {
 import { clusterSnapshotHandlers } from "../keyspace/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
-/** The time of a backup may be this far ahead of the node's clock. A later one would hide missing backups. */
+/** The time of a backup may be at most this far ahead of the node's clock. A later time would hide missing backups. */
 const CLOCK_AHEAD_MS_MAX = 60_000;
 
-const NEEDS_ALL_KEYS = errorReply("NOPERM", "A snapshot has all keys, so the user needs the key pattern ~* or %R~*");
+const NEEDS_ALL_KEYS = errorReply(
+  "NOPERM",
+  "A cluster snapshot contains all keys, so the user needs the key pattern ~* or %R~*",
+);
 const IN_FUTURE = err("the time of the backup is in the future");
 
 function lastBackup({ node, serverInfo }: AdminSources, [time, ...rest]: readonly Uint8Array[]): Reply | AsyncReply {

@@ -32,18 +32,21 @@ function named(name: Uint8Array): CommandSpec | undefined {
   return container === undefined ? undefined : findSubcommand(container, name.subarray(bar + 1));
 }
 
-function getKeys(args: readonly Uint8Array[], answer: (spec: CommandSpec, own: readonly Uint8Array[]) => Reply): Reply {
+function getKeys(
+  args: readonly Uint8Array[],
+  answer: (spec: CommandSpec, commandArgs: readonly Uint8Array[]) => Reply,
+): Reply {
   const container = named(args[0] as Uint8Array);
   if (container === undefined) return err("Invalid command specified");
-  const own = args.slice(1);
-  const spec = shardCommandOf(container, own);
+  const commandArgs = args.slice(1);
+  const spec = shardCommandOf(container, commandArgs);
   if (spec.keys.first === 0 && spec.keysIn === undefined) return err("The command has no key arguments");
-  if (!arityFits(spec, own.length)) return err("Invalid number of arguments specified for command");
+  if (!arityFits(spec, commandArgs.length)) return err("Invalid number of arguments specified for command");
   // The key positions depend on arguments that may be invalid. For a script, the reply is then an empty list.
-  if (spec.keysIn !== undefined && spec.check?.(own) !== undefined) {
+  if (spec.keysIn !== undefined && spec.check?.(commandArgs) !== undefined) {
     return spec.hasUndeclaredKeys === true ? array([]) : err("Invalid arguments specified for command");
   }
-  return answer(spec, own);
+  return answer(spec, commandArgs);
 }
 
 /** All commands and all subcommands. */
@@ -68,9 +71,7 @@ function commandList(args: readonly Uint8Array[]): Reply {
   }
 }
 
-/**
- * Names may be repeated and each adds up to 10 KB to the reply, so their number is limited to the number of commands.
- */
+/** The number of names is limited to the number of commands. Names may be repeated, and each adds up to 10 KB. */
 const TOO_MANY_NAMES = err(
   `too many command names: COMMAND INFO describes at most ${everyCommand.length} commands at once`,
 );
@@ -92,7 +93,7 @@ export const commandHandlers: NodeHandlers<unknown> = {
   command: () => array(allCommands.map(commandEntry)),
   "command|count": () => ({ type: "integer", value: allCommands.length }),
   "command|docs": commandDocsOf,
-  "command|getkeys": (args) => getKeys(args, (spec, own) => array(keysOf(spec, own).map(bulk))),
+  "command|getkeys": (args) => getKeys(args, (spec, commandArgs) => array(keysOf(spec, commandArgs).map(bulk))),
   "command|getkeysandflags": (args) => getKeys(args, keysAndFlags),
   "command|info": commandInfo,
   "command|list": commandList,

@@ -24,7 +24,7 @@ const NEEDS_SETUSER = errorReply(
 /** No step has a longer name. */
 const STEP_BYTES_MAX = 16;
 
-const replyOf = (refusal: string | undefined): Reply => (refusal === undefined ? OK : err(refusal));
+const replyOf = (error: string | undefined): Reply => (error === undefined ? OK : err(error));
 
 function apply({ recovery }: NodeApi, bytes: Uint8Array): Reply {
   let map: ClusterMap;
@@ -50,7 +50,10 @@ function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]
   return step === "apply" ? apply(node, argument) : USAGE;
 }
 
-/** The cluster map contains the users, and `+cluster` alone is a common rule for applications and for users that only read. */
+/**
+ * A recovery reads and replaces the cluster map, which contains the ACL users. The permission `+cluster` alone is not
+ * enough for that, because applications and read-only users commonly have it.
+ */
 function mayChangeUsers(user: User | undefined): boolean {
   const acl = commandByName(latin1Bytes("acl")) as CommandSpec;
   return user?.commands.has(findSubcommand(acl, latin1Bytes("setuser")) as CommandSpec) === true;

@@ -15,7 +15,7 @@ import type { NodeApi } from "../../node/index.ts";
 import type { ReshardOrder, SlotMove } from "../../replication/cluster/index.ts";
 import { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "../keyspace/index.ts";
 
-/** At a lower rate, the pause after one chunk would look like a failure. */
+/** At a lower rate, the pause between two chunks of a move would be mistaken for a failure. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 
 const NOT_A_NUMBER = err("value is not an integer or out of range");
@@ -61,16 +61,22 @@ function submit(node: NodeApi, order: ReshardOrder, options: Options, asyncReply
   node.reshard({ order, ...options }, (reply, moves) => asyncReply.complete(reply === OK ? movesReply(moves) : reply));
 }
 
-/** What a rebalance can even out. Below `totalMin` for the whole cluster, the differences between slots are mostly noise. */
+/**
+ * The measures that a rebalance can even out between shards. A measure is ignored while its total for the whole cluster
+ * is below `totalMin`, because the differences between slots are then mostly noise.
+ */
 const MEASURES = {
   bytes: { field: "diskBytes", totalMin: 1024 * 1024 },
   load: { field: "commandsPerMinute", totalMin: 600 },
 } as const;
 type Measure = (typeof MEASURES)[keyof typeof MEASURES];
-/** All slots share this weight equally, besides 1 for each measure, because an empty slot may get keys later. */
+/**
+ * A base weight that is spread evenly over all slots, because an empty slot may get keys later. For comparison, each
+ * measure has a total weight of 1.
+ */
 const EVEN_WEIGHT = 0.05;
 
-/** A slot weighs the sum of its shares of the measures. */
+/** The weight of a slot is its part of the base weight, plus its share of each measure. */
 function weightsOf(slots: StatsBySlot, measures: readonly Measure[]): Float64Array {
   const weights = new Float64Array(SLOT_COUNT).fill(EVEN_WEIGHT / SLOT_COUNT);
   for (const { field, totalMin } of measures) {

@@ -12,16 +12,18 @@ type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "onTick
 const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addresses.respPort}`;
 
 /**
- * Chooses the node that clients of Sentinel should use, and announces changes to this node's subscribers. Any node could
- * serve them, but some clients follow all sentinels at once, so the nodes have to agree. They name the leader of the meta
- * group, which also has a quorum on its side.
+ * Chooses the node that Sentinel clients are told to use as their primary, and announces changes to this node's
+ * subscribers.
+ *
+ * Any node could serve those clients, but some clients listen to all sentinels at once, so the nodes have to agree.
+ * They all name the leader of the meta group, because that node is also known to reach a quorum.
  */
 export class SentinelPrimary {
   readonly #node: Node;
   readonly #pubsub: Pick<PubSub, "announce">;
   /** The primary that subscribers know of. */
   #announced: NodeInfo | undefined;
-  /** This node has named itself during an election, so some client may have to be corrected. */
+  /** This node has named itself during an election, so its clients must be told when there is a leader again. */
   #hasNamedItself = false;
   #leaderlessSinceMs: number | undefined;
 
@@ -32,8 +34,9 @@ export class SentinelPrimary {
   }
 
   /**
-   * Returns the node to name to a client. During an election that is this node, which holds commands until the election
-   * is over. If it takes too long, this node may be cut off from the quorum, and the client should ask another one.
+   * Returns the node to name to a client. During an election that is this node, which queues commands until the
+   * election is over. If the election takes too long, this node may be cut off from the quorum. The result is then
+   * undefined, so that the client asks another sentinel.
    */
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();

@@ -30,7 +30,7 @@ export interface ServerInfo {
   readonly memoryBytes: number;
   /** The node's memory budget. Defaults to LARGE_MEMORY_BUDGET. */
   readonly budget?: MemoryBudget;
-  /** Its fields change while the node runs. It is undefined where nothing enforces the budget, as in the simulator. */
+  /** How the budget is currently used. It is undefined where nothing enforces the budget, as in the simulator. */
   readonly budgetUse?: BudgetUse;
   /** Returns the CPU time that the process has used. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
@@ -58,7 +58,7 @@ export interface ClientStatisticsSource {
   readonly blocked: number;
   readonly monitors: number;
   readonly unfinishedInputBytes: number;
-  /** The buffered input of stalled clients, which counts towards a node-wide limit. */
+  /** The input of clients whose commands cannot start (see `InputBacklog`). It counts towards a node-wide limit. */
   readonly backlogBytes: number;
   readonly unreadReplyBytes: number;
   /** The three rates are measured over the last whole second. */

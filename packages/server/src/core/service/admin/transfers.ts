@@ -16,7 +16,7 @@ export interface RdbJob {
   /** The export runs with the permissions of this user. */
   readonly user: User | undefined;
   readonly target: RdbTarget;
-  /** The export pauses while many bytes are pending. */
+  /** The client's socket. The export pauses while `pendingBytes` is high. */
   readonly output: { write(bytes: Uint8Array): void; readonly pendingBytes: number };
   /** Called once, and never synchronously. `failure` is undefined if the file is complete. */
   done(failure: string | undefined): void;

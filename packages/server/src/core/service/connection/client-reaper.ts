@@ -6,13 +6,11 @@ import { StreamingClients } from "./streaming-clients.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/**
- * The maximum size of the unread replies of all clients together. Above it, the clients with the most are disconnected.
- */
+/** The hard limit on the unread replies of all clients together. Above it, those with the most are disconnected. */
 export const UNREAD_REPLIES_BYTES_MAX: number = 1024 * MIB;
 /**
- * Above the lower limit `MemoryBudget.outputBytes`, only clients that have read nothing for this long are disconnected.
- * A burst of large replies to working clients therefore closes no connection.
+ * `MemoryBudget.outputBytes` is the soft limit. Above it, only clients that have read nothing for this long are
+ * disconnected. A burst of large replies to clients that do read therefore closes no connection.
  */
 export const UNREAD_REPLIES_STALL_MS = 2_000;
 /**
@@ -20,16 +18,14 @@ export const UNREAD_REPLIES_STALL_MS = 2_000;
  * exceeded between two checks.
  */
 export const UNREAD_REPLIES_CHECK_MS = 250;
-/**
- * The interval at which idle and slow connections are looked for. 10,000 connections take a fraction of a millisecond.
- */
+/** The interval of the search for idle and slow connections. For 10,000 connections it takes under a millisecond. */
 export const CLIENTS_CHECK_MS = 1_000;
 /** Connections, or the memory for partial commands, are scarce when this fraction is in use. */
 export const SCARCITY_THRESHOLD = 0.9;
 /** When resources are scarce, a client that has not authenticated within this time is disconnected. */
 export const UNAUTHENTICATED_MS_MAX = 10_000;
-/** A queued transaction of at most this size is never discarded for its memory. 10,000 of them take 80 MiB. */
-const TRANSACTION_SPARED_BYTES: number = 8 * KIB;
+/** A queued transaction of at most this size is never discarded to free memory. 10,000 of them take 80 MiB. */
+const TRANSACTION_EXEMPT_BYTES: number = 8 * KIB;
 
 /** A client's counters at the previous check. */
 interface Progress {
@@ -64,10 +60,10 @@ export class ClientReaper {
   readonly stalled: StalledClients;
   readonly #streaming: StreamingClients;
   readonly #shared: SharedState;
-  readonly #unfinished: Map<Client, Progress> = new Map();
+  readonly #partialCommands: Map<Client, Progress> = new Map();
   /** The clients with unread replies. It is empty while their total is within the budget. */
   #unread: Map<Client, Unread> = new Map();
-  #addedUpMs = 0;
+  #unreadCheckedMs = 0;
   #checkedMs = 0;
   #slowCheckedMs = 0;
 
@@ -81,8 +77,8 @@ export class ClientReaper {
   }
 
   tick(nowMs: number): void {
-    if (nowMs - this.#addedUpMs >= UNREAD_REPLIES_CHECK_MS) {
-      this.#addedUpMs = nowMs;
+    if (nowMs - this.#unreadCheckedMs >= UNREAD_REPLIES_CHECK_MS) {
+      this.#unreadCheckedMs = nowMs;
       this.#closeUnread(nowMs);
       this.#streaming.check(nowMs);
     }
@@ -112,9 +108,9 @@ export class ClientReaper {
       const { id, name, socket } = client;
       const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
       // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
-      const why =
+      const message =
         "a client that does not read its replies was closed: the unread replies of all clients exceeded their share of the memory budget (memoryMib), and this client had the most";
-      this.#shared.node.warnRateLimited("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
+      this.#shared.node.warnRateLimited("unread replies", message, { ...fields, closedSinceStart: this.closedUnread });
       client.kill();
     }
   }
@@ -125,9 +121,9 @@ export class ClientReaper {
     for (const client of this.#shared.all) {
       const { unsentBytes: bytes, commands } = client;
       if (bytes === 0) continue;
-      const then = before.get(client);
-      const isUnchanged = then?.bytes === bytes && then.commands === commands;
-      this.#unread.set(client, isUnchanged ? then : { bytes, commands, sinceMs: nowMs });
+      const previous = before.get(client);
+      const isUnchanged = previous?.bytes === bytes && previous.commands === commands;
+      this.#unread.set(client, isUnchanged ? previous : { bytes, commands, sinceMs: nowMs });
     }
   }
 
@@ -161,25 +157,25 @@ export class ClientReaper {
     }));
     all.sort((left, right) => right.bytes - left.bytes);
     for (const { client, bytes } of all) {
-      if (bytes <= TRANSACTION_SPARED_BYTES || !this.#isInputScarce) return;
+      if (bytes <= TRANSACTION_EXEMPT_BYTES || !this.#isInputScarce) return;
       client.transaction?.evict();
     }
   }
 
   /** A client is slow if, for a whole interval, it completed no command and sent very little of its partial command. */
   #closeSlow(): void {
-    const before = new Map(this.#unfinished);
-    this.#unfinished.clear();
+    const before = new Map(this.#partialCommands);
+    this.#partialCommands.clear();
     if (!this.isUnderPressure) return;
     for (const client of this.#shared.all) {
       if (client.hasPendingCommands || !client.hasPartialInput) continue;
       const { commands, inputBytes } = client;
-      const then = before.get(client);
-      if (then?.commands === commands && inputBytes - then.inputBytes < PARTIAL_COMMAND_GROWTH_BYTES_MIN) {
+      const previous = before.get(client);
+      if (previous?.commands === commands && inputBytes - previous.inputBytes < PARTIAL_COMMAND_GROWTH_BYTES_MIN) {
         this.closedSlow += 1;
         client.kill();
       } else {
-        this.#unfinished.set(client, { commands, inputBytes });
+        this.#partialCommands.set(client, { commands, inputBytes });
       }
     }
   }

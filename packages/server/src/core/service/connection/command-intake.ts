@@ -1,4 +1,4 @@
-import { handlingWorkOf, LEVEL_NEWEST } from "../../base/index.ts";
+import { handlingWorkOf } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
@@ -8,13 +8,10 @@ import {
   err,
   findCommand,
   isWrite,
-  movedReply,
   once,
-  openSession,
   type Reply,
   SLOT_NOT_SERVED,
   shardCommandOf,
-  validateCommand,
   word,
   wrongArity,
 } from "../../execution/commands/index.ts";
@@ -42,30 +39,31 @@ import {
   type ReplyQueue,
   RewrittenRequest,
 } from "./requests/index.ts";
-import { NOT_ALLOWED_IN_ONCE, parseOnceArguments, shardSessionCommand } from "./sessions.ts";
+import { NOT_ALLOWED_IN_ONCE, parseOnceArguments, SessionCommands } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
 
-/** The maximum number of commands in flight on one connection. At the limit, the connection is not read. */
+/** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
- * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
- * connection may always start one command. A connection may start another only while its own number of commands in
- * flight is below the unused part of this limit. This keeps a few busy clients from starving the others.
+ * The maximum number of commands in flight on all connections together. The node can forward all of them at once (see
+ * FORWARDS_INFLIGHT_MAX).
+ *
+ * A connection with n commands in flight may start another only if more than n of this limit are still unused. This
+ * keeps a few busy clients from starving the others. A connection with nothing in flight may always start a command.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 
-/**
- * SHERD.ONCE wraps a command so that its retries are deduplicated. This many arguments precede the wrapped command: the
- * name SHERD.ONCE, the session id, the sequence number and `ackedBelow`. The client has received the replies for all
- * sequence numbers below `ackedBelow`.
- */
+/** The number of arguments that precede the wrapped command in `SHERD.ONCE session sequence ackedBelow COMMAND ...`. */
 const ONCE_ARGS = 4;
+
+/** An opcode identifies a command in Raft entries. A local command never enters a log, so it has none. */
+const NO_OPCODE = 0;
 
 const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
   subcommand !== undefined && word(subcommand) === "caching";
 
-/** A local command, which this node answers without a shard. It waits until all earlier commands have their replies. */
+/** A local command that has to wait before it can run. */
 interface HeldLocal {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -74,19 +72,17 @@ interface HeldLocal {
 }
 
 /**
- * Takes one client's commands from the parser and starts them, either on a shard or in a local handler.
+ * Takes one client's commands from the parser, checks them, and starts them. A command on keys, such as SET, becomes a
+ * request to a shard. A local command, such as PING, runs in a handler on this node.
  *
- * Order: a command that must wait is held, and all later commands wait with it. A read waits for writes in flight to
- * its shard, a write waits for reads in flight to its shard, and a local command waits for everything. The held command
- * is retried at the end of the event-loop iteration. Reads of one shard run concurrently. If the node has to retry one
- * of these reads, the later reads are repeated after it. Otherwise a later read could return older data than the
- * retried one.
+ * Commands start in the order of their arrival. A command that must wait is held, and no later command is parsed
+ * meanwhile. A read waits for the writes in flight to its shard, a write waits for the reads in flight to its shard,
+ * and a local command waits for all earlier commands. The connection retries the held command at the end of the
+ * event-loop iteration.
  *
- * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
+ * The ACL rules are checked when a command is parsed. A held command is checked again if the rules have changed.
  *
- * In this file, a `refusal` is the error reply with which a command is rejected, such as an ACL denial. An `origin` is
- * the session id and sequence number by which a shard deduplicates a retried write. A command's `opcode` is its number
- * in Raft entries and in messages between nodes, and is 0 for a local command.
+ * The methods that start a command return true if the next command may follow, and false if the connection must wait.
  */
 export class CommandIntake {
   readonly #client: Client & ScheduledWork;
@@ -98,13 +94,12 @@ export class CommandIntake {
   readonly #replies: ReplyQueue;
   readonly #sender: RequestSender;
   readonly #largeCommands: LargeCommands;
+  readonly #sessionCommands: SessionCommands;
   /** The oldest command that has not started. */
   #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #userOfHeld: User | undefined;
-  /** The version of the cluster map (the list of nodes and shards) that the client is assumed to know. */
-  #clientMapVersion: number;
-  /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
+  /** A local command that has started and will reply asynchronously. No later command starts until it has replied. */
   #pendingLocal: PendingLocalCommand | undefined;
   /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
   #execWithSelect: ExecRequest | undefined;
@@ -121,12 +116,12 @@ export class CommandIntake {
     this.#shared = shared;
     this.#localCommands = localCommands;
     this.#node = shared.node;
-    this.#clientMapVersion = shared.node.map.version;
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
     this.#replies = client.replies;
     this.#sender = sender;
     this.#largeCommands = new LargeCommands(client, shared);
+    this.#sessionCommands = new SessionCommands(client, shared);
   }
 
   /** True if a command was parsed and has not started. */
@@ -134,18 +129,14 @@ export class CommandIntake {
     return this.#held !== undefined;
   }
 
-  /**
-   * Whether another command may start, given the limits on commands in flight and on unread replies. A shard may also
-   * *escalate* a request, that is, hand it back unexecuted. No command starts until that request has been sent to the
-   * cross-shard coordinator (see `RequestSender`).
-   */
+  /** Whether another command may start, given the commands in flight and the client's unread replies. */
   get mayStart(): boolean {
     if (this.#pendingLocal !== undefined || this.#isSelectInFlight() || this.#sender.hasEscalated) return false;
     if (this.#largeCommands.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
-    const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
-    return length === 0 || length < left;
+    const unused = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
+    return length === 0 || length < unused;
   }
 
   #isSelectInFlight(): boolean {
@@ -199,10 +190,7 @@ export class CommandIntake {
     }
   }
 
-  /**
-   * Moves the next block of the backlog (input that is not parsed yet) into the parser. Returns false if the backlog is
-   * empty.
-   */
+  /** Moves the next block of unparsed input from the backlog into the parser. Returns false if the backlog is empty. */
   #refillParser(): boolean {
     const chunk = this.#client.backlog.shift();
     if (chunk === undefined) return false;
@@ -214,14 +202,15 @@ export class CommandIntake {
 
   #startParsed(): boolean {
     const parser = this.#parser;
+    // A large command blocks the event loop for a while. Reporting that work lets the node keep its leaderships.
     if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }
 
   /**
-   * Handles SHERD.ONCE, which wraps a command in a client's session so that retries are deduplicated. Parses the
-   * session id and the sequence numbers, and starts the wrapped command like any other.
+   * Handles SHERD.ONCE, which gives a write a sequence number in a session, so that the shard can deduplicate retries.
+   * After that header is parsed, the wrapped command starts like any other.
    */
   #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
@@ -231,55 +220,57 @@ export class CommandIntake {
     const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
     if ("kind" in sessionHeader) return this.#reject(spec, given, sessionHeader);
     const inner = findCommand(parser.source, parser.argStart(ONCE_ARGS), parser.argEnd(ONCE_ARGS));
+    // Among the local commands, only EXEC can be wrapped. An unknown command gets its own error later, and a subcommand
+    // may turn out to run on a shard.
     const isAllowed =
-      inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
+      inner === undefined || inner.opcode !== NO_OPCODE || inner.subcommands !== undefined || inner.name === "exec";
     return isAllowed
       ? this.#checkAndStart(inner, ONCE_ARGS, sessionHeader)
       : this.#reject(spec, given, NOT_ALLOWED_IN_ONCE);
   }
 
-  /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
-  #checkAndStart(named: CommandSpec | undefined, at: number, sessionHeader: SessionHeader | undefined): boolean {
+  /** Checks and starts the parsed command. `nameAt` is the index of its name, which is 0 except after SHERD.ONCE. */
+  #checkAndStart(named: CommandSpec | undefined, nameAt: number, sessionHeader: SessionHeader | undefined): boolean {
     const parser = this.#parser;
-    const count = parser.argCount - at;
+    const count = parser.argCount - nameAt;
     let spec = named;
     const args = new Array<Uint8Array>(count - 1);
-    for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(at + i);
-    if (spec?.opcode === 0) spec = shardCommandOf(spec, args);
-    if ((this.#transactions?.queued ?? -1) < 0) this.#client.tracker?.beginCommand(spec);
-    const tooLarge = parser.isLarge
-      ? this.#largeCommands.checkAndReserve(spec, args, (this.#transactions?.queued ?? -1) >= 0)
-      : undefined;
+    for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(nameAt + i);
+    // A subcommand such as OBJECT ENCODING runs on a shard, although its container has no opcode.
+    if (spec?.opcode === NO_OPCODE) spec = shardCommandOf(spec, args);
+    const isInMulti = this.#transactions?.isInMulti === true;
+    if (!isInMulti) this.#client.tracker?.beginCommand(spec);
+    const tooLarge = parser.isLarge ? this.#largeCommands.checkAndReserve(spec, args, isInMulti) : undefined;
     if (tooLarge !== undefined) {
       this.#transactions?.abort();
       return this.#reject(spec, args, tooLarge);
     }
     const client = this.#client;
     if (client.user?.unrestricted !== true) {
-      const refusal = checkPermission(client, this.#shared, spec, args);
-      if (refusal !== undefined) return this.#reject(spec, args, refusal);
+      const denied = checkPermission(client, this.#shared, spec, args);
+      if (denied !== undefined) return this.#reject(spec, args, denied);
     }
     this.#shared.commands += 1;
     client.commands += 1;
     if (spec !== undefined) client.lastCommand = spec;
     if (this.#shared.monitors.size > 0 && spec !== undefined) this.#feedMonitors(spec, args);
-    const refusal = client.subscriber?.checkCommand(spec, args);
-    if (refusal !== undefined) return this.#reject(spec, args, refusal);
+    const notWhileSubscribed = client.subscriber?.checkCommand(spec, args);
+    if (notWhileSubscribed !== undefined) return this.#reject(spec, args, notWhileSubscribed);
     if (client.selectFailed && spec !== undefined && concernsKeys(spec, args)) {
       this.#transactions?.abort();
       return this.#reject(spec, args, NO_DATABASE_SELECTED);
     }
     if (this.#transactions !== undefined) {
-      const queued = this.#transactions.queue(spec, parser.arg(at), args);
+      const queued = this.#transactions.queue(spec, parser.arg(nameAt), args);
       if (queued !== undefined) return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
     }
-    if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(at), args));
-    return spec.opcode === 0
+    if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(nameAt), args));
+    return spec.opcode === NO_OPCODE
       ? this.#startLocal(spec, args, sessionHeader)
       : this.#routeAndSend(spec, args, sessionHeader);
   }
 
-  /** Starts a command on keys. Returns false if the command must wait. */
+  /** Finds the shard of a command on keys, builds the request, and sends it. */
   #routeAndSend(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     const client = this.#client;
     // A session stores one reply per command to answer retries, so a command in a session is never split by shard.
@@ -295,14 +286,16 @@ export class CommandIntake {
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
-    const script = withAclRules(client.user, spec, args);
+    const wrappedScript = withAclRules(client.user, spec, args);
     const request =
-      script === undefined
+      wrappedScript === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
-        : new RewrittenRequest(client, spec, script, slot, group, arrivedUs, client.user);
+        : new RewrittenRequest(client, spec, wrappedScript, slot, group, arrivedUs, client.user);
+    // COMMANDLOG records large requests.
     if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
     if (request.isWrite) request.sessionHeader = sessionHeader;
     request.scriptId = scriptIdOf(spec, args);
+    // A script that has recently needed keys of other shards goes straight to the coordinator.
     if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.scriptId)) request.group = COORDINATOR;
     return this.#sendOrHold(request);
   }
@@ -310,15 +303,15 @@ export class CommandIntake {
   #retryHeld(): boolean {
     const held = this.#held as InFlightRequest | HeldLocal;
     this.#held = undefined;
-    const refusal = this.#recheckHeld(held);
-    if (refusal !== undefined) {
+    const denied = this.#recheckHeld(held);
+    if (denied !== undefined) {
       // A rejected WATCH must be cancelled. The WATCH will never read its keys' versions, and a later EXEC would wait
       // for those versions forever.
       if (held instanceof WatchRequest) held.cancel();
-      return this.#reject(held.spec, held.args, refusal);
+      return this.#reject(held.spec, held.args, denied);
     }
     return held instanceof InFlightRequest
-      ? this.#sendOrHoldExec(held)
+      ? this.#sendOrHoldWithSelect(held)
       : this.#startLocal(held.spec, held.args, held.sessionHeader);
   }
 
@@ -326,17 +319,17 @@ export class CommandIntake {
   #recheckHeld(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
     const client = this.#client;
     if (client.user !== this.#userOfHeld) {
-      const refusal =
+      const denied =
         held instanceof InFlightRequest
           ? recheckPermission(held, client, this.#shared)
           : checkPermission(client, this.#shared, held.spec, held.args);
-      if (refusal !== undefined) return refusal;
+      if (denied !== undefined) return denied;
     }
     // The command may have waited for an EXEC that contained SUBSCRIBE.
     return client.subscriber?.checkCommand(held.spec, held.args);
   }
 
-  /** Holds a command that must wait. Always returns false, which callers return in turn. */
+  /** Holds a command that must wait, and returns false. */
   #hold(held: InFlightRequest | HeldLocal): boolean {
     this.#held = held;
     this.#userOfHeld = this.#client.user;
@@ -347,28 +340,35 @@ export class CommandIntake {
     this.#shared.monitors.show(this.#client, spec, args, this.#shared.serverInfo.wallMs());
   }
 
-  /** Starts a request that may be an EXEC. */
-  #sendOrHoldExec(request: InFlightRequest): boolean {
+  /** Like `#sendOrHold`, for a request that may be an EXEC with a SELECT in its transaction. */
+  #sendOrHoldWithSelect(request: InFlightRequest): boolean {
     const isStarted = this.#sendOrHold(request);
     if (isStarted && request instanceof ExecRequest && request.selects) this.#execWithSelect = request;
     return isStarted;
   }
 
+  /**
+   * Calls `RequestSender.start`, by way of `LargeCommands`, which makes a large request wait until it can run alone.
+   */
   #sendOrHold(request: InFlightRequest): boolean {
     return this.#largeCommands.start(request, this.#sender) || this.#hold(request);
   }
 
-  /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
+  /**
+   * Starts a local command. Most wait until all earlier replies are encoded, because a command such as HELLO changes
+   * how replies are encoded.
+   */
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     if (spec.family === "transactions") return this.#startTransactionCommand(spec, args, sessionHeader);
     if (spec.family === "sessions") return this.#startSessionCommand(spec, args);
-    // Clients send CLIENT CACHING before each read of a pipeline, and it concerns only the next command.
+    // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
+    // waiting would defeat pipelining.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
     if (!this.#replies.isEmpty || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
-    // Only expensive local work needs admission control here. A command with an opcode does its work on shards, which
-    // apply admission control themselves.
-    if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
+    // Only expensive local work needs admission control here. A command with an opcode, such as BLPOP, does its work on
+    // shards, which apply admission control themselves.
+    if (spec.opcode !== NO_OPCODE || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
   }
 
@@ -376,30 +376,10 @@ export class CommandIntake {
     return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(held);
   }
 
-  /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
+  /** Handles SHERD.OPEN and SHERD.CLOSE. */
   #startSessionCommand(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, this.#node.requestLimits);
-    if (typeof slot !== "number") return this.#reject(spec, args, slot);
-    const group = this.#node.shardOf(slot);
-    if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
-    const run = shardSessionCommand(spec, args);
-    if ("kind" in run) return this.#reject(spec, args, run);
-    const { map, id } = this.#node;
-    // A client keeps one session per range of slots, and reloads the cluster map only after MOVED. Suppose that a range
-    // is split between two shards, and this node leads both. No write would get MOVED, so the client would not learn of
-    // the split, and would reopen its session whenever its writes alternate between the two shards. After a change of
-    // the map, SHERD.OPEN therefore gets one MOVED that points to this same node.
-    if (
-      spec === openSession &&
-      this.#client.redirect &&
-      map.layout !== undefined &&
-      map.version !== this.#clientMapVersion
-    ) {
-      this.#clientMapVersion = map.version;
-      return this.#reject(spec, args, movedReply(slot, map.nodes.get(id)?.addresses));
-    }
-    const arrivedUs = this.#shared.timer.arrivalUs();
-    return this.#sendOrHold(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
+    const request = this.#sessionCommands.requestFor(spec, args);
+    return request instanceof InFlightRequest ? this.#sendOrHold(request) : this.#reject(spec, args, request);
   }
 
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
@@ -415,27 +395,28 @@ export class CommandIntake {
     return true;
   }
 
-  #awaitLocalReply(deferred: PendingLocalCommand): boolean {
-    this.#pendingLocal = deferred;
-    this.#client.asyncReply = deferred.asyncReply;
-    this.#largeCommands.onHandlerStarted(deferred.asyncReply);
-    this.#replies.enqueue(deferred);
-    deferred.asyncReply.await((reply) => this.#onLocalReply(deferred, reply));
+  #awaitLocalReply(pending: PendingLocalCommand): boolean {
+    this.#pendingLocal = pending;
+    this.#client.asyncReply = pending.asyncReply;
+    this.#largeCommands.onHandlerStarted(pending.asyncReply);
+    this.#replies.enqueue(pending);
+    pending.asyncReply.await((reply) => this.#onLocalReply(pending, reply));
     return true;
   }
 
-  #onLocalReply(deferred: PendingLocalCommand, reply: Reply): void {
+  #onLocalReply(pending: PendingLocalCommand, reply: Reply): void {
     this.#pendingLocal = undefined;
     this.#client.asyncReply = undefined;
-    this.#replies.removeOnly(deferred);
+    this.#replies.removeOnly(pending);
     const { timer } = this.#shared;
-    timer.completedLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
+    timer.completedLocally(pending.command, reply, timer.sinceUs(pending.fromUs));
     this.#reply(reply);
-    deferred.tracked?.replied(reply);
+    pending.tracked?.replied(reply);
     this.#client.wake();
     this.#node.requestIteration();
   }
 
+  /** Handles MULTI, EXEC, DISCARD, WATCH and UNWATCH. */
   #startTransactionCommand(
     spec: CommandSpec,
     args: readonly Uint8Array[],
@@ -445,7 +426,8 @@ export class CommandIntake {
       this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
       this.#client.transaction = this.#transactions;
     }
-    // An EXEC that involves a shard asks admission control later, when the shard has replied.
+    // The local commands of a transaction run after its commands on keys. If there are commands on keys, `ExecRequest`
+    // asks admission control later, when the shard has replied.
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const held = { spec, args, sessionHeader };
@@ -457,23 +439,24 @@ export class CommandIntake {
   #runTransactionCommand(held: HeldLocal): boolean {
     const { spec, args, sessionHeader } = held;
     const transactions = this.#transactions as Transactions;
-    const step = transactions.handle(spec, args);
-    if (step instanceof InFlightRequest) {
-      this.#shared.timer.checkRequest(step);
-      if (step.isWrite) step.sessionHeader = sessionHeader;
-      return this.#sendOrHoldExec(step);
+    const result = transactions.handle(spec, args);
+    if (result instanceof InFlightRequest) {
+      this.#shared.timer.checkRequest(result);
+      if (result.isWrite) result.sessionHeader = sessionHeader;
+      return this.#sendOrHoldWithSelect(result);
     }
-    if (step instanceof PendingLocalCommand) return this.#awaitLocalReply(step);
-    if (step !== undefined) {
-      this.#shared.timer.countLocal(spec, step);
-      return this.#reply(step);
+    if (result instanceof PendingLocalCommand) return this.#awaitLocalReply(result);
+    if (result !== undefined) {
+      this.#shared.timer.countLocal(spec, result);
+      return this.#reply(result);
     }
     return this.#hold(held);
   }
 
   /** Replies to a command that is rejected before it starts. */
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
-    // A client that ignores a failed SELECT would send its next commands to the wrong database.
+    // A client that ignores a failed SELECT would send its next commands to the wrong database, so they are rejected
+    // too.
     const [database] = args;
     const isFailedSelect =
       spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
@@ -489,7 +472,7 @@ export class CommandIntake {
     return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
   }
 
-  /** Queues a reply. Always returns true, which callers return in turn: another command may start. */
+  /** Adds a reply to the reply queue, and returns true. */
   #reply(reply: Reply): boolean {
     if (reply.type === "error") this.#shared.statistics.recordError(reply.kind);
     this.#replies.add(reply);

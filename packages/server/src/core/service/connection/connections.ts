@@ -46,6 +46,7 @@ export class Connections extends SharedState {
     return connection;
   }
 
+  /** Returns the time by which the next tick is needed, or undefined if the connections need none. */
   #onTick(nowMs: number): number | undefined {
     this.timer.onTick();
     if (nowMs >= (this.pause.endsMs ?? Number.POSITIVE_INFINITY)) this.unpause();
@@ -69,13 +70,14 @@ export class Connections extends SharedState {
     if (isAwaitingUsers) this.wakeAll();
     for (const client of this.clients.values()) {
       const { user, subscriber } = client;
-      const now = user === undefined ? this.access.anonymousUser : this.access.latestVersionOf(user);
-      // A client that is merely signed out would keep its subscriptions and its MONITOR.
-      const isLockedOut = now === undefined || (client.needsPassword && now.nopass);
+      const updatedUser = user === undefined ? this.access.anonymousUser : this.access.latestVersionOf(user);
+      // A client that has lost its user is disconnected. Merely resetting its authentication would leave it with its
+      // subscriptions and its MONITOR.
+      const isLockedOut = updatedUser === undefined || (client.needsPassword && updatedUser.nopass);
       if (isLockedOut && user !== undefined) client.revokeAccess();
-      else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber))
+      else if (updatedUser !== undefined && subscriber !== undefined && !allowsSubscriptions(updatedUser, subscriber))
         client.revokeAccess();
-      else client.user = now;
+      else client.user = updatedUser;
     }
   }
 

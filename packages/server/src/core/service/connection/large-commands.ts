@@ -18,8 +18,10 @@ import type { Client, SharedState } from "./state/index.ts";
 const INPUT_MEMORY_FULL = err(INPUT_MEMORY_FULL_TEXT);
 
 /**
- * Runs the large commands of one connection alone, and keeps their memory reserved until they have completed. Other
- * requests overtake a large one on its way through the log, so only waiting keeps the connection's order.
+ * Makes each large command of one connection run alone, and keeps its memory reserved until it has completed.
+ *
+ * A large command may be replicated in several Raft entries, so smaller requests could overtake it. To keep the
+ * connection's order, it waits for all earlier commands, and all later commands wait for it.
  */
 export class LargeCommands {
   readonly #client: Pick<Client, "parser" | "replies">;
@@ -33,14 +35,15 @@ export class LargeCommands {
     this.#shared = shared;
   }
 
-  /** No further command may start. */
+  /** Whether a large command is in flight, so that no further command may start. */
   get isRunning(): boolean {
     return this.#running !== undefined && !this.#client.replies.isEmpty;
   }
 
   /**
-   * Takes the memory of a command over from the parser, if the parser reports it as large. Returns an error if the
-   * command may not be that large. A transaction reserves the memory of the commands that it queues itself.
+   * Call this for a command that the parser reports as large. Moves the command's memory reservation from the parser to
+   * this object, and returns an error if the command is too large. If the command is about to be queued in a
+   * transaction (`isQueued`), the transaction reserves the memory instead.
    */
   checkAndReserve(
     spec: CommandSpec | undefined,
@@ -48,8 +51,8 @@ export class LargeCommands {
     isQueued: boolean,
   ): ErrorReply | undefined {
     this.#client.parser.releaseCommand();
-    const refusal = spec && largeCommandRefusalOf(spec, args);
-    return refusal ?? (isQueued || this.#reserve(args) ? undefined : INPUT_MEMORY_FULL);
+    const error = spec && largeCommandRefusalOf(spec, args);
+    return error ?? (isQueued || this.#reserve(args) ? undefined : INPUT_MEMORY_FULL);
   }
 
   #reserve(args: readonly Uint8Array[]): boolean {
@@ -63,7 +66,8 @@ export class LargeCommands {
   start(request: InFlightRequest, sender: { start(request: InFlightRequest): boolean }): boolean {
     if (this.#reservedBytes === 0) {
       if (!isLargeRequest(request.args, this.#shared.node.largeRequests)) return sender.start(request);
-      // This is an EXEC, whose transaction has just released about as much. It is too late to refuse it.
+      // A large request without a reservation is an EXEC. Its transaction has just released about as much memory. It is
+      // too late to reject the EXEC, so it runs even if this reservation fails.
       this.#reserve(request.args);
     }
     if (!this.#client.replies.isEmpty || !sender.start(request)) return false;
@@ -71,12 +75,12 @@ export class LargeCommands {
     return true;
   }
 
-  /** A handler has sent the parts of a command to several shards. */
+  /** The current command runs in a handler, which sends its parts to several shards and replies asynchronously. */
   onHandlerStarted(asyncReply: { readonly reply: Reply | undefined }): void {
     if (this.#reservedBytes > 0) this.#running = asyncReply;
   }
 
-  /** The connection goes on to its next command. */
+  /** Releases the memory of the previous command. The connection calls this before it parses the next one. */
   release(): void {
     this.#running = undefined;
     if (this.#reservedBytes === 0) return;

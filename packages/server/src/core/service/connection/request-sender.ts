@@ -11,17 +11,12 @@ import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder }
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * Sends one client's requests, each as soon as the ordering rules and admission control allow it to start. A request
- * goes to the shard that owns its keys, or to the coordinator, which runs the requests whose keys are in several
- * shards.
+ * Passes one client's requests to the node, each as soon as its order (`ShardOrder`) and admission control allow. A
+ * request goes to the shard that owns its keys, or to the coordinator if its keys are in several shards.
  *
- * A shard *escalates* a request, that is, hands it back unexecuted, if one of the request's keys is locked by a
- * cross-shard request or belongs to another shard. The client does not see this: the node sends the request again, to
- * the coordinator. Later pipelined writes must not overtake an escalated write, so the connection gives its writes a
- * common pipeline id. Once a shard has escalated one write with that id, it escalates the later ones too (see
- * `PipelineOrderFeature`).
- *
- * This class also repeats reads whose replies were dropped.
+ * This class also sends a request a second time in two cases, which `requests/index.ts` explains:
+ * - A shard has escalated the request to the coordinator.
+ * - The reply of a read was dropped, so the read has to be repeated.
  */
 export class RequestSender {
   readonly #client: Client & ScheduledWork;
@@ -30,7 +25,11 @@ export class RequestSender {
   readonly #dispatcher: Dispatcher;
   readonly #order: ShardOrder;
   readonly #escalated: EscalatedRequests;
-  /** The pipeline id of the next write. After a shard has escalated a write, the next write gets a new id. */
+  /**
+   * The id that this connection's writes carry. Once a shard has escalated one write to the coordinator, it escalates
+   * all later writes with the same id, so that they cannot overtake it (see `PipelineOrderFeature`). The connection
+   * then switches to a new id.
+   */
   #pipelineId: number = NO_PIPELINE;
   /** The value of `NodeApi.ownerChanges` when the last request started. That counter grows when slots move. */
   #ownerChanges: number;
@@ -50,9 +49,7 @@ export class RequestSender {
     return this.#escalated.count > 0;
   }
 
-  /**
-   * Sends the request and reserves its position in the reply queue. If it must wait, does neither and returns false.
-   */
+  /** Sends the request, and reserves its position in the reply queue. Returns false if the request must wait. */
   start(request: InFlightRequest): boolean {
     const client = this.#client;
     const { ownerChanges } = this.#node;
@@ -60,19 +57,17 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script may use keys of other shards, and is then escalated and run later by the coordinator. To keep later
-    // commands from overtaking it, such a script is exclusive: requests to other shards wait until it has completed.
-    // The exception is a client that gives its writes sequence numbers in its own session (`origin`), because such a
-    // client is responsible for the order of its writes.
+    // A script that uses keys of other shards is escalated, and then runs later. Making it a barrier keeps commands to
+    // those shards from overtaking it. A write in a session needs no barrier, because its client takes care of the
+    // order.
     if (request.scriptId !== NO_SCRIPT && request.sessionHeader === undefined) {
       request.isBarrier = this.#dispatcher.mayLeaveShard(request.scriptId);
     }
-    // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
+    // The first request after a move of slots is a barrier too, because its keys may now be in several shards.
     request.isBarrier ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // Any write in a pipeline may be escalated and end up at the coordinator. The coordinator cannot run internal
-    // commands, such as opening a session, so these commands get no pipeline id. They are recognized by having no
-    // `spec.run`.
+    // A write with a pipeline id may be escalated, so the coordinator must be able to run it. That excludes internal
+    // commands such as opening a session, which have no `spec.run`.
     if (request.isWrite && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
@@ -80,7 +75,7 @@ export class RequestSender {
     this.#order.started(request);
     this.#shared.requestsInFlight += 1;
     client.replies.enqueue(request);
-    if (request.mayRunScripts) {
+    if (request.mayCallCommands) {
       request.traced = this.#shared.monitors.size > 0;
       client.replies.holdMessagesAfter(request);
     }
@@ -100,8 +95,8 @@ export class RequestSender {
   }
 
   /**
-   * Registers the request for client-side caching (CLIENT TRACKING). A script is also traced, as for MONITOR: its reply
-   * then lists the commands that it called, which shows the keys that it used.
+   * Registers the request for client-side caching (CLIENT TRACKING). The keys that a script reads are known only after
+   * it has run. A script is therefore traced, as for MONITOR, so that its reply lists the commands that it called.
    */
   #track(tracker: Tracker, request: InFlightRequest): void {
     request.tracked = this.#shared.tracking.beginRead(tracker, request, true);
@@ -115,7 +110,7 @@ export class RequestSender {
     this.#node.coordinate(request);
   }
 
-  /** Repeats the reads whose replies were dropped, because they were outdated or too large to buffer. */
+  /** Repeats the reads whose replies were dropped, because they were out of order or too large to buffer. */
   repeatReads(): void {
     this.#client.replies.repeatReads((request) => {
       this.#shared.requestsInFlight += 1;

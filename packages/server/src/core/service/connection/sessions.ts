@@ -1,9 +1,20 @@
+/*
+ * The commands with which a client library makes its writes exactly-once. SHERD.OPEN creates a session in a shard.
+ * SHERD.ONCE gives a write a sequence number in that session, and the shard stores the reply under that number. A retry
+ * then gets the stored reply instead of running again. SHERD.CLOSE deletes the session.
+ */
+
+import { LEVEL_NEWEST } from "../../base/index.ts";
 import {
   type CommandSpec,
   type ErrorReply,
   err,
+  movedReply,
   openSession,
   parseInt64,
+  type Reply,
+  SLOT_NOT_SERVED,
+  validateCommand,
   wrongArity,
 } from "../../execution/commands/index.ts";
 import {
@@ -12,12 +23,18 @@ import {
   encodeSessionNumber,
   type SessionHeader,
 } from "../../execution/state-machine/index.ts";
+import type { ShardCommand } from "../dispatch/index.ts";
+import { type InFlightRequest, type RequestOwner, RewrittenRequest } from "./requests/index.ts";
+import type { SharedState } from "./state/index.ts";
 
 const INVALID_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
 /** The error for SHERD.ONCE with a command that it cannot wrap. */
 export const NOT_ALLOWED_IN_ONCE: ErrorReply = err("SHERD.ONCE must be followed by a command on keys, or by EXEC");
 
-/** Parses the first three arguments of SHERD.ONCE. */
+/**
+ * Parses the first three arguments of SHERD.ONCE. With `ackedBelow`, the client confirms that it has received the
+ * replies for all lower sequence numbers, so the shard may discard them.
+ */
 export function parseOnceArguments(
   session: Uint8Array,
   sequence: Uint8Array,
@@ -28,11 +45,52 @@ export function parseOnceArguments(
   return { session: id, sequence: number, ackedBelow: below, isFromClient: true };
 }
 
+/** Builds the requests for one client's SHERD.OPEN and SHERD.CLOSE. Both are writes to the shard of their key. */
+export class SessionCommands {
+  readonly #client: RequestOwner;
+  readonly #shared: Pick<SharedState, "node" | "timer">;
+  /** The version of the cluster map when the client connected, or when it was last told to reload its slot map. */
+  #knownMapVersion: number;
+
+  constructor(client: RequestOwner, shared: Pick<SharedState, "node" | "timer">) {
+    this.#client = client;
+    this.#shared = shared;
+    this.#knownMapVersion = shared.node.map.version;
+  }
+
+  /** Returns the request to send, or an error reply. */
+  requestFor(spec: CommandSpec, args: readonly Uint8Array[]): InFlightRequest | Reply {
+    const { node, timer } = this.#shared;
+    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, node.requestLimits);
+    if (typeof slot !== "number") return slot;
+    const group = node.shardOf(slot);
+    if (group === undefined) return SLOT_NOT_SERVED;
+    const command = shardSessionCommand(spec, args);
+    if ("kind" in command) return command;
+    if (spec === openSession && this.#mayHaveOutdatedSlotMap()) {
+      this.#knownMapVersion = node.map.version;
+      // This MOVED points to the same node. Its only purpose is to make the client reload its slot map.
+      return movedReply(slot, node.map.nodes.get(node.id)?.addresses);
+    }
+    return new RewrittenRequest(this.#client, spec, command, slot, group, timer.arrivalUs());
+  }
+
+  /**
+   * Whether a cluster client may have missed that slots have moved.
+   *
+   * Such a client keeps one session for each range of slots, and reloads its slot map only after a MOVED. If a range is
+   * split between two shards that this node leads, no write gets a MOVED. The client then keeps using one session for
+   * two shards, and has to open a new one whenever its writes switch from one shard to the other.
+   */
+  #mayHaveOutdatedSlotMap(): boolean {
+    const { layout, version } = this.#shared.node.map;
+    const haveSlotsEverMoved = layout !== undefined;
+    return this.#client.redirect && haveSlotsEverMoved && version !== this.#knownMapVersion;
+  }
+}
+
 /** Translates SHERD.OPEN or SHERD.CLOSE into the internal command that the shard executes. */
-export function shardSessionCommand(
-  spec: CommandSpec,
-  args: readonly Uint8Array[],
-): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } | ErrorReply {
+function shardSessionCommand(spec: CommandSpec, args: readonly Uint8Array[]): ShardCommand | ErrorReply {
   const opens = spec === openSession;
   if (args.length !== (opens ? 2 : 3)) return wrongArity(spec.name);
   const numbers = args.slice(1).map(numberOf);

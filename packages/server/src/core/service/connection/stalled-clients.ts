@@ -5,7 +5,10 @@ const UNREAD = "it does not read its replies";
 const BLOCKED = "it waits in a blocking command";
 const ADVICE = "send smaller pipelines, or read replies while sending";
 
-/** Lets the backlogs of stalled clients grow as time passes, and closes the clients that stay stalled at a limit. */
+/**
+ * Supervises the clients that keep sending while their commands cannot start (see `InputBacklog`). It lets their
+ * backlogs grow as time passes, and closes the clients that stay stalled with a full backlog.
+ */
 export class StalledClients {
   /** The number of clients that were closed since the start of the process. */
   closed = 0;
@@ -15,7 +18,7 @@ export class StalledClients {
     this.#shared = shared;
   }
 
-  /** Returns true if a client depends on the next tick. */
+  /** Returns true if the next tick must not be skipped, because a backlog is growing or waits for its timeout. */
   tick(nowMs: number): boolean {
     const { backlogs } = this.#shared;
     if (backlogs.stalled.size === 0) return false;
@@ -34,7 +37,7 @@ export class StalledClients {
     return isWaiting;
   }
 
-  /** The largest backlogs go first, so that one client does not cost the others their connections. */
+  /** Closes the clients with the largest backlogs first, which may free enough memory to spare the others. */
   #closeAtLimits(overdue: Client[]): void {
     const { backlogs } = this.#shared;
     overdue.sort((left, right) => right.backlog.bytes - left.backlog.bytes);

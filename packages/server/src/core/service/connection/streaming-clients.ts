@@ -11,7 +11,10 @@ interface Progress {
   readonly sinceMs: number;
 }
 
-/** Closes the clients that keep large replies in memory: those that have stalled, and those beyond the hard limit. */
+/**
+ * Bounds the memory of large replies. It closes a client that has stopped reading its large reply. If all large replies
+ * together exceed the hard limit, it also closes the clients that have the most.
+ */
 export class StreamingClients {
   readonly #onClosed: () => void;
   readonly #shared: SharedState;
@@ -38,7 +41,7 @@ export class StreamingClients {
     this.#closeBeyondLimit(holders);
   }
 
-  /** Reads wait for memory, so only the replies of writes lead here. */
+  /** Only the replies of writes can exceed the limit, because a read waits until there is memory for its reply. */
   #closeBeyondLimit(holders: Client[]): void {
     let bytes = holders.reduce((sum, { replies }) => sum + replies.largeBytes, 0);
     for (const client of holders.sort((left, right) => right.replies.largeBytes - left.replies.largeBytes)) {
@@ -48,11 +51,11 @@ export class StreamingClients {
     }
   }
 
-  #close(client: Client, why: string): void {
+  #close(client: Client, message: string): void {
     this.#onClosed();
     const { id, name, socket, replies } = client;
     const fields = { client: id, name, remote: socket.remoteAddress, replyBytes: replies.largeBytes };
-    this.#shared.node.warnRateLimited(why, why, fields);
+    this.#shared.node.warnRateLimited(message, message, fields);
     client.kill();
   }
 }

@@ -45,7 +45,7 @@ interface Totals {
   readonly ranges: readonly number[];
 }
 
-/** The duration of such a command tells how long its client wanted to wait. */
+/** Blocking commands are left out of the latency, because their duration shows only how long the client waited. */
 const waitsOnPurpose = (name: string): boolean =>
   name.startsWith("wait") || commandsOf(name)?.[0]?.flags.includes("blocking") === true;
 

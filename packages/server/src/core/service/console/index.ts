@@ -4,9 +4,9 @@
  *
  * Invariants
  * - A user sees a report only if the ACL rules allow the command that reveals the same information.
- * - A client without a password or a certificate that is not on this host gets no more than `/status` and `/metrics`
- *   reveal, unless the operator has allowed it.
- * - Everything is bounded, and only `History.sample` runs while no page is open.
+ * - A client on another host needs a password or a certificate to see more than `/status` and `/metrics` reveal,
+ *   unless the operator has lifted that restriction.
+ * - Everything is bounded. While no browser shows the console, only `History.sample` runs.
  *
  * It does not: speak HTTP (`front/console` does), combine the reports of several nodes (`daemon/console` does), or run
  * commands. The console sends those over an ordinary connection.

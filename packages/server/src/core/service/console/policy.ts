@@ -45,8 +45,8 @@ export class ConsolePolicy {
   }
 
   /**
-   * Returns why the request is not served, if its Host is not known to be this node. That defeats DNS rebinding, in
-   * which a foreign page lets its own name resolve to this node's address. An IP address cannot be rebound.
+   * Returns an error message if the Host header is not a known name of this node. This check defeats DNS rebinding, in
+   * which a foreign web page lets its own name resolve to this node's address. An IP address cannot be rebound.
    */
   hostRefusalOf({ host }: Visitor): string | undefined {
     const name = nameIn(host);
@@ -55,7 +55,10 @@ export class ConsolePolicy {
     return `The console is not served under the name ${name}. Use an IP address, or add the name to the setting consoleHosts.`;
   }
 
-  /** Returns why the request is not served, if a page of another origin has sent it. Browsers cannot omit both headers. */
+  /**
+   * Returns an error message if a web page of another origin has sent the request. A browser always sends Origin or
+   * Sec-Fetch-Site with such a request.
+   */
   originRefusalOf({ host = "", origin, fetchSite, isTls }: Visitor): string | undefined {
     // A proxy may have terminated TLS, so a secure origin is also valid on a plain connection.
     const own = (isTls ? ["https"] : ["http", "https"]).map((scheme) => `${scheme}://${host.toLowerCase()}`);
@@ -68,14 +71,14 @@ export class ConsolePolicy {
   }
 
   /**
-   * Whether the visitor needs a password for more than the cluster's status. A firewall may admit more hosts to the HTTP
-   * port than to the RESP port, so reaching it is not enough.
+   * Whether the visitor needs a password for more than the cluster's status. A firewall may admit more hosts to the
+   * HTTP port than to the RESP port, so reaching it is not enough.
    */
   needsPassword(visitor: Visitor): boolean {
     return this.#mode !== "yes" && !visitor.hasCertificate && !isOnThisHost(visitor);
   }
 
-  /** Returns why the user may see only the cluster's status. */
+  /** Returns an error message if the user may see only the cluster's status. */
   dataRefusalOf(user: User, visitor: Visitor): string | undefined {
     if (!user.nopass || !this.needsPassword(visitor)) return undefined;
     return "From another host, a user without a password sees only the cluster's status. Sign in as a user with a password, open the console on the node's host, or start the node with --console yes.";

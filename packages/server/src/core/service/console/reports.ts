@@ -81,7 +81,9 @@ export interface ReportSources {
   readonly slotLoad: { hotKeys(count: number, nowMs: number): HotKey[] };
 }
 
-/** Produces the reports of this node, for its own console and for those of other nodes. The caller checks permissions. */
+/**
+ * Produces the reports of this node, for its own console and for those of other nodes. The caller checks permissions.
+ */
 export class Reporter {
   readonly #sources: ReportSources;
   #usage: { readonly atMs: number; readonly shards: readonly ShardUsage[] } | undefined;
@@ -112,7 +114,9 @@ export class Reporter {
     }
   }
 
-  /** The status never waits for the disk. It has the previous measurement of the shards, and starts the next one. */
+  /**
+   * The status never waits for the disk. It reports the previous measurement of the shards, and starts the next one.
+   */
   #status(): StatusReport {
     const { node, connections } = this.#sources;
     const model = node.inspect();

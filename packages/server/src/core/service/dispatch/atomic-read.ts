@@ -15,7 +15,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
 import { inKeyOrder, type Parts, type Replies, sendParts } from "./split-command.ts";
 
-/** Keys that change during this many attempts are hot, and the coordinator reads them under locks instead. */
+/** If the keys change during this many attempts, the coordinator runs the read instead, which locks them. */
 const ATTEMPTS_MAX = 2;
 
 /** An MGET, EXISTS or TOUCH whose keys are in several shards. */
@@ -26,12 +26,12 @@ export interface SplitRead {
 }
 
 /**
- * Reads keys of several shards atomically, without locks and without a log entry. Every shard reads its part, and when
- * all have, every shard confirms that its keys have not changed since. So all keys had those values at the moment
- * between the two rounds.
+ * Reads keys of several shards atomically, without locks and without a log entry. The technique is optimistic
+ * validation in two rounds. First, every shard reads its keys. When all have replied, every shard confirms that its
+ * keys have not changed. If so, all keys had those values at the moment between the two rounds.
  *
- * A transaction that one shard has applied and another has not cannot slip through: the other shard holds its locks,
- * and a read of a locked key waits until the transaction has been applied there too.
+ * The read cannot see half of a cross-shard transaction. A shard that has not applied the transaction yet still holds
+ * its locks, and a read of a locked key waits until the transaction has been applied.
  */
 export function readAtomically(
   read: SplitRead,
@@ -41,21 +41,22 @@ export function readAtomically(
 ): void {
   const { parts } = read;
   const { ownerChanges } = node;
-  const memory = new ReplyReservation(node.admission.replies);
+  const reservation = new ReplyReservation(node.admission.replies);
   const hasValues = read.spec.name === "mget";
   const observe = (spec: CommandSpec, then: (observations: ReadonlyMap<GroupId, Observation>) => void): void =>
-    sendParts(spec, parts, client, node, memory, (result) => {
-      // Observations of two shards cannot be compared, so a read whose keys have moved goes to the coordinator.
+    sendParts(spec, parts, client, node, reservation, (result) => {
+      // The two rounds are compared by positions in a shard's log. If slots have moved, the rounds may have gone to
+      // different shards, so the coordinator runs the read.
       if (!("type" in result) && node.ownerChanges === ownerChanges) return then(decodeAll(result));
-      memory.release();
+      reservation.release();
       if ("type" in result && !needsCoordinator(result)) complete(result);
       else coordinate(read, client, node, complete);
     });
   const attempt = (number: number): void =>
     observe(hasValues ? observing.values : observing.exists, (first) =>
-      observe(observing.confirm, (later) => {
-        memory.release();
-        if ([...first].every(([group, seen]) => areUnchanged(seen, later.get(group) as Observation))) {
+      observe(observing.confirm, (second) => {
+        reservation.release();
+        if ([...first].every(([group, seen]) => areUnchanged(seen, second.get(group) as Observation))) {
           return complete(hasValues ? joinValues(parts, first) : joinCounts(first));
         }
         node.atomicReads.conflicts += 1;

@@ -29,12 +29,12 @@ import { scatterGatherHandlers } from "./scatter-gather.ts";
 import { NO_SCRIPT, ScriptRoutes } from "./script-routes.ts";
 
 /**
- * The result of `route` for a command that needs several requests, such as a multi-shard or blocking command. The
- * caller must run it with `Dispatcher.handlers`.
+ * The route of a command that needs several requests, such as BLPOP, or an MGET over several shards. The caller must
+ * run the command's handler from `Dispatcher.handlers`.
  */
 export const USE_HANDLER = "handler";
 
-/** The route of a command whose keys are in several shards. The caller must pass it to `NodeApi.coordinate`. */
+/** The route of a command that the coordinator must run. The caller must pass the command to `NodeApi.coordinate`. */
 export class CoordinatorRoute {
   /** The slot of the first key. */
   readonly slot: Slot;
@@ -84,8 +84,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns the function that maps a slot to its shard, with which a client's commands are validated. Returns undefined
-   * for a client that follows redirects, because Redis Cluster requires the keys of a command to share one slot.
+   * Returns the function that maps a slot to its shard. Validation uses it to accept keys of different slots in the
+   * same shard. Returns undefined for a cluster client, whose keys must share one slot, as in Redis Cluster.
    */
   shardLookupFor({ redirect }: KeyScope): ShardOf | undefined {
     return redirect ? undefined : this.#shardOf;
@@ -97,9 +97,13 @@ export class Dispatcher {
   }
 
   /**
-   * Validates a command that runs on shards rather than on the receiving node, and returns the slot to send it to,
-   * `CoordinatorRoute`, `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and
-   * replies immediately.
+   * Validates a command on keys, and returns one of these:
+   * - the slot to send it to, if one shard has all its keys. The slot carries the database number in its upper bits.
+   * - a `CoordinatorRoute`
+   * - `USE_HANDLER`
+   * - an error reply
+   *
+   * Unless `mayBlock` is set, a blocking command is routed like any other, and replies immediately.
    */
   route(
     spec: CommandSpec,
@@ -108,12 +112,14 @@ export class Dispatcher {
     mayBlock: boolean,
   ): Slot | CoordinatorRoute | typeof USE_HANDLER | Reply {
     const database = client.database ?? 0;
-    const slot = this.#validate(spec, args, database, this.shardLookupFor(client));
-    if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
-    if (client.redirect || !isCrossSlotError(slot)) return slot;
-    // MGET and similar reads always go to their handler, which can be atomic and is faster than the coordinator.
+    const slotOrError = this.#validate(spec, args, database, this.shardLookupFor(client));
+    if (typeof slotOrError === "number")
+      return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slotOrError;
+    if (client.redirect || !isCrossSlotError(slotOrError)) return slotOrError;
+    // The keys are in several shards. A command such as MGET or MSET is split by shard, unless it is a write that must
+    // be atomic. A split read can be atomic too, and is faster than the coordinator.
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
-    const route = this.#routeToCoordinator(spec, args, database, client, slot);
+    const route = this.#routeToCoordinator(spec, args, database, client, slotOrError);
     return route instanceof CoordinatorRoute && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
   }
 
@@ -167,7 +173,7 @@ export class Dispatcher {
 
   /**
    * Returns a new value for `Request.pipelineId`. Each node counts up from a random start, so two nodes rarely use the
-   * same id. If they do, a write may go to the coordinator needlessly.
+   * same id. If they do, the only harm is that a shard may escalate a write needlessly.
    */
   nextPipelineId(): number {
     if (this.#lastPipelineId === NO_PIPELINE) this.#lastPipelineId = u32At(this.#randomBytes(4), 0);
@@ -176,8 +182,9 @@ export class Dispatcher {
   }
 
   /**
-   * Asks admission control whether a write may start. If so, the caller must execute the write, and call `release` when
-   * it completes. If not, `waiter.runTimeSlice` is called when the caller should ask again.
+   * Asks admission control whether a write may start. A cheap write always may. If the result is true, the caller must
+   * execute the write, and call `release` when it completes. Otherwise `waiter.runTimeSlice` is called when the caller
+   * should ask again.
    */
   admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
     if (request.cost === 0) request.cost = this.#node.costOf(request);

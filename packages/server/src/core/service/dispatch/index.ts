@@ -1,7 +1,9 @@
 /**
- * dispatch: decides how a client's command is executed, for RESP and gRPC alike. The dispatcher validates the command,
- * finds its slot, attaches ACL rules to scripts, and applies admission control. A command on the keys of several shards
- * goes to the coordinator, or is split across the shards.
+ * dispatch: decides where a client's command runs, for RESP and gRPC alike. The dispatcher validates the command, finds
+ * its slot, attaches ACL rules to scripts, and asks admission control before an expensive write.
+ *
+ * A command whose keys are in one shard, such as SET, goes to that shard. A command on the keys of several shards
+ * either goes to the coordinator, which runs it atomically, or is split into one request per shard (scatter-gather).
  *
  * Invariants
  * - A command that the dispatcher rejects has had no effect.

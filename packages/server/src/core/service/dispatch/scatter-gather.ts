@@ -23,7 +23,7 @@ function sum(_: Parts, replies: Replies): Reply {
   return integer(total);
 }
 
-/** There is one entry for each command that the command table marks as divisible. */
+/** This table must list every command for which `isDivisible` is true. */
 const JOINS: Readonly<Record<string, Join>> = {
   del: sum,
   exists: sum,
@@ -43,23 +43,23 @@ function scatterGather(
   const parts = splitByShard(spec, args, node);
   if ("type" in parts) return parts;
   const asyncReply = new AsyncReply();
-  // A client that has sent READONLY accepts outdated values, and gets them without a leader.
+  // A client that has sent READONLY accepts stale values from any replica, so its read need not be atomic.
   if (!isWrite(spec) && !client.stale && isAtomicFor(client, node)) {
     readAtomically({ spec, args, parts }, client, node, (reply) => asyncReply.complete(reply));
     return asyncReply;
   }
   if (isWrite(spec)) for (const group of parts.keys()) client.recordWrite?.(group);
-  const memory = new ReplyReservation(node.admission.replies);
-  sendParts(spec, parts, client, node, memory, (result) => {
-    memory.release();
+  const reservation = new ReplyReservation(node.admission.replies);
+  sendParts(spec, parts, client, node, reservation, (result) => {
+    reservation.release();
     asyncReply.complete("type" in result ? result : join(parts, result));
   });
   return asyncReply;
 }
 
 /**
- * Returns the handlers for multi-key commands whose keys span several shards. The writes among them are atomic only
- * within each shard; the coordinator runs those that must be atomic as a whole.
+ * Returns the handlers that split a multi-key command by shard, and combine the replies. A split write is atomic only
+ * within each shard. A write that must be atomic as a whole goes to the coordinator instead.
  */
 export const scatterGatherHandlers = (node: NodeApi): NodeHandlers<KeyspaceClient> =>
   Object.fromEntries(

@@ -24,7 +24,7 @@ export function scriptIdOf(spec: CommandSpec, args: readonly Uint8Array[]): numb
   return hash >>> 2 || 1;
 }
 
-/** The id of a transaction's scripts together, once `next` has been added to those with the id `earlier`. */
+/** Combines the ids of a transaction's scripts into one. `earlier` is the combined id so far. */
 export const combinedScriptId = (earlier: number, next: number): number =>
   earlier === NO_SCRIPT ? next : (Math.imul(earlier, 0x0100_0193) ^ next) >>> 2 || 1;
 
@@ -38,11 +38,12 @@ interface Route {
 }
 
 /**
- * Predicts from its last runs whether a script will stay in the shard of its declared keys.
+ * Predicts from a script's recent runs whether it will use only the shard of its declared keys.
  *
- * Each escalation costs a commit, so escalated scripts back off exponentially: the more often in a row a script is escalated,
- * the more of its runs go straight to the coordinator. One run that a shard accepts ends that. A single escalation skips
- * nothing, because it may be due to a lock or a rare branch.
+ * If a script uses a key of another shard, its shard escalates it to the coordinator, and the shard's Raft entry was
+ * wasted. This class avoids that by exponential backoff: the more often in a row a script is escalated, the more of its
+ * next runs go straight to the coordinator. One successful run on the shard resets the backoff. A single escalation
+ * changes no route, because a lock or a rare branch may have caused it.
  */
 export class ScriptRoutes {
   /** Oldest first. */
@@ -56,14 +57,14 @@ export class ScriptRoutes {
     return true;
   }
 
-  /** Whether the script counts as a plain command of its shard, because its last runs have all stayed there. */
+  /** Whether the script is expected to stay in its shard, because its last SHARD_RUNS_MIN runs have done so. */
   staysInShard(scriptId: number): boolean {
     return this.#routes.get(scriptId)?.shardRuns === SHARD_RUNS_MIN;
   }
 
   /**
-   * Records an escalation of any cause. A run that a lock has stopped might have left its shard later, so the script no
-   * longer counts as local after that either.
+   * Records an escalation. Even one that a lock has caused resets `staysInShard`, because the script might have gone on
+   * to use another shard.
    */
   escalated(scriptId: number): void {
     const route = this.#routeOf(scriptId);

@@ -16,7 +16,7 @@ import { combinedError, type KeyspaceClient, type ReplyReservation, sendToShard 
 
 /** The part of a command that one shard executes. */
 interface Part {
-  /** The result of validation, which also tells the shard whether the keys span several slots. */
+  /** The slot of the part's first key. It has the multi-slot flag if the part's keys are in several slots. */
   slot: Slot;
   readonly args: Uint8Array[];
   /** The positions of this part's keys among the keys of the whole command. */
@@ -48,24 +48,24 @@ export function splitByShard(spec: CommandSpec, args: readonly Uint8Array[], nod
 }
 
 /**
- * Sends every shard its part, and calls `done` once: with all replies if none is an error, and otherwise with one
- * error. The replies are added to `memory`, which the caller must end.
+ * Sends every shard its part, and calls `done` once. `done` gets all replies if none is an error, and otherwise one
+ * error. The replies count against `reservation`, which the caller must release.
  */
 export function sendParts(
   spec: CommandSpec,
   parts: Parts,
   client: KeyspaceClient,
   node: NodeApi,
-  memory: ReplyReservation,
+  reservation: ReplyReservation,
   done: (result: Replies | Reply) => void,
 ): void {
   const replies = new Map<GroupId, Reply>();
-  let refusal: Reply | undefined;
+  let tooLarge: Reply | undefined;
   for (const [group, part] of parts) {
     sendToShard(client, node, spec, part.slot, part.args, (reply) => {
-      if (refusal !== undefined) return;
-      refusal = memory.grow(replyBytes(reply), valuesTooLong);
-      if (refusal !== undefined) return done(refusal);
+      if (tooLarge !== undefined) return;
+      tooLarge = reservation.grow(replyBytes(reply), valuesTooLong);
+      if (tooLarge !== undefined) return done(tooLarge);
       replies.set(group, reply);
       if (replies.size < parts.size) return;
       done(

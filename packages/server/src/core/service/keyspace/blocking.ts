@@ -23,10 +23,14 @@ import type { KeyspaceClient } from "./shards.ts";
 const POLL_ID_MAX: number = 2 ** 48 - 1;
 
 /**
- * One blocked client. The command is first sent like any other, and is executed without blocking: by its shard, or by
- * the coordinator if its keys are in several. If it finds nothing, the leader of each shard is asked to notify this
- * node when a key is ready (`replica/blocked-clients.ts`), and then the command is sent again. No log entry ever
- * blocks, so across leader changes an element is removed only by a command whose reply goes to its client.
+ * One client in a blocking command, such as BLPOP. Blocking is implemented by long polling:
+ * 1. The command is sent like any other, and runs without blocking. If it finds an element, it is done.
+ * 2. Otherwise this node polls the leader of each shard that has some of the keys (`ShardPolls`). A leader answers with
+ *    an offer when one of its keys has elements (`replica/blocked-clients.ts`).
+ * 3. The command is then sent again, as in step 1.
+ *
+ * Waiting therefore changes no replicated state. An element is removed only by an ordinary command whose reply goes to
+ * the client, so a change of leader cannot lose an element.
  */
 class BlockedClient implements Poller {
   readonly asyncReply: AsyncReply = new AsyncReply(
@@ -81,19 +85,20 @@ class BlockedClient implements Poller {
   }
 
   /**
-   * Takes this client's share of the offered key. If a key of another shard may come first, or may belong in the same
-   * reply, the whole command runs again instead, because that shard's offer may still be on its way.
+   * Runs the command on the offered key, for at most the offered number of elements. The whole command runs instead if
+   * a key of another shard could take precedence (BLPOP), or could belong in the same reply (XREAD). That shard's offer
+   * may still be on its way.
    */
   take(offer: Offer): void {
     const readsStreams = this.#blocking.keyConditions !== undefined;
-    const isEnough = readsStreams ? offer.isFromOnlyShard : offer.hasPriority;
-    this.#attempt(isEnough ? this.#blocking.from(offer.at, offer.countMax) : this.#args, offer);
+    const isOfferEnough = readsStreams ? offer.isFromOnlyShard : offer.hasPriority;
+    this.#attempt(isOfferEnough ? this.#blocking.from(offer.at, offer.countMax) : this.#args, offer);
   }
 
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
     this.#execute(this.#spec, args, (reply, isCoordinated) => {
-      // A shard's leader sees its offer being taken only in its own log. The coordinator's batches hide single
-      // commands.
+      // The leader withdraws an offer when it sees the command in its log. It does not see a command that has failed,
+      // or one that the coordinator has run, so such an offer must be released explicitly.
       if (isCoordinated || reply.type === "error") offer?.release();
       if (this.#isOver) return;
       if (isWrite(this.#spec)) this.#recordWrite(args, isCoordinated);
@@ -202,8 +207,9 @@ class BlockedClients {
   }
 
   /**
-   * Ids count up from a random start, so those of two nodes hardly ever meet. If they do, a poll is merely repeated.
-   * Leaders of older releases reject ids, and there are none once the cluster has a coordinator.
+   * Returns the id by which a poll can be cancelled. Ids count up from a random start, so two nodes rarely use the same
+   * one. If they do, a poll is merely repeated. Leaders of older releases reject polls with ids, so ids are used only
+   * once the cluster has a coordinator, which means that all nodes have been upgraded.
    */
   nextPollId(): number {
     if (coordinatorOf(this.node.map) === undefined) return NO_POLL_ID;
@@ -235,12 +241,12 @@ export function blockingHandlers(
   node: NodeApi,
   randomBytes: (count: number) => Uint8Array,
 ): NodeHandlers<KeyspaceClient> {
-  const waits = new BlockedClients(node, randomBytes);
+  const blockedClients = new BlockedClients(node, randomBytes);
   const blockingCommands = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
     blockingCommands.map((spec) => [
       spec.name,
-      (args: readonly Uint8Array[], client: KeyspaceClient) => waits.begin(spec, args, client),
+      (args: readonly Uint8Array[], client: KeyspaceClient) => blockedClients.begin(spec, args, client),
     ]),
   );
 }

@@ -30,14 +30,15 @@ function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: Keys
   return asyncReply;
 }
 
-/** Keys would survive if their slot moved from a shard that is flushed later to one that was flushed earlier. */
+/** Keys would survive if their slot moved from a shard that has not been cleared yet to one that already has. */
 const SLOTS_ARE_MOVING = errorReply(
   "TRYAGAIN",
-  "Slots are moving between shards, so nodes cannot be flushed one by one. Send the command to the RESP port of any node, or wait until the move ends",
+  "Slots are moving between shards, so nodes cannot be cleared one by one. Send the command to the RESP port of any node, or wait until the move ends",
 );
 
 /**
- * Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself.
+ * Handles FLUSHALL if `allDatabases` is true, and FLUSHDB otherwise. The coordinator clears all shards atomically. On
+ * the cluster port, or if the cluster has no coordinator yet, each shard is cleared separately.
  */
 export function clearKeys(
   args: readonly Uint8Array[],
@@ -46,20 +47,20 @@ export function clearKeys(
   operations: ShardOperations,
   allDatabases: boolean,
 ): Reply | AsyncReply {
-  const refusal = checkFlushMode(args);
-  if (refusal !== undefined) return refusal;
+  const error = checkFlushMode(args);
+  if (error !== undefined) return error;
   if (mayCoordinate(client, node))
     return coordinate(wholeKeyspace[allDatabases ? "flushall" : "flushdb"], [], client, node);
   if (node.map.reshard !== undefined) return SLOTS_ARE_MOVING;
   const asyncReply = new AsyncReply();
-  // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
-  // skipped it.
+  // This node also clears the shards that have no leader. The node that becomes the leader may have skipped them
+  // already.
   const shards = oneSlotPerShard(slotsInScope(client, node));
-  // The any-slots flag tells the shard to flush only one database.
+  // For CLEAR_KEYS, the multi-slot flag means that the shard clears only the database of the slot.
   if (!allDatabases) for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
   operations.send(client, CLEAR_KEYS, [], shards, (replies) => {
     asyncReply.complete(
-      combinedError(CLEAR_KEYS, replies, "some shards are empty", "Send the command again to flush all shards.") ?? OK,
+      combinedError(CLEAR_KEYS, replies, "some shards are empty", "Send the command again to clear all shards.") ?? OK,
     );
   });
   return asyncReply;
@@ -69,7 +70,7 @@ const NOT_ON_CLUSTER_PORT = err(
   "SWAPDB is not allowed in cluster mode: cluster clients may send it to one node or to every node. Send it to the RESP port of any node",
 );
 
-/** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
+/** Handles SWAPDB. No row moves: each shard only changes its mapping from database numbers to stored databases. */
 export function swapDatabases(
   args: readonly Uint8Array[],
   client: KeyspaceClient,

@@ -1,3 +1,9 @@
+/*
+ * SHERD.SNAPSHOT, with which `sherd export` and `sherd backup` read a cluster snapshot: the state of all shards at one
+ * moment. OPEN makes the replicas pin their current rows, KEYS and PAGES read those rows, RENEW extends the lease on
+ * them, and CLOSE releases them.
+ */
+
 import { DATABASES, type GroupId, LEVEL_NEWEST, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
 import {
   AsyncReply,
@@ -35,7 +41,7 @@ import { allShardsOf, coordinatorOf, membersOf, type ShardInfo } from "../../rep
 const NO_SLOT = slot(0);
 const TOKEN_BYTES = 16;
 
-const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "A snapshot needs format level 3.").message);
+const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "A cluster snapshot needs format level 3.").message);
 const BAD_ID = err("the ID of the snapshot is not one that SHERD.SNAPSHOT OPEN returns");
 const BAD_PAGES = err(`the names must be those of 1 to ${SNAPSHOT_PAGES_MAX} pages, in ascending order`);
 const NO_SHARD = errorReply(SNAPSHOT_LOST, "The cluster has no such shard");
@@ -53,11 +59,13 @@ function idOf(bytes: Uint8Array | undefined): BatchId | undefined {
   return match === null ? undefined : { term: Number(match[1]), counter: Number(match[2]) };
 }
 
-/** A shard that has given all its slots away may still hold a part of a snapshot. */
+/**
+ * Includes the shards without slots, because one may have given its slots away after the cluster snapshot was opened.
+ */
 const shardsWithRows = ({ map }: NodeApi): ShardInfo[] =>
   allShardsOf(map).filter(({ group }) => group !== coordinatorOf(map));
 
-/** Sends a request to the leaders of these shards, and gives the first error, or OK. */
+/** Sends a request to the leaders of these shards, and calls `done` with the first error, or with OK. */
 function sendToAll(
   node: NodeApi,
   shards: readonly ShardInfo[],
@@ -75,7 +83,10 @@ function sendToAll(
     node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, stale: false, complete });
 }
 
-/** The leaders flush first. The flush that captures the snapshot, for which writes wait, is then a small one. */
+/**
+ * Opening a cluster snapshot flushes each shard's memtable, and writes wait meanwhile. The leaders flush once
+ * beforehand, so that little is left for that second flush.
+ */
 function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
   if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
   const asyncReply = new AsyncReply();
@@ -121,7 +132,7 @@ function changeLease(node: NodeApi, action: number, args: Args): Reply | AsyncRe
   return asyncReply;
 }
 
-/** Reads from this node's replica if that has the snapshot, and otherwise from the shard's leader. */
+/** Reads from this node's replica if that has the cluster snapshot, and otherwise from the shard's leader. */
 function read(node: NodeApi, args: Args, selection: RowSelection): Reply | AsyncReply {
   const [id, group, database] = [idOf(args[0]), numberOf(args[1], 2 ** 32), numberOf(args[2], DATABASES)];
   if (id === undefined) return BAD_ID;

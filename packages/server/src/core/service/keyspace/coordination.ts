@@ -11,7 +11,10 @@ export const mayCoordinate = ({ redirect }: KeyScope, { map }: Pick<NodeApi, "ma
 export const isAtomicFor = ({ atomicMultiKeyCommands }: KeyspaceClient, { map }: Pick<NodeApi, "map">): boolean =>
   coordinatorOf(map) !== undefined && (atomicMultiKeyCommands ?? clusterSettingsOf(map).atomicMultiKeyCommands);
 
-/** Records a write that the coordinator runs on these shards. WAIT also covers the log that holds the decision. */
+/**
+ * Records, for WAIT, a write that the coordinator runs on these shards. The coordinator's own Raft group counts too,
+ * because its log holds the commit decision.
+ */
 export function recordCoordinatedWrite(client: KeyspaceClient, { map }: NodeApi, shards: Iterable<GroupId>): void {
   const coordinator = coordinatorOf(map);
   for (const group of shards) client.recordWrite?.(group);

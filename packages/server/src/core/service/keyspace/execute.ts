@@ -4,11 +4,12 @@ import type { NodeApi, Request } from "../../node/index.ts";
 const OBSERVING: ReadonlySet<unknown> = new Set(Object.values(observing));
 
 /**
- * Runs a request on its shard, or on the coordinator if the shard escalates it. Other requests can overtake it on the
- * way, so this is for callers that keep no order among their requests. A connection uses `EscalatedRequests` instead.
+ * Runs a request on its shard. If the shard escalates the request, because a key is locked or has moved, the
+ * coordinator runs it instead. Other requests can overtake it on the way, so this function is for callers that keep no
+ * order among their requests. A connection uses `EscalatedRequests` instead.
  *
- * The coordinator cannot run a log operation such as FLUSH, or a read that reports positions in a shard's log. Their
- * callers get the escalation.
+ * The coordinator cannot run an internal command such as CLEAR_KEYS, or a read that reports positions in a shard's log.
+ * For those, the caller gets the shard's NEEDS_COORDINATOR reply.
  */
 export function executeOrCoordinate(
   node: Pick<NodeApi, "execute" | "coordinate">,

@@ -36,20 +36,25 @@ const WITHOUT_COORDINATOR: ReadonlyMap<CommandSpec, Reply> = new Map([
   [functions.dump, functionDump(Libraries.NONE)],
 ]);
 
-/** Returns the arguments of one of the internal commands `functions` for those that a client has given. */
+/**
+ * Converts a client's arguments into those of the internal command. With `mayRepeat`, a write succeeds even if it has
+ * already been done, because cluster clients send it to every node.
+ */
 export const functionArguments = (
   spec: CommandSpec,
   args: readonly Uint8Array[],
   mayRepeat: boolean,
 ): readonly Uint8Array[] => (isWrite(spec) ? [repetitionArgument(mayRepeat), ...args] : args);
 
-/** Every shard has all libraries. So the coordinator changes them, and the shard of slot 0 answers reads. */
+/**
+ * Every shard has a copy of all libraries. The coordinator changes all copies, and the shard of slot 0 serves reads.
+ */
 const handlerOf =
   (spec: CommandSpec, node: NodeApi): NodeHandler<KeyspaceClient> =>
   (given, client) => {
     const args = functionArguments(spec, given, client.redirect);
-    const refusal = spec.check?.(args);
-    if (refusal !== undefined) return refusal;
+    const error = spec.check?.(args);
+    if (error !== undefined) return error;
     if (!mayCoordinate(ALL_SHARDS, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
     const asyncReply = new AsyncReply();
     const complete = (reply: Reply): void => asyncReply.complete(reply);

@@ -50,7 +50,9 @@ function countAll(
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
-/** Counts by ranges of slots, so that slots that move meanwhile count once. */
+/**
+ * Implements DBSIZE once slots have moved. It counts by ranges of slots, so that a moving slot is counted only once.
+ */
 function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
   const asyncReply = new AsyncReply();
   let [sum, pending] = [0, 0];
@@ -72,13 +74,13 @@ function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
   return asyncReply;
 }
 
-const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
+const dbsize = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
   node.map.reshard !== undefined || node.map.layout !== undefined
     ? countByRanges(client, node)
-    : countAll(client, node, (later, counts) => {
+    : countAll(client, node, (asyncReply, counts) => {
         let sum = 0;
         for (const count of counts.values()) sum += countOf(count);
-        later.complete(integer(sum));
+        asyncReply.complete(integer(sum));
       });
 
 type RandomBytes = (count: number) => Uint8Array;
@@ -95,7 +97,7 @@ function fraction(randomBytes: RandomBytes): number {
  * is tried.
  */
 const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes): AsyncReply =>
-  countAll(client, node, (later, counts, shards) => {
+  countAll(client, node, (asyncReply, counts, shards) => {
     const left = [...counts].filter(([, count]) => countOf(count) > 0);
     let asked = 0;
     const ask = (): void => {
@@ -104,10 +106,10 @@ const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomByt
       const at = left.findIndex(([, reply]) => (drawn -= countOf(reply)) < 0);
       const [chosen] = left.splice(Math.max(0, at), 1);
       asked += 1;
-      if (chosen === undefined || asked > RANDOM_KEY_SHARDS_MAX) return later.complete(NIL);
+      if (chosen === undefined || asked > RANDOM_KEY_SHARDS_MAX) return asyncReply.complete(NIL);
       sendToShard(client, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
         if (reply.type === "nil") ask();
-        else later.complete(reply);
+        else asyncReply.complete(reply);
       });
     };
     ask();
@@ -139,7 +141,7 @@ export function keyspaceHandlers(
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),
-    dbsize: (_, client) => size(client, node),
+    dbsize: (_, client) => dbsize(client, node),
     flushall: (args, client) => clearKeys(args, client, node, operations, true),
     flushdb: (args, client) => clearKeys(args, client, node, operations, false),
     ...functionHandlers(node),

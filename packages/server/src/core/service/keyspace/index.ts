@@ -3,12 +3,12 @@
  * blocking commands. Each handler sends several requests to the shards.
  *
  * Invariants
- * - A command on the whole keyspace reads in bounded batches, buffers a bounded reply, and finishes within a bounded
- *   time. SCAN then returns what it has found so far.
+ * - A command on the whole keyspace reads a bounded number of keys per request, buffers a bounded reply, and finishes
+ *   within a bounded time. At that time limit, SCAN returns what it has found so far.
  * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
  *   state for it.
  * - On the cluster port, a command covers only the shards that this node leads, because cluster clients ask every node.
- *   A shard whose leader is unknown is never left out on a guess.
+ *   A node leaves a shard out only if it knows that another node leads it.
  *
  * It does not: read rows or check expiry (the replica does).
  */

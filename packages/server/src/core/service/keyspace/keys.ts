@@ -22,9 +22,9 @@ const KEYS_MS_MAX = 120_000;
 export const KEYS_IN_FLIGHT_MAX = 4;
 
 const tooMany = (bytesMax: number): Reply =>
-  err(`the keys take more than ${replyLimitText(bytesMax)} together; use SCAN, which returns them in batches`);
+  err(`the keys take more than ${replyLimitText(bytesMax)} together; use SCAN, which returns a few at a time`);
 const TOO_LONG: Reply = err(
-  `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns them in batches`,
+  `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns a few at a time`,
 );
 const BUSY: Reply = err(
   `${KEYS_IN_FLIGHT_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
@@ -52,8 +52,8 @@ class KeyCollector extends AsyncReply {
   }
 
   add(keys: readonly Uint8Array[]): void {
-    const refusal = this.#memory.grow(replyBytes(array(keys.map(bulk))), tooMany);
-    if (refusal !== undefined) return this.finish(refusal);
+    const error = this.#memory.grow(replyBytes(array(keys.map(bulk))), tooMany);
+    if (error !== undefined) return this.finish(error);
     for (const key of keys) this.#packer.bulk(key);
     this.count += keys.length;
   }
@@ -86,11 +86,11 @@ export class KeysCommand {
     this.#uptimeMs = uptimeMs;
   }
 
-  /** Reads all shards concurrently, each page by page. */
+  /** Scans all shards concurrently, each with one request at a time. */
   run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
     assert(given !== undefined, "the table says that KEYS has a pattern");
-    const refusal = checkPatternLength(given, this.#node.requestLimits);
-    if (refusal !== undefined) return refusal;
+    const error = checkPatternLength(given, this.#node.requestLimits);
+    if (error !== undefined) return error;
     if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
     const pattern = given.slice();
     const until = this.#uptimeMs() + KEYS_MS_MAX;

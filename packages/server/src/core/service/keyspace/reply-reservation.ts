@@ -2,7 +2,7 @@ import { REPLY_BYTES_LEVEL_3_MAX } from "../../base/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { REPLY_MEMORY_FULL, type Reply } from "../../execution/commands/index.ts";
 
-/** The memory of a reply that this node combines from the replies of several shards. */
+/** Reserves the memory for a reply that this node combines from the replies of several shards. */
 export class ReplyReservation {
   readonly #memory: ReplyMemory;
   #bytes = 0;

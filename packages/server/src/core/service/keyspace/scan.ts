@@ -27,9 +27,9 @@ const SCAN_MS = 1_000;
 
 /*
  * A SCAN cursor is `slot + 16384 * number`. `slot` is the next slot to read. If the iteration stopped inside that slot,
- * `number` is a handle that the slot's leader issued for the position. Cursors are below 2^53, so clients may parse
- * them as doubles. The leader remembers a bounded number of positions. A cursor between two slots needs no handle,
- * which covers all cursors while slots are small.
+ * `number` is a handle that the slot's leader issued for the position. The leader remembers a bounded number of such
+ * positions. A cursor between two slots needs no handle, and a scan stops inside a slot only if the slot has many keys.
+ * Cursors are below 2^53, so clients may parse them as doubles.
  *
  * Guarantee: a key that exists from the first call to the last is returned at least once.
  * - Slots are read in ascending order, and the keys of a slot in byte order.
@@ -54,8 +54,8 @@ export interface ScanOptions {
   /** The TYPE option. */
   readonly kind: string | undefined;
   /**
-   * The option SHARDS ALL. On the cluster port, a scan otherwise skips the slots that move to a node that it has
-   * passed.
+   * The option SHARDS ALL, with which one node scans the whole cluster even on the cluster port. A client that scans
+   * node by node instead misses a slot that moves to a node which it has already scanned.
    */
   readonly isOfAllShards: boolean;
 }
@@ -83,7 +83,7 @@ export function scan(
   return scanFrom({ from, lastSlot: SLOT_COUNT - 1, cursorOf }, options, caller, node, uptimeMs);
 }
 
-/** Returns the next keys of an iteration, behind the cursor for the keys after them. */
+/** Runs one step of an iteration. The reply is that of SCAN: the next cursor, and the keys that were found. */
 export function scanFrom(
   iteration: Iteration,
   { pattern, count, kind, isOfAllShards }: ScanOptions,
@@ -97,40 +97,44 @@ export function scanFrom(
   let examined = 0;
   let bytes = 0;
   let reads = 0;
-  let gone = false;
+  let isAbandoned = false;
   const asyncReply = new AsyncReply(() => {
-    gone = true;
+    isAbandoned = true;
   });
   const finish = (next?: KeyPosition): void =>
     asyncReply.complete(array([bulkText(next === undefined ? "0" : iteration.cursorOf(next)), array(keys.map(bulk))]));
-  const take = (ranges: readonly ShardSlots[], found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
+  const addKeys = (
+    ranges: readonly ShardSlots[],
+    found: readonly Uint8Array[],
+    next: KeyPosition | undefined,
+  ): void => {
     for (const key of found) {
       bytes += key.length;
       keys.push(key);
     }
     const enough = examined >= count || bytes >= SCAN_BYTES_MAX || reads >= SCAN_READS_MAX;
     if (next === undefined || enough || uptimeMs() >= until) return finish(next);
-    readOn(ranges, next);
+    scanNext(ranges, next);
   };
-  const readOn = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
+  const scanNext = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
     const keysMax = Math.min(count - examined, SCAN_STEP_KEYS_MAX);
     const asked = scanShard(client, node, ranges, { from, keysMax, pattern }, (result) => {
-      if (gone) return;
+      if (isAbandoned) return;
       if ("type" in result) return asyncReply.complete(result);
       reads += 1;
       examined += result.examined;
-      if (kind === undefined) return take(ranges, result.keys, result.next);
+      if (kind === undefined) return addKeys(ranges, result.keys, result.next);
       keysOfType(client, node, result.keys, kind, (found) => {
-        if (gone) return;
+        if (isAbandoned) return;
         if ("type" in found) asyncReply.complete(found);
-        else take(ranges, found, result.next);
+        else addKeys(ranges, found, result.next);
       });
     });
     if (!asked) finish();
   };
   slotsToRead(client, node, (ranges) => {
     if ("type" in ranges) asyncReply.complete(ranges);
-    else if (!gone) readOn(upTo(iteration.lastSlot, ranges), iteration.from);
+    else if (!isAbandoned) scanNext(upTo(iteration.lastSlot, ranges), iteration.from);
   });
   return asyncReply;
 }
@@ -158,8 +162,8 @@ export function scanOptions(args: readonly Uint8Array[], limits: RequestLimits):
         break;
       }
       case "match": {
-        const refusal = checkPatternLength(value, limits);
-        if (refusal !== undefined) return refusal;
+        const error = checkPatternLength(value, limits);
+        if (error !== undefined) return error;
         // Copy the pattern, because it is sent with every read.
         pattern = value.slice();
         break;

@@ -25,7 +25,7 @@ export const ALL_SHARDS = { redirect: false, stale: false } as const;
 /** Validates the arguments of SCRIPT FLUSH. */
 export const checkScriptFlush = (args: readonly Uint8Array[]): Reply | undefined => checkFlushMode(args) && BAD_FLUSH;
 
-/** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
+/** Returns the handlers of SCRIPT. Each shard has its own script cache, so the handlers send to all shards. */
 export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
   const shards = (): ReturnType<typeof oneSlotPerShard> => oneSlotPerShard(slotsInScope(ALL_SHARDS, node));
   return {
@@ -40,12 +40,12 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
       return asyncReply;
     },
     "script|flush": (args) => {
-      const refusal = checkScriptFlush(args);
-      if (refusal !== undefined) return refusal;
+      const error = checkScriptFlush(args);
+      if (error !== undefined) return error;
       const asyncReply = new AsyncReply();
       sendToShards(ALL_SHARDS, node, scripts.flush, [], shards(), (replies) => {
         asyncReply.complete(
-          combinedError(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK,
+          combinedError(scripts.flush, replies, "some shards have deleted their scripts", AGAIN) ?? OK,
         );
       });
       return asyncReply;

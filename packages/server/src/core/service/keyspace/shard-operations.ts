@@ -9,8 +9,8 @@ const STILL_LOCKED = errorReply(
 );
 
 /**
- * Sends FLUSH and SWAP to shards. A shard refuses them while a cross-shard transaction has locks there, and they are
- * then sent again on each tick, for at most LEADERLESS_HOLD_MS.
+ * Sends the internal commands of FLUSHALL, FLUSHDB and SWAPDB to shards. A shard rejects them while a cross-shard
+ * transaction holds locks there. They are then retried on each tick, for at most LEADERLESS_HOLD_MS.
  */
 export class ShardOperations {
   readonly #node: NodeApi;

@@ -18,15 +18,16 @@ interface Part {
 }
 
 /**
- * Elements that a shard's leader keeps for this client. It offers them to no other until they are taken or released.
+ * A leader's answer to a poll: a key has elements for this client. The leader offers those elements to no other client
+ * until this client has taken or released them.
  */
 export interface Offer {
   /** The position of the key in `BlockingRequest.keys`. */
   readonly at: number;
   readonly countMax: number;
-  /** The same shard has all keys before this one, so its leader has considered them. */
+  /** All keys that precede this one in the command are in the same shard, so its leader has already considered them. */
   readonly hasPriority: boolean;
-  /** The same shard has all keys. */
+  /** All keys of the command are in this shard. */
   readonly isFromOnlyShard: boolean;
   /** Lets the leader serve the next blocked client at once. */
   release(): void;
@@ -66,7 +67,7 @@ export class ShardPolls {
     this.#parts = [...parts.values()];
   }
 
-  /** Polls every shard that has no poll in flight and is not being backed off from. */
+  /** Polls every shard that has no poll in flight and whose backoff has ended. */
   renew(): void {
     for (const part of this.#parts) this.#poll(part);
   }
@@ -79,8 +80,8 @@ export class ShardPolls {
   }
 
   /**
-   * Withdraws the polls in flight. A busy worker would otherwise leave hundreds of them at the shards of its idle
-   * queues, and each would be offered the next element in turn.
+   * Cancels the polls in flight. Otherwise a worker that pops from one busy queue would leave hundreds of polls at the
+   * shards of its idle queues, and the leaders would offer the next element to each of those polls in turn.
    */
   cancel(): void {
     for (const part of this.#parts) {

@@ -38,15 +38,16 @@ const UNEXPECTED_REPLY = err(
 );
 
 /**
- * Reads one page of keys from the shard that owns the next slots. `ranges` must be in ascending order. Returns false,
- * and never calls `done`, if no slots are left. Otherwise `done` is called, possibly synchronously.
+ * Scans the next keys of an iteration, with one request to the shard that owns the next slot. `ranges` must be in
+ * ascending order. If no slots are left, it returns false and never calls `done`. Otherwise `done` is called, possibly
+ * synchronously.
  */
 export function scanShard(
   client: KeyspaceClient,
   node: NodeApi,
   ranges: readonly ShardSlots[],
   { from, keysMax, pattern }: KeyQuery,
-  done: (found: ScanResult | ErrorReply) => void,
+  done: (result: ScanResult | ErrorReply) => void,
 ): boolean {
   const at = ranges.findIndex(({ to }) => to >= from.slot);
   const range = ranges[at];
@@ -66,7 +67,10 @@ export function scanShard(
   return true;
 }
 
-/** Drops keys that were already returned. A leader that does not know the position restarts the slot, in key order. */
+/**
+ * Drops the keys that the iteration has already returned. They recur if the leader no longer knows the cursor, because
+ * it then scans the slot from its beginning.
+ */
 function withoutRepeats(keys: readonly Uint8Array[], { slot, cursorId, last }: KeyPosition): readonly Uint8Array[] {
   if (cursorId === 0 || last === undefined || keySlot(last) !== slot) return keys;
   let at = 0;

@@ -30,8 +30,9 @@ export interface KeyspaceClient extends KeyScope {
 }
 
 /**
- * Returns the slots in scope, in ascending order. For cluster clients, which ask every node, shards that another node
- * leads are left out. A shard without a leader is included: otherwise every node would skip it and reply OK.
+ * Returns the slots that a command on the whole keyspace covers, in ascending order. A cluster client sends such a
+ * command to every node, so for that client, shards that another node leads are left out. A shard without a leader is
+ * included, because otherwise every node would skip it and reply OK.
  */
 export function slotsInScope({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
   const ranges: ShardSlots[] = [];
@@ -44,9 +45,9 @@ export function slotsInScope({ redirect }: KeyScope, node: NodeApi): ShardSlots[
 }
 
 /**
- * Like `slotsInScope`, for reads, where two nodes must not both report a shard. This function waits until each shard has a
- * leader, and leaves the shard out if that is another node. `done` may be called synchronously. It gets an error if no
- * leader is found.
+ * Like `slotsInScope`, but for reads, where two nodes must not both report the same shard. This function waits until
+ * each shard has a leader, and leaves the shard out if another node leads it. `done` gets an error if no leader is
+ * found, and may be called synchronously.
  */
 export function slotsToRead(
   scope: KeyScope,
@@ -54,14 +55,14 @@ export function slotsToRead(
   done: (ranges: readonly ShardSlots[] | ErrorReply) => void,
 ): void {
   const ranges = slotsInScope(scope, node);
-  const undecided = oneSlotPerShard(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
+  const unconfirmed = oneSlotPerShard(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
   const elsewhere = new Set<GroupId>();
-  let pending = undecided.size;
+  let pending = unconfirmed.size;
   let failed: ErrorReply | undefined;
   const finish = (): void => done(failed ?? ranges.filter(({ group }) => !elsewhere.has(group)));
   if (pending === 0) return finish();
-  for (const [group, slot] of undecided) {
-    // This read is only a probe: it shows whether this node serves the shard.
+  for (const [group, slot] of unconfirmed) {
+    // The result of this read is ignored. It only shows whether this node serves the shard, or replies MOVED.
     const complete = (reply: Reply): void => {
       if (reply.type === "error" && reply.kind === "MOVED") elsewhere.add(group);
       else if (reply.type === "error") failed ??= reply;
@@ -93,7 +94,9 @@ export function sendToShard(
   executeOrCoordinate(node, { ...routeOf(client, slot), spec, args, complete });
 }
 
-/** Never redirect: the request is part of a command that the client sent to the right node. */
+/**
+ * `redirect` is always false, because the client has sent its command to the right node, and this is only a part of it.
+ */
 const routeOf = (
   { stale, database = 0 }: KeyspaceClient,
   slot: Slot,
@@ -104,8 +107,8 @@ const routeOf = (
 });
 
 /**
- * Sends a request to all these shards concurrently, and calls `done` when all have replied. Each shard gets one, even if
- * its slot has just moved to another.
+ * Sends a request to all these shards concurrently, and calls `done` when all have replied. Each request names its
+ * shard, so it goes there even if the given slot has just moved to another shard.
  */
 export function sendToShards(
   client: KeyspaceClient,

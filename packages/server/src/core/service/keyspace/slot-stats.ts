@@ -16,7 +16,9 @@ import { decodeSlotStats, encodeLastSlot, SLOT_STATS, type SlotStats } from "../
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyScope, slotsInScope } from "./shards.ts";
 
-/** The first three are Valkey's. Its `cpu-usec` is missing, because commands are applied in batches that are not timed per slot. */
+/**
+ * The first three metrics are Valkey's. Valkey's `cpu-usec` is missing, because sherd does not measure time per slot.
+ */
 const METRICS: ReadonlyMap<string, keyof SlotStats> = new Map([
   ["key-count", "keys"],
   ["network-bytes-in", "bytesIn"],
@@ -26,7 +28,7 @@ const METRICS: ReadonlyMap<string, keyof SlotStats> = new Map([
   ["disk-bytes", "diskBytes"],
 ]);
 const LIMIT_DEFAULT = 16;
-/** The slots in one read, which a leader answers in one piece. */
+/** The maximum number of slots in one request to a leader. */
 const SLOTS_PER_READ = 2_048;
 
 const INVALID_SLOT = err("Invalid or out of range slot");
@@ -37,7 +39,10 @@ export const ALL_SLOTS: SlotRange = { from: 0, to: SLOT_COUNT - 1 };
 
 export type StatsBySlot = readonly (readonly [slot: number, stats: SlotStats])[];
 
-/** Asks the leaders for the statistics of the slots in the range that are in the client's scope, in ascending order. */
+/**
+ * Asks the leaders for the statistics of a range of slots, in ascending order. With `redirect`, the shards that another
+ * node leads are left out.
+ */
 export function collectSlotStats(
   node: NodeApi,
   redirect: boolean,

@@ -59,8 +59,8 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHa
     // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
     if (client.closed) return NIL;
     const names = args.map(latin1);
-    const refusal = pubsub.checkLimits(client.subscriber, kind, names);
-    if (refusal !== undefined) return refusal;
+    const error = pubsub.checkLimits(client.subscriber, kind, names);
+    if (error !== undefined) return error;
     client.subscriber ??= new Subscriber(client);
     const { subscriber } = client;
     return several(
@@ -136,7 +136,7 @@ function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
   };
 }
 
-function numbers(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
+function subscriberCounts(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
   return (args) => ({
     type: "array",
     items: args.flatMap((channel) => [bulk(channel), integer(pubsub.subscribersOf(sharded, latin1(channel)))]),
@@ -159,8 +159,8 @@ export function pubsubHandlers(pubsub: PubSub, node: NodeApi): NodeHandlers<PubS
     unsubscribe: unsubscribe(pubsub, "unsubscribe", "channel"),
     "pubsub|channels": channels(pubsub, false),
     "pubsub|numpat": () => integer(pubsub.patternCount),
-    "pubsub|numsub": numbers(pubsub, false),
+    "pubsub|numsub": subscriberCounts(pubsub, false),
     "pubsub|shardchannels": channels(pubsub, true),
-    "pubsub|shardnumsub": numbers(pubsub, true),
+    "pubsub|shardnumsub": subscriberCounts(pubsub, true),
   };
 }

@@ -49,7 +49,10 @@ const PATTERNS_FULL = err(
 export class PubSub {
   readonly unread: SubscriberOutputLimits;
   readonly #node: NodeApi;
-  /** Channels are indexed by `mapKeyOf`. Long patterns are too few to need that. */
+  /**
+   * The keys of the channel maps come from `mapKeyOf`, which keeps very long names from colliding. Patterns do not need
+   * that, because PATTERNS_STEPS_MAX allows only a few long ones.
+   */
   readonly #channels: Map<string, Set<Subscriber>> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
   readonly #shardChannels: Map<string, Set<Subscriber>> = new Map();
@@ -122,7 +125,7 @@ export class PubSub {
     return steps > PATTERNS_STEPS_MAX ? PATTERNS_FULL : undefined;
   }
 
-  /** The caller must have checked the limits with `refusalOf`. */
+  /** The caller must have checked the limits with `checkLimits`. */
   subscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
     const own = subscriber.names[kind];
     const mapKey = mapKeyOf(name);
@@ -191,8 +194,9 @@ export class PubSub {
   }
 
   /**
-   * Sends a message of the server itself to the clients of this node that have subscribed to exactly this channel. An
-   * application that subscribes to all channels by a pattern does not expect it.
+   * Sends a message from the server itself, such as Sentinel's `+switch-master`, to this node's subscribers of exactly
+   * this channel. Pattern subscriptions do not get it, because an application that subscribes to `*` does not expect
+   * it.
    */
   announce(channel: Uint8Array, message: Uint8Array): void {
     const subscribers = this.#channels.get(mapKeyOf(latin1(channel)));

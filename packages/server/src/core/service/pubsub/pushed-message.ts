@@ -30,12 +30,12 @@ export class PushedMessage {
 
   /** Returns the encoded message as a sequence of buffers. */
   bytes(resp: RespVersion): readonly Uint8Array[] {
-    if (resp === 2) this.#resp2 ??= this.#written(2);
-    else this.#resp3 ??= this.#written(3);
+    if (resp === 2) this.#resp2 ??= this.#encode(2);
+    else this.#resp3 ??= this.#encode(3);
     return (resp === 2 ? this.#resp2 : this.#resp3) as readonly Uint8Array[];
   }
 
-  #written(resp: RespVersion): Uint8Array[] {
+  #encode(resp: RespVersion): Uint8Array[] {
     const writer = new ReplyWriter();
     writer.resp = resp;
     writer.reply(this.reply);

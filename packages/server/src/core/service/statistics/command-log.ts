@@ -18,7 +18,9 @@ export interface LoggedCommand {
   readonly name: string;
 }
 
-/** The latest slow or large commands. Arguments are truncated as in Redis, so an entry takes a few kilobytes at most. */
+/**
+ * The latest slow or large commands. Arguments are truncated as in Redis, so an entry takes a few kilobytes at most.
+ */
 export class CommandLog {
   /** Oldest first. */
   readonly #entries: LoggedCommand[] = [];

@@ -81,12 +81,12 @@ export class CommandTimer {
     this.#slow.add(command, durationUs);
   }
 
-  /** A quick test, by the size of a command as it was received, of whether `checkRequest` has to be called. */
+  /** A quick test of whether `checkRequest` has to be called, from the size of the command on the wire. */
   mayBeLarge(receivedBytes: number, argumentCount: number): boolean {
     return this.#slow.isLargeRequest(receivedBytes + ARGUMENT_FRAME_BYTES * argumentCount);
   }
 
-  /** Reports the command if it is large. */
+  /** Adds the command to COMMANDLOG's large requests if it is large. */
   checkRequest(command: TimedCommand): void {
     const { args, spec } = command;
     const bytes = args.reduce(
@@ -96,7 +96,7 @@ export class CommandTimer {
     if (this.#slow.isLargeRequest(bytes) && this.#takeLargeToken()) this.#slow.addLargeRequest(command, bytes);
   }
 
-  /** Reports the command if its reply, whose `replyBytes` are given, is large. */
+  /** Adds the command to COMMANDLOG's large replies if its reply, which is `bytes` long, is large. */
   checkReply(command: TimedCommand, bytes: number): void {
     if (this.#slow.isLargeReply(bytes) && this.#takeLargeToken()) this.#slow.addLargeReply(command, bytes);
   }
@@ -141,7 +141,7 @@ export class CommandTimer {
   }
 
   #record(request: TimedRequest, nowUs: number, slowUs: number): void {
-    // The read's reply was invalidated in this iteration. It is counted when it has run again.
+    // The read's reply was dropped in this iteration. The read is counted when it has been repeated.
     if (request.reply === undefined) {
       request.counted = false;
       return;

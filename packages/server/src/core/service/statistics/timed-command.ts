@@ -20,7 +20,7 @@ export interface TimedCommand {
 export interface TimedRequest extends TimedCommand {
   /** The value that `CommandTimer.arrivalUs` returned. */
   readonly arrivedUs: number;
-  /** Undefined while the command is running again because its first reply was discarded. */
+  /** Undefined while a read is being repeated, because its first reply was dropped. */
   readonly reply: Reply | undefined;
   /** True if the command has been counted, or will be at the end of this iteration. */
   counted: boolean;

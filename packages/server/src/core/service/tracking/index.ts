@@ -1,16 +1,16 @@
 /**
- * Client-side caching: which keys this node's clients have read, and the invalidations that they get
- * (docs/inside/notifications.md).
+ * tracking: client-side caching (CLIENT TRACKING). The node remembers which keys its clients have read. The leaders of
+ * all shards report their changed keys to the node, which then sends invalidations (docs/inside/notifications.md).
  *
  * Invariants
- * - After the reply to a tracked read, the client gets an invalidation of the key, or of everything, if the key changes
- *   or may have changed. An invalidation too many is harmless, and every doubt is decided that way.
- * - With NOLOOP, a change goes unreported only if a write of that connection has made it, has named the key, and has got
- *   a reply that tells its outcome.
- * - The tables are bounded. A key that is dropped from them is invalidated.
+ * - After the reply to a tracked read, the client gets an invalidation if the key changes or may have changed. A
+ *   needless invalidation is harmless, so the node sends one whenever it is in doubt.
+ * - With NOLOOP, a change goes unreported only if all of this holds: the client's own write made the change, the write
+ *   named the key, and its reply told the client the outcome.
+ * - The tables are bounded. A key that is evicted from them is invalidated.
  * - A client that does not read its invalidations is disconnected, like a subscriber.
  *
- * This folder does not own connections (it sees only `TrackingClient`) or talk to other nodes (`node/key-changes` does).
+ * It does not: own connections (it sees only `TrackingClient`), or talk to other nodes (`node/key-changes` does).
  */
 
 export { redirectOf, trackingHandlers } from "./handlers.ts";

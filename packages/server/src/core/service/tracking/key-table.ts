@@ -10,11 +10,16 @@ const EVICTED_SHARE = 1 / 64;
 
 const trackersOf = (entry: Tracker | Set<Tracker>): Iterable<Tracker> => (entry instanceof Set ? entry : [entry]);
 
-/** The keys that this node's clients have read and not been told about since. As in Valkey, the database is ignored. */
+/**
+ * The invalidation table: the keys that this node's clients have read, and for which they have had no invalidation
+ * since. As in Valkey, the database is ignored.
+ */
 export class KeyTable {
   /** The number of pairs of a key and a tracker. */
   items = 0;
-  /** By `mapKeyOf`, oldest first. Most keys have one tracker, which saves a set. */
+  /**
+   * The trackers of each key (as `mapKeyOf` returns it), oldest key first. A single tracker is stored without a set.
+   */
   readonly #trackers: Map<string, Tracker | Set<Tracker>> = new Map();
   #keyBytes = 0;
 
@@ -33,7 +38,9 @@ export class KeyTable {
     else this.#trackers.set(name, entry === undefined ? tracker : new Set([entry, tracker]));
   }
 
-  /** Tells the key's trackers, and forgets them. A tracker that ignores the writer keeps the key. */
+  /**
+   * Sends an invalidation to the key's trackers, and removes them. With NOLOOP, the writer's own tracker is skipped.
+   */
   invalidate(key: string, writer: WriterId): void {
     const name = mapKeyOf(key);
     const entry = this.#trackers.get(name);

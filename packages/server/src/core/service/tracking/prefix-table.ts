@@ -1,9 +1,9 @@
 import type { ChangeListener } from "../../node/index.ts";
 import type { Tracker } from "./tracker.ts";
 
-/** Each changed key is looked up once for each different length of a prefix. */
+/** The length of prefixes is limited, because each changed key is looked up once for every length that is in use. */
 export const PREFIX_BYTES_MAX = 1_024;
-/** A new prefix is compared with all others of its connection. */
+/** The prefixes of one connection are limited, because a new prefix is compared with all the others. */
 export const CONNECTION_PREFIXES_MAX = 1_024;
 export const NODE_PREFIXES_MAX = 65_536;
 
@@ -11,7 +11,7 @@ export const NODE_PREFIXES_MAX = 65_536;
 export class PrefixTable {
   /** The number of pairs of a prefix and a tracker. */
   items = 0;
-  /** By the length of the prefix. */
+  /** The trackers of each prefix, grouped by the length of the prefix. */
   readonly #trackers: Map<number, Map<string, Set<Tracker>>> = new Map();
 
   /** The number of different prefixes. */

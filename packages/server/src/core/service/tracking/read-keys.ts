@@ -15,7 +15,7 @@ import type { ReadCommand } from "./tracker.ts";
 export interface ReadKeys {
   /** As in Valkey, these are only the keys of commands that do not write. */
   readonly keys: Uint8Array[];
-  /** Keys whose replies also depend on other keys, which are not known. */
+  /** Keys that must not be cached, because the reply also depends on other, unknown keys, as with SORT ... BY. */
   readonly uncacheable: Uint8Array[];
   /** The keys of the commands that write. */
   readonly written: Uint8Array[];
@@ -38,15 +38,16 @@ export const writtenKeysOf = (command: ReadCommand): Uint8Array[] =>
   commandsOf(command).flatMap(({ spec, args }) => (isWrite(spec) ? keysOf(spec, args) : []));
 
 /**
- * Returns undefined if a script has run and not all of its calls are known. The request must have been traced. Without
- * `withWrites`, `written` is empty.
+ * Returns the keys that a command or transaction has used. A script's keys are taken from the list of calls in its
+ * reply, so the request must have been traced. Returns undefined if that list is incomplete. Without `withWrites`,
+ * `written` is empty.
  */
 export function readKeysOf(command: ReadCommand, reply: Reply, withWrites: boolean): ReadKeys | undefined {
-  const found: ReadKeys = { keys: [], uncacheable: [], written: [] };
-  const counts = (spec: CommandSpec): boolean => mayReadKeys(spec) || (withWrites && isWrite(spec));
+  const result: ReadKeys = { keys: [], uncacheable: [], written: [] };
+  const isRelevant = (spec: CommandSpec): boolean => mayReadKeys(spec) || (withWrites && isWrite(spec));
   const commands = commandsOf(command);
-  for (const one of commands) if (!isScript(one) && counts(one.spec)) addKeys(found, one);
-  if (!commands.some(isScript)) return found;
+  for (const one of commands) if (!isScript(one) && isRelevant(one.spec)) addKeys(result, one);
+  if (!commands.some(isScript)) return result;
   const calls = scriptCallsOf(reply);
   if (calls === undefined || calls.omitted > 0) return undefined;
   for (const line of calls.lines) {
@@ -54,15 +55,15 @@ export function readKeysOf(command: ReadCommand, reply: Reply, withWrites: boole
     const [name, ...args] = argv;
     const named = name === undefined ? undefined : commandByName(name);
     const spec = named && shardCommandOf(named, args);
-    if (spec === undefined || !counts(spec)) continue;
+    if (spec === undefined || !isRelevant(spec)) continue;
     if (isTruncated) return undefined;
-    if (arityFits(spec, args.length) && spec.check?.(args) === undefined) addKeys(found, { spec, args });
+    if (arityFits(spec, args.length) && spec.check?.(args) === undefined) addKeys(result, { spec, args });
   }
-  return found;
+  return result;
 }
 
 function addKeys({ keys, uncacheable, written }: ReadKeys, { spec, args }: ReadCommand): void {
-  // WATCH is an internal command.
+  // Skip WATCH, which arrives here as an internal read and returns no values.
   if (spec.family === "internal" && !isWrite(spec)) return;
   const read = (spec.derivedKeysIn?.(args).length ?? 0) > 0 ? uncacheable : keys;
   for (const key of keysOf(spec, args)) (isWrite(spec) ? written : read).push(key);

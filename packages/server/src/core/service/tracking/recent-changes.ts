@@ -2,11 +2,11 @@ import { mapKeyOf } from "../../base/index.ts";
 import { NO_WRITER, type WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
-/** The memory of each of the two generations. A read that lasts for longer than one is invalidated in any case. */
-const GENERATION_BYTES_MAX: number = 4 * 1024 * 1024;
+/** The memory of each of the two maps. A read that outlasts the older map is invalidated in any case. */
+const MAP_BYTES_MAX: number = 4 * 1024 * 1024;
 const ENTRY_BYTES = 96;
 
-/** The last change of a key. The numbers are values of `RecentChanges.now`. */
+/** The last change of a key. Changes are numbered by `RecentChanges.changeCount`. */
 interface Change {
   readonly number: number;
   readonly writer: WriterId;
@@ -15,11 +15,17 @@ interface Change {
 }
 
 /**
- * The keys that have changed while tracked reads were in flight. An invalidation can overtake the reply with the old
- * value, so it is repeated after that reply. The keys of a script are known only from its reply.
+ * The keys that have changed while tracked reads were in flight.
+ *
+ * An invalidation can overtake the reply that carries the old value, and the client would then cache that value
+ * forever. So when a reply is sent, its keys are looked up here, and those that have changed since the read began are
+ * invalidated after the reply. All changed keys are recorded, because the keys of a script are known only from its
+ * reply.
+ *
+ * To bound the memory, changes go into the newer of two maps. When that map is full, the older one is dropped.
  */
 export class RecentChanges {
-  /** Counts the reports of changes. A read remembers this number when it starts. */
+  /** The number of changes so far. A read remembers this number when it starts. */
   changeCount = 0;
   /** Any key may have changed up to this number. */
   #unknownUntil = 0;
@@ -35,7 +41,7 @@ export class RecentChanges {
     this.changeCount += 1;
     this.#newer.set(name, { number: this.changeCount, writer, otherNumber });
     this.#newerBytes += ENTRY_BYTES + key.length + writer.length;
-    if (this.#newerBytes <= GENERATION_BYTES_MAX) return;
+    if (this.#newerBytes <= MAP_BYTES_MAX) return;
     this.#unknownUntil = Math.max(this.#unknownUntil, this.#olderUntil);
     [this.#older, this.#olderUntil] = [this.#newer, this.changeCount];
     [this.#newer, this.#newerBytes] = [new Map(), 0];
@@ -51,7 +57,7 @@ export class RecentChanges {
     this.#newerBytes = 0;
   }
 
-  /** The changes that `author` has made do not count. */
+  /** Whether the key may have changed after change number `since`. The changes that `author` has made do not count. */
   hasChanged(key: string, since: number, author?: Pick<Tracker, "ignores">): boolean {
     if (this.#unknownUntil > since) return true;
     const last = this.#lastOf(mapKeyOf(key));

@@ -24,7 +24,7 @@ export interface TrackingOptions {
 
 /** A command in flight whose reply the client may cache. */
 export interface TrackedRead {
-  /** If this is set, the command is a write that must carry it, and the client is not told of its changes. */
+  /** Set for a write with NOLOOP. The request must carry this id, so that the client is not told of its own changes. */
   readonly writer: WriterId | undefined;
   /** Call this once, directly after the reply has been written. */
   replied(reply: Reply): void;
@@ -34,7 +34,7 @@ export interface TrackedRead {
 export interface ReadCommand {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
-  /** The reply may come from a client's session, and may then be older than the request. */
+  /** Set for SHERD.ONCE. A retry gets the session's stored reply, which may be older than the request. */
   readonly sessionHeader?: unknown;
 }
 
@@ -42,7 +42,7 @@ export interface ReadCommand {
 export class Tracker {
   readonly client: TrackingClient;
   options: TrackingOptions;
-  /** The tracked keys by `mapKeyOf`, or in BCAST mode none. */
+  /** The tracked keys, as `mapKeyOf` returns them. In BCAST mode there are none. */
   readonly keys: Set<string> = new Set();
   readonly prefixes: Set<string> = new Set();
   /** The number of its `TrackedRead`s that have no reply yet. */
@@ -50,7 +50,7 @@ export class Tracker {
   /** CLIENT CACHING has been sent for the next command. */
   hasCachingForNext = false;
   isRedirectBroken = false;
-  /** Set with NOLOOP. The client is not told of this writer's changes. */
+  /** With NOLOOP, the id that the client's writes carry. The client is not told of changes with this id. */
   writer: WriterId | undefined;
   #hasCaching = false;
   readonly #unread: SubscriberOutputLimits;
@@ -68,7 +68,7 @@ export class Tracker {
     this.hasCachingForNext = false;
   }
 
-  /** Whether the client may cache the reply of its present command. */
+  /** Whether the client may cache the reply of its current command. */
   get tracksCommand(): boolean {
     const { mode } = this.options;
     return mode === "optin" ? this.#hasCaching : mode !== "optout" || !this.#hasCaching;
@@ -96,8 +96,9 @@ export class Tracker {
   }
 
   /**
-   * The keys that must be invalidated by name when the client's cache is flushed. Lettuce's `ClientSideCaching` throws on
-   * an invalidation without keys and keeps its values. Other clients are spared the names, which can take megabytes.
+   * The keys to invalidate by name after an invalidation of the whole cache. Only Lettuce needs this: its
+   * `ClientSideCaching` throws on an invalidation without keys, and keeps its values. Other clients do not get the
+   * names, which can take megabytes.
    */
   keysToInvalidateByName(): string[] {
     return this.client.libraryName.startsWith("Lettuce") ? Array.from(this.keys, keyOfMapKey) : [];

@@ -122,7 +122,7 @@ describe.each(["NOLOOP", "BCAST NOLOOP"])("with %s", (options) => {
   });
 });
 
-test("lost changes flush the clients that have keys, and a key without a known leader cannot be cached", () => {
+test("lost changes invalidate the whole cache of clients that have keys, and a key without a known leader cannot be cached", () => {
   const { client, node, feed, change } = tracking();
   feed.lost();
   expect(change()).toEqual([]);
@@ -133,13 +133,16 @@ test("lost changes flush the clients that have keys, and a key without a known l
   expect(run(client, "GET a")).toEqual([null, invalidation("a")]);
 });
 
-test.each(["lost", "allChanged"] as const)("Lettuce ignores a flush, so it also gets its keys after %s", (event) => {
-  const { client, feed, change } = tracking();
-  const long = "b".repeat(1_000);
-  run(client, `CLIENT SETINFO lib-name Lettuce(spring-data-redis); GET a; GET ${long}`);
-  feed[event]();
-  expect(change("a")).toEqual([FLUSH, invalidation("a", long)]);
-});
+test.each(["lost", "allChanged"] as const)(
+  "Lettuce ignores a full invalidation, so it also gets its keys after %s",
+  (event) => {
+    const { client, feed, change } = tracking();
+    const long = "b".repeat(1_000);
+    run(client, `CLIENT SETINFO lib-name Lettuce(spring-data-redis); GET a; GET ${long}`);
+    feed[event]();
+    expect(change("a")).toEqual([FLUSH, invalidation("a", long)]);
+  },
+);
 
 test("a full table invalidates its oldest key, and a client that leaves takes its keys along", () => {
   const { client, another } = tracking();

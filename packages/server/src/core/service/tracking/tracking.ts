@@ -10,7 +10,10 @@ import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type 
 
 /** The memory of the tracked keys of a node, if the memory budget allows as much. */
 export const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
-/** CLIENT TRACKING ON waits this long for all leaders. Without one, its keys are invalidated as soon as they are read. */
+/**
+ * CLIENT TRACKING ON waits at most this long for all leaders to report their changes. While a shard's leader does not
+ * report, the shard's keys are invalidated as soon as they are read.
+ */
 const START_MS_MAX = 1_000;
 
 export interface TrackingCounts {
@@ -25,11 +28,11 @@ export interface TrackingDependencies {
   readonly unread: SubscriberOutputLimits;
   /** 0 means that only the memory is limited. */
   readonly settings: { readonly trackedKeysMax: number };
-  /** The share of the memory budget for output. The table of keys may take as much again. */
+  /** The share of the memory budget for output. The table of keys may use the same amount in addition. */
   readonly outputBytes: number;
 }
 
-/** The tracking clients of a node. It turns the changes of the cluster's keys into their invalidations. */
+/** Client-side caching on one node. It turns the changes that the leaders report into invalidations for its clients. */
 export class Tracking implements ChangeListener {
   readonly prefixes: PrefixTable = new PrefixTable();
   readonly #deps: TrackingDependencies;
@@ -56,7 +59,10 @@ export class Tracking implements ChangeListener {
     };
   }
 
-  /** Calls `start` when all leaders report their changes to this node, so that a new client's cache is not flushed at once. */
+  /**
+   * Calls `start` once all leaders report their changes to this node. Each leader that begins to report invalidates all
+   * caches, so a client that started earlier would lose its cache at once.
+   */
   whenReady(start: () => void): void {
     const { keyChanges, nowMs } = this.#deps.node;
     keyChanges.renew();
@@ -89,10 +95,10 @@ export class Tracking implements ChangeListener {
 
   /**
    * Call this before a command is sent. Returns undefined if its reply is not tracked. `canCarryWriter` says whether
-   * the caller passes `TrackedRead.writer` on.
+   * the caller will put `TrackedRead.writer` into the request.
    *
-   * With NOLOOP a client may cache what it writes, so a write is tracked like a read. It carries the client's id only if
-   * it names all its keys, because the client could not update the others in its cache.
+   * With NOLOOP a client may cache what it writes, so a write is tracked like a read. A script never carries the writer
+   * id. It may change keys that it does not name, and the client cannot update those in its cache.
    */
   beginRead(tracker: Tracker, command: ReadCommand, canCarryWriter: boolean): TrackedRead | undefined {
     const isOwnWrite = tracker.options.isNoLoop && isWrite(command.spec);
@@ -114,8 +120,8 @@ export class Tracking implements ChangeListener {
   }
 
   /**
-   * A write that has got an error may have taken effect, or may still do so. The invalidation covers the first case.
-   * In the second, the change has an id that the client no longer ignores.
+   * A write that has failed may have taken effect, or may still do so. For the first case, its keys are invalidated
+   * now. For the second, the client gets a new writer id, so that it no longer ignores the write's changes.
    */
   #reportFailedWrite(tracker: Tracker, command: ReadCommand): void {
     coverageProbe("tracking: own write failed");
@@ -156,7 +162,10 @@ export class Tracking implements ChangeListener {
     this.#trim();
   }
 
-  /** `key` is `bytes` as Latin-1 text. If the reply is that of a write, `author` has sent it. */
+  /**
+   * Whether a reply may be outdated, because the key has changed since the read began, or because its leader reports no
+   * changes. `key` is `bytes` as latin1. For the reply to a write, `author` is the client that sent the write.
+   */
   mayBeOutdated(bytes: Uint8Array, key: string, since: number, author?: Tracker): boolean {
     const { keyChanges } = this.#deps.node;
     return (
@@ -212,7 +221,8 @@ export class Tracking implements ChangeListener {
     this.#runReadyCallbacks(nowMs);
     this.#trim();
     if (keyChanges.coversAll || nowMs - this.#lostMs < FEED_SILENCE_MS) return;
-    // A client in BCAST mode may read through other connections, which this node does not see.
+    // A leader is not reporting, so BCAST clients are told periodically to drop their whole cache. They may read
+    // through other connections, so this node does not know which keys they have cached.
     this.#lostMs = nowMs;
     for (const tracker of this.#trackers) if (tracker.prefixes.size > 0) tracker.invalidate();
   }

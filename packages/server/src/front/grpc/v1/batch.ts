@@ -33,7 +33,10 @@ const VALUES_TOO_LARGE: Failure = {
   details: `a batch returns at most ${BATCH_VALUES_BYTES_MAX} bytes of values; get this value in another call`,
 };
 
-/** Runs the operations of a batch like separate calls, with as many in flight as one connection may have. */
+/**
+ * One call of `Store.Batch`. It runs its operations like separate calls, with as many in flight as one connection may
+ * have.
+ */
 export class Batch {
   readonly #calls: Calls;
   readonly #call: AnyCall;

@@ -18,10 +18,15 @@ const TOO_MANY_BATCHES: Failure = {
   details: "too many batches are in flight on this node; nothing was done, try again later",
 };
 
-/** Larger batches have limits of their own. They would keep all others out, and be refused while any other runs. */
+/**
+ * A larger Batch call has separate limits. Under the shared ones, it could block all other Batch calls, and it would
+ * itself be rejected whenever another was running.
+ */
 const SMALL_BATCH_BYTES_MAX: number = INFLIGHT_BYTES_MAX / 4;
 
-/** Bounds the batches in memory. A batch's message is kept until its last operation has completed. */
+/**
+ * Runs the calls of `Store.Batch`, and bounds their memory. A request is kept until its last operation has completed.
+ */
 export class Batches {
   readonly #calls: Calls;
   readonly #inflight: InFlightLimit = new InFlightLimit(BATCHES_MAX);

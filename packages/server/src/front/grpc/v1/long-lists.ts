@@ -7,9 +7,11 @@ const FIXED_BYTES: Readonly<Record<number, number>> = { 1: 8, 5: 4 };
 const LIST_FIELD = 1;
 
 /**
- * Returns the method with a decoder that stops behind the first element too many of the request's field 1, which must
- * be a list. The handler must refuse such a request. An element takes two bytes in a message and a hundred in memory, so
- * decoding a whole message could exhaust the heap.
+ * Wraps a method's decoder so that it decodes at most `elementsMax + 1` elements of the request's field 1, which must
+ * be a repeated field. The handler sees the extra element, and must reject the request.
+ *
+ * An element can take two bytes in a message but a hundred in memory, so decoding a whole message could exhaust the
+ * heap.
  */
 export const withListLimit = <In, Out>(
   method: MethodDefinition<In, Out>,

@@ -56,8 +56,8 @@ const put: Operation<PutRequest, { stored: boolean }> = {
   commandOf: ({ key, value, ttl_ms, only_if, once }) => {
     const condition = CONDITIONS[only_if];
     if (condition === undefined) return NO_CONDITION;
-    const end = ttl_ms === "0" ? [] : [PX, utf8Bytes(ttl_ms)];
-    return { spec: SET, args: [key, value, ...end, ...condition], sessionHeaderFor: sessionHeaderOf(once) };
+    const expiry = ttl_ms === "0" ? [] : [PX, utf8Bytes(ttl_ms)];
+    return { spec: SET, args: [key, value, ...expiry, ...condition], sessionHeaderFor: sessionHeaderOf(once) };
   },
   messageOf: (reply) => {
     if (reply.type === "nil") return { stored: false };

@@ -40,7 +40,7 @@ const SCAN_STEP: Operation<ScanRequest, ScanReply> = {
   },
 };
 
-/** Handles the Scan stream. It reads the next page only when the client has consumed the previous one. */
+/** Handles the Scan stream. It runs the next SCAN only when the stream has room for another message. */
 export function scanHandler(calls: Calls, method: string): handleServerStreamingCall<ScanRequest, ScanReply> {
   return (stream) => {
     const { prefix, from } = stream.request;

@@ -13,7 +13,7 @@ const SHARD_BYTES = 12;
 const BASE_END: number = 2 ** 47;
 export const NUMBER_MAX: number = Number.MAX_SAFE_INTEGER - BASE_END;
 
-/** Only a session with a base of at least 2^32 moves with its slots. */
+/** The base is at least 2^32, because only such a session is copied along when its slots move to another shard. */
 export const randomBase = (): number => randomInt(2 ** 32, BASE_END);
 
 export function encodeToken(base: number, sessions: ReadonlyMap<GroupId, number>): Uint8Array {

@@ -36,7 +36,8 @@ export function sessionHeaderOf(once: Once | null): Command["sessionHeaderFor"] 
     if (token === undefined) return NO_SESSION;
     const [number, below] = [Number(once.number), Number(once.done_below)];
     if (below < 1 || below > number || number > NUMBER_MAX || number - below >= CLIENT_SESSION_WINDOW) return NO_NUMBER;
-    // The token lacks the ids of newer shards, and of sessions that a shard has adopted.
+    // After slots have moved, the token may lack the session's id on this shard, because the shard is newer than the
+    // token, or has received a copy of the session. An id that is derived from the base works on every shard.
     const session =
       haveSlotsMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.sessionIdOn(shard);
     if (session === undefined) {
@@ -63,7 +64,7 @@ export function openSession(node: NodeApi): Work {
       // A shard that is down is left out, so that writes to the other shards need not wait for it.
       if (refused === undefined) return complete(sessions.size > 0 ? bulk(encodeToken(base, sessions)) : unreachable);
       const reason = refused;
-      end(node, base, sessions, () => complete(reason));
+      closeOnShards(node, base, sessions, () => complete(reason));
     });
   });
 }
@@ -74,7 +75,7 @@ export function closeSession(node: NodeApi, session: Buffer): Work | Reply {
   const token = Token.read(session);
   if (token === undefined) return NO_SESSION;
   return work((complete) => {
-    end(node, token.base, new Map(token.sessions()), (replies) => {
+    closeOnShards(node, token.base, new Map(token.sessions()), (replies) => {
       complete([...replies.values()].find(({ type }) => type === "error") ?? OK);
     });
   });
@@ -85,13 +86,18 @@ const work = (run: Work["run"]): Work => ({ bytes: 0, isWrite: false, isInSessio
 
 type Replies = ReadonlyMap<GroupId, Reply>;
 
-function end(node: NodeApi, base: number, sessions: ReadonlyMap<GroupId, number>, done: (replies: Replies) => void) {
+function closeOnShards(
+  node: NodeApi,
+  base: number,
+  sessions: ReadonlyMap<GroupId, number>,
+  done: (replies: Replies) => void,
+) {
   const shards = new Map([...allShards(node)].filter(([shard]) => sessions.has(shard)));
   const argsFor = (shard: GroupId) => [sessions.get(shard) as number, base].map(encodeSessionNumber);
   sendToShards(GRPC_CLIENT, node, CLIENT_SESSION_CLOSE, argsFor, shards, done);
 }
 
-/** A shard that is about to get its first slots is included. It may have them already, before the map says so. */
+/** Includes the shards that are about to get their first slots. Such a shard may own slots before the map says so. */
 function allShards(node: NodeApi): Map<GroupId, Slot> {
   const shards = oneSlotPerShard(slotsInScope(GRPC_CLIENT, node));
   for (const { group, from } of node.map.reshard?.target ?? []) if (!shards.has(group)) shards.set(group, from as Slot);

@@ -24,7 +24,7 @@ interface Page {
   readonly next: string;
 }
 
-/** The pages until the stream ends, or breaks. */
+/** The messages until the stream ends, or breaks. */
 function pagesOf(stream: ClientReadableStream<Page>): Promise<{ pages: Page[]; error: unknown }> {
   const pages: Page[] = [];
   return new Promise((resolve) => {
@@ -36,7 +36,7 @@ function pagesOf(stream: ClientReadableStream<Page>): Promise<{ pages: Page[]; e
 
 const keysIn = (pages: readonly Page[]): string[] => pages.flatMap(({ keys }) => keys.map(String)).sort();
 
-test("scan: covers all shards, and resumes an interrupted stream after its last page", async () => {
+test("scan: covers all shards, and resumes an interrupted stream after its last message", async () => {
   const node = new FakeNode({ shards: 3 });
   const client = await serve(node);
   const names = Array.from({ length: 2_000 }, (_, n) => `key:${n}`).sort();

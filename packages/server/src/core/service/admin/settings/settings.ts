@@ -61,7 +61,7 @@ export class Settings {
   latencyThresholdMs = 0;
   /** The percentiles that INFO latencystats shows. */
   percentiles: readonly number[] = [50, 99, 99.9];
-  /** Which servers must load the file that SYNC sends. */
+  /** The servers (Redis, Valkey or both) that must be able to load the RDB file that SYNC sends. */
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
 

@@ -29,7 +29,7 @@ const HELLO_UNAUTHENTICATED = errorReply(
     "be used to authenticate the client and select the RESP protocol version at the same time",
 );
 
-const isRefusal = (result: User | ErrorReply): result is ErrorReply => "kind" in result;
+const isError = (result: User | ErrorReply): result is ErrorReply => "kind" in result;
 
 function hello(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   let version = client.resp;
@@ -48,7 +48,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     const second = args[at + 2];
     if (option === "auth" && first !== undefined && second !== undefined) {
       const result = authenticate(client, shared, first, second);
-      if (isRefusal(result)) return result;
+      if (isError(result)) return result;
       user = result;
       at += 3;
     } else if (option === "setname" && first !== undefined) {
@@ -88,7 +88,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: SharedState):
     return NO_PASSWORD;
   const name = second === undefined ? latin1Bytes(DEFAULT_USER) : first;
   const result = authenticate(client, shared, name, second ?? first);
-  if (isRefusal(result)) return result;
+  if (isError(result)) return result;
   client.user = result;
   return OK;
 }

@@ -1,6 +1,7 @@
 /**
- * handlers: executes local commands, and implements those that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET,
- * MONITOR, WAIT, MIGRATE and SYNC. The other handlers come from `admin`, `dispatch` and `pubsub`.
+ * handlers: executes local commands, which are those that this node answers itself instead of sending them to a shard.
+ * This folder implements the ones that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET, MONITOR, WAIT, MIGRATE
+ * and SYNC. The other handlers come from `admin`, `dispatch`, `keyspace`, `pubsub` and `tracking`.
  *
  * Invariants
  * - Every command without an opcode has a handler, or the node does not start.

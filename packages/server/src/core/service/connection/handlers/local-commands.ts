@@ -21,7 +21,10 @@ import { migrate } from "./migrate.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 import { syncHandlers } from "./sync.ts";
 
-/** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
+/**
+ * Executes and times the commands that run in a handler on this node. Those are the commands without an opcode, and
+ * also blocking commands and multi-key commands that are split by shard.
+ */
 export class LocalCommands {
   readonly #shared: SharedState;
   readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
@@ -45,14 +48,14 @@ export class LocalCommands {
     });
   }
 
-  /** Executes a local command. */
+  /** Returns the reply, or a `PendingLocalCommand` if the handler will reply later. */
   execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
     const name = args[0];
-    const inside = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
-    const named = inside ?? spec;
-    const refusal = subcommandOrArityError(spec, args);
-    if (refusal === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
-    return this.#shared.countRejected(named, refusal);
+    const subcommand = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
+    const named = subcommand ?? spec;
+    const error = subcommandOrArityError(spec, args);
+    if (error === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
+    return this.#shared.countRejected(named, error);
   }
 
   /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
@@ -75,17 +78,17 @@ export class LocalCommands {
 
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */
 function bySpec(byName: NodeHandlers<Client>): Map<CommandSpec, NodeHandler<Client>> {
-  const found = new Map<CommandSpec, NodeHandler<Client>>();
+  const handlers = new Map<CommandSpec, NodeHandler<Client>>();
   for (const container of allCommands) {
     for (const spec of [container, ...(container.subcommands ?? [])]) {
       if (spec.opcode !== 0 && !isDivisible(spec) && spec.blocks === undefined) continue;
       if (spec.family === "transactions" || spec.family === "sessions") continue;
       const handler = byName[spec.name] ?? (spec.name.endsWith("|help") ? () => help(container) : undefined);
       assert(handler !== undefined || spec.subcommands !== undefined, `${spec.name} has a handler`);
-      if (handler !== undefined) found.set(spec, handler);
+      if (handler !== undefined) handlers.set(spec, handler);
     }
   }
-  return found;
+  return handlers;
 }
 
 const simple = (text: string): Reply => ({ type: "simple", text });

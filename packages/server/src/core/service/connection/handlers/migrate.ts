@@ -19,9 +19,12 @@ import { type KeyspaceClient, sendToShard } from "../../keyspace/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 
 const NO_KEY: Reply = { type: "simple", text: "NOKEY" };
-/** A key that is written during this many transfers in a row stays here. */
+/** MIGRATE gives up on a key, and leaves it here, if the key is written during this many transfers in a row. */
 const ATTEMPTS_MAX = 5;
-/** The encodings in the order in which they are tried. The last one omits the active times of consumers. */
+/**
+ * The variants of the DUMP format, in the order in which they are tried until the target accepts one. The last omits
+ * the active times of stream consumers.
+ */
 const ENCODINGS: readonly string[] = ["redis", "valkey", "any"];
 const AUTH = latin1Bytes("AUTH");
 const SELECT = latin1Bytes("SELECT");
@@ -55,8 +58,9 @@ const targetError = ({ status, text }: Exclude<RemoteResult, { status: "done" }>
     : err(`Target instance replied with error: ${text}`);
 
 /**
- * One MIGRATE. Redis blocks all clients while it waits for the target. Here other clients go on, so a key is deleted
- * only if it has not been written since it was read. Otherwise it is sent again. Keys are moved one at a time.
+ * One MIGRATE, which moves its keys one at a time. Redis blocks all clients while it waits for the target. Here other
+ * clients go on, so the move is optimistic: a key is deleted only if its version has not changed since it was read.
+ * Otherwise it is sent again.
  */
 class Migration {
   isAbandoned = false;
@@ -67,7 +71,7 @@ class Migration {
   #server: RemoteServer | undefined;
   /** The index of the encoding that the target has accepted last. It rejects the ones before that. */
   #encoding = 0;
-  /** No further key can be moved. */
+  /** The connection to the target or its handshake has failed, so no further key can be moved. */
   #isBroken = false;
 
   constructor(options: MigrateOptions, node: NodeApi, client: Client, connect: () => RemoteServer) {
@@ -122,7 +126,7 @@ class Migration {
     return awaited((resume) => sendToShard(this.#client, this.#node, spec, slot, [key, latin1Bytes(argument)], resume));
   }
 
-  /** Connects when the first key is found. */
+  /** Runs a command on the target. The first call connects, and sends AUTH and SELECT before the command. */
   *#atTarget(command: readonly Uint8Array[]): Steps<RemoteResult> {
     const { credentials, database } = this.#options;
     const handshake = [...(credentials.length > 0 ? [[AUTH, ...credentials]] : []), [SELECT, database]];
@@ -145,7 +149,7 @@ const deletedMeanwhile = (key: Uint8Array): Reply => notDeleted(key, "it expired
 export function migrate(given: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
   const { node, serverInfo } = shared;
   const { transfers } = serverInfo;
-  // The arguments are views of the connection's input buffer.
+  // Copy the arguments, which are views of the connection's input buffer.
   const options = parseMigrate(given.map((arg) => Uint8Array.from(arg)));
   if ("type" in options) return options;
   for (const key of options.keys) {

@@ -28,10 +28,11 @@ class ClusterCheck {
 }
 
 /**
- * `redis-cli --cluster check` and `redis-cli --cluster info` send INFO, CLUSTER NODES and DBSIZE to the given node,
- * send DBSIZE to all other nodes, and add up the results. On the forwarding port DBSIZE counts the whole cluster, so
- * the other nodes' keys would be counted twice. These wrappers detect the sequence, and make its DBSIZE count only this
- * node's keys.
+ * Makes `redis-cli --cluster check` and `redis-cli --cluster info` count keys correctly.
+ *
+ * Both send INFO, CLUSTER NODES and DBSIZE to the given node. They then send DBSIZE to all other nodes, and add up the
+ * results. On the RESP port, DBSIZE counts the whole cluster, so the other nodes' keys would be counted twice. These
+ * wrappers detect that sequence of three commands, and make its DBSIZE count only the shards that this node leads.
  */
 export function clusterCheckHandlers(
   admin: NodeHandlers<Client>,

@@ -19,8 +19,8 @@ const BUSY = err("this node is already sending an RDB file; try again later, or 
 const MARKER_BYTES = 40;
 
 /**
- * The part of Redis' replication protocol that `redis-cli --rdb` uses. A real replica is refused, because it would get
- * no writes after the file.
+ * Implements the part of Redis' replication protocol that `redis-cli --rdb` uses. A real Redis replica is rejected,
+ * because sherd would not send it the writes that follow the file.
  */
 export function syncHandlers({ serverInfo, settings }: SharedState): NodeHandlers<Client> {
   const wantOnlyFile = new WeakSet<Client>();

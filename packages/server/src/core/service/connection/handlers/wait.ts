@@ -39,7 +39,7 @@ function waitFor(
   forMs: number,
   replyOf: (...known: Parameters<WaitDone>) => Reply,
 ): Reply | AsyncReply {
-  // A shard that has been removed would never answer. Its keys have moved long before.
+  // A removed shard would never answer. It need not, because its keys moved to other shards before its removal.
   const written = order.writtenShards.filter((group) => !isShardRemoved(node.map, group));
   if (written.length === 0) return replyOf(reachableReplicas(node), true);
   let started: ReplicaWait | undefined;
@@ -65,8 +65,8 @@ export function wait(args: readonly Uint8Array[], client: Client, shared: Shared
 }
 
 /**
- * The "local" disk is the leader's. An acknowledged write is on the disks of a majority, which may not include the
- * leader.
+ * Handles WAITAOF. Its `numlocal` refers to the disk of each shard's leader. An acknowledged write is on the disks of a
+ * quorum, which need not include the leader.
  */
 export function waitaof(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
   const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
@@ -76,7 +76,7 @@ export function waitaof(args: readonly Uint8Array[], client: Client, shared: Sha
   const forMs = timeOf(time);
   if (typeof forMs !== "number") return forMs;
   const both: WaitCondition = { replicas: Number(wanted), leaders: latin1(local) === "1" };
-  return waitFor(client, shared, both, forMs, (count, leadersHold) =>
-    array([integer(leadersHold ? 1 : 0), integer(count)]),
+  return waitFor(client, shared, both, forMs, (count, areOnLeaders) =>
+    array([integer(areOnLeaders ? 1 : 0), integer(count)]),
   );
 }

@@ -38,8 +38,8 @@ const KEYS_OF_SLOT: ReadonlySet<string> = new Set(["cluster|countkeysinslot", "c
 /** Whether the command reads, changes, counts or lists keys. */
 export function concernsKeys(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const [first] = args;
-  const inside = spec.subcommands === undefined || first === undefined ? undefined : findSubcommand(spec, first);
-  const { opcode, keys, flags, name } = inside ?? spec;
+  const subcommand = spec.subcommands === undefined || first === undefined ? undefined : findSubcommand(spec, first);
+  const { opcode, keys, flags, name } = subcommand ?? spec;
   if (opcode > 0 || keys.first > 0) return true;
   return flags.includes("readonly") || flags.includes("write") || KEYS_OF_SLOT.has(name);
 }

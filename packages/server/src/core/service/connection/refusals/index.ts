@@ -1,6 +1,6 @@
 /**
- * refusals: the errors for commands that are rejected regardless of the data: unknown commands, invalid databases,
- * failed authentication and ACL denials.
+ * checks: the checks that reject a command before it starts, whatever the data: authentication, ACL rules, the selected
+ * database, and unknown commands.
  *
  * Invariants
  * - A rejected command has had no effect. If it may have been part of a transaction, the transaction is aborted.

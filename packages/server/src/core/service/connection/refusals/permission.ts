@@ -28,8 +28,9 @@ const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Ar
   spec?.name === "cluster" && first !== undefined && findSubcommand(spec, first)?.name === "cluster|recover";
 
 /**
- * Without a quorum the users are never loaded, so the last known ones decide who may recover the cluster. A node that has
- * joined and has no cluster map yet does not know them.
+ * Returns the user as whom an unauthenticated client may run CLUSTER RECOVER. A cluster without a quorum can never load
+ * the current users, so the last known default user applies. A node that has just joined and has no cluster map yet
+ * knows no users at all.
  */
 const userForRecovery = (client: Client, { access, node }: SharedState): User | undefined =>
   client.needsPassword || node.map.nodes.size === 0 ? undefined : access.lastKnownAnonymousUser;
@@ -45,7 +46,8 @@ export function checkPermission(
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
     if (!shared.access.isAnonymousAccessUnknown) return NOT_AUTHENTICATED;
-    // If MULTI were rejected and the users then finished loading, the transaction's commands would run one by one.
+    // MULTI, EXEC and DISCARD are accepted while the users are loading. If MULTI were rejected and the users then
+    // finished loading, the transaction's commands would run one by one.
     if (spec !== undefined && TRANSACTION_DELIMITERS.has(spec.name)) return undefined;
     client.transaction?.abort();
     return LOADING;
@@ -61,13 +63,13 @@ export function checkPermission(
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 
-/** Returns an error if the client may no longer run a request that was built earlier. */
+/** Checks a request again that was built earlier, because the ACL rules may have changed since. */
 export function recheckPermission(
   request: InFlightRequest,
   client: Client,
   shared: SharedState,
 ): ErrorReply | undefined {
-  // A transaction's commands were checked when they were queued, against rules that may have changed since.
+  // A transaction or a script cannot be checked again, so any change of its user's rules rejects it.
   const { checkedForUser } = request;
   if (checkedForUser !== undefined) {
     if (checkedForUser === client.user) return undefined;
@@ -107,15 +109,15 @@ export function authenticate(
   logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
   const address = client.socket.remoteAddress.replace(/:\d+$/, "");
   const fields = { address, user: utf8(latin1Bytes(userName)) };
-  shared.node.warnRateLimited(`auth ${address}`, "a client offered a wrong password", fields);
+  shared.node.warnRateLimited(`auth ${address}`, "a client sent a wrong password", fields);
   return WRONG_PASSWORD;
 }
 
 const NAME_SHOWN_BYTES_MAX = 64;
 
-type Refused = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
+type LoggedDenial = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
 
-function logDenial({ id, socket, name }: Client, shared: SharedState, refused: Refused): void {
+function logDenial({ id, socket, name }: Client, shared: SharedState, denial: LoggedDenial): void {
   const client = `id=${id} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
-  shared.access.log.add({ ...refused, client }, shared.serverInfo.wallMs());
+  shared.access.log.add({ ...denial, client }, shared.serverInfo.wallMs());
 }

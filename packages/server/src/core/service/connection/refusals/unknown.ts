@@ -19,7 +19,7 @@ const LEADERS =
  * Redis commands that operators and their scripts send, with advice on what to do instead. They are not in the command
  * table.
  */
-const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
+const UNSUPPORTED: ReadonlyMap<string, ErrorReply> = new Map([
   ["replicaof", err(`REPLICAOF not allowed in cluster mode. ${LEADERS}`)],
   ["slaveof", err(`SLAVEOF not allowed in cluster mode. ${LEADERS}`)],
   ["failover", err(`FAILOVER not allowed in cluster mode. ${LEADERS}`)],
@@ -35,11 +35,13 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
 
 /** Returns the error for a command that is not in the command table. */
 export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
-  return REFUSED.get(word(name)) ?? unknownCommand(name, args);
+  return UNSUPPORTED.get(word(name)) ?? unknownCommand(name, args);
 }
 
 /** Advice that is appended to the error for an unknown subcommand, because operators' scripts send such subcommands. */
-const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([["cluster", `${LEADERS} Slots stay in their shards.`]]);
+const SUBCOMMAND_ADVICE: ReadonlyMap<string, string> = new Map([
+  ["cluster", `${LEADERS} To move slots, run \`sherd cluster reshard\`.`],
+]);
 
 /** Returns an error if the subcommand does not exist or the number of arguments is wrong. */
 export function subcommandOrArityError(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
@@ -47,9 +49,9 @@ export function subcommandOrArityError(spec: CommandSpec, args: readonly Uint8Ar
   const named = spec.subcommands === undefined || name === undefined ? spec : findSubcommand(spec, name);
   if (named === undefined) {
     const unknown = unknownSubcommand(spec.name, name as Uint8Array);
-    const hint = NOT_BY_COMMAND.get(spec.name);
+    const hint = SUBCOMMAND_ADVICE.get(spec.name);
     return hint === undefined ? unknown : err(`${unknown.text} ${hint}`);
   }
-  const misfit = [spec, named].find((each) => !arityFits(each, args.length));
-  return misfit && wrongArity(misfit.name);
+  const withWrongArity = [spec, named].find((each) => !arityFits(each, args.length));
+  return withWrongArity && wrongArity(withWrongArity.name);
 }

@@ -2,7 +2,9 @@
 export interface ClientSocket {
   /** The client's `host:port`, for CLIENT LIST. */
   readonly remoteAddress: string;
-  /** True if the client is on another host even if `remoteAddress` is a loopback address, which is then a proxy's. */
+  /**
+   * True if the client is known to be on another host. `remoteAddress` may still be the loopback address of a proxy.
+   */
   readonly isRemote?: boolean;
   /** The node's `host:port`. */
   readonly localAddress: string;

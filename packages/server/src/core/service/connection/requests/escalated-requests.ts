@@ -11,14 +11,15 @@ const OVERTAKEN = errorReply(
 );
 
 /**
- * Sends one connection's escalated requests to the cross-shard coordinator, in the order of the commands. A shard
- * *escalates* a request when it hands the request back without running it, because a key is locked or is in another
- * shard.
+ * Collects the requests of one connection that shards have escalated, and sends them to the coordinator in the order of
+ * the commands. A shard escalates a request, without running it, if a key is locked or is in another shard.
  *
- * A shard that has escalated a write also escalates the later writes with the same pipeline id. If a read is escalated,
- * the later reads of its shard are repeated. In addition, the connection must start no command while `count` is above
- * 0. So once every request in flight has been answered or escalated, no later request to the same shard has taken
- * effect, and the escalated requests can run without being reordered.
+ * No later request to the same shard may take effect before an escalated request. Three rules ensure that:
+ * - A shard that has escalated a write also escalates the later writes with the same pipeline id.
+ * - If a read is escalated, the later reads of its shard are repeated.
+ * - The connection starts no command while `count` is above 0.
+ *
+ * The escalated requests are sent when every request in flight has been either answered or escalated.
  */
 export class EscalatedRequests {
   /** The number of requests that wait to be sent to the coordinator. */
@@ -26,7 +27,7 @@ export class EscalatedRequests {
   readonly #replies: ReplyQueue;
   readonly #order: ShardOrder;
   #isClosed = false;
-  /** The first entry of the reply queue at the time when the client disconnected. */
+  /** The first item of the reply queue when the client disconnected. The queue itself has been cleared since. */
   #firstAtDisconnect: QueuedReply | undefined;
 
   constructor(replies: ReplyQueue, order: ShardOrder) {
@@ -68,7 +69,7 @@ export class EscalatedRequests {
     }
   }
 
-  /** The requests whose replies have not been written, oldest first. */
+  /** The requests in the reply queue, oldest first. */
   #pending(): InFlightRequest[] {
     const requests: InFlightRequest[] = [];
     for (let item = this.#firstAtDisconnect ?? this.#replies.first; item !== undefined; item = item.next) {
@@ -99,19 +100,19 @@ const isRunning = ({ reply, isEscalated, droppedReplyBytes }: InFlightRequest): 
 
 /**
  * Returns the escalated writes that can no longer run in order, because a later write to their shard may have taken
- * effect. That can happen because a shard remembers only a limited number of escalated pipeline ids, and because the
- * outcome of the later write can be unknown.
+ * effect. This is rare, and has two causes. The shard may have forgotten the pipeline id, because it remembers only a
+ * limited number. Or the outcome of the later write may be unknown.
  *
- * Writes in a client's own session have no guaranteed order, so they never fail for this reason.
+ * Writes in a client's session have no guaranteed order, so they never fail for this reason.
  */
 function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightRequest> {
   const overtaken = new Set<InFlightRequest>();
-  const written = new Set<GroupId>();
+  const shardsWithLaterWrite = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
     const { group, reply, pipelineId, isEscalated, sessionHeader } = request;
-    if (reply !== undefined && pipelineId !== NO_PIPELINE) written.add(group);
-    if (isEscalated && sessionHeader === undefined && written.has(group)) overtaken.add(request);
+    if (reply !== undefined && pipelineId !== NO_PIPELINE) shardsWithLaterWrite.add(group);
+    if (isEscalated && sessionHeader === undefined && shardsWithLaterWrite.has(group)) overtaken.add(request);
   }
   return overtaken;
 }

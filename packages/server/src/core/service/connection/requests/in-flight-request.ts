@@ -7,17 +7,17 @@ import { type CommandClient, type CommandStatistics, recordReply, type TimedRequ
 import type { TrackedRead } from "../../tracking/index.ts";
 
 /**
- * The `group` of a request that goes to the coordinator, the node that runs cross-shard requests. The coordinator's own
- * Raft group may not exist yet, so this constant borrows the id of the meta group, which replicates the cluster map and
- * receives no commands of clients.
+ * A placeholder for the `group` of a request that goes to the coordinator instead of a shard. It reuses the id of the
+ * meta group, which is free because clients' commands never go there. The coordinator's own Raft group may not exist
+ * yet, so its id cannot be used.
  */
 export const COORDINATOR: GroupId = META_GROUP;
 
-/** An entry in a connection's reply queue, which is a linked list. */
+/** An item of a connection's reply queue, which is a linked list. `reply` is undefined until the reply has arrived. */
 export class QueuedReply {
   reply: Reply | undefined;
   next: QueuedReply | undefined;
-  /** Set if the client may cache the reply. */
+  /** Set if the client may cache the reply (CLIENT TRACKING). */
   tracked: TrackedRead | undefined;
 
   constructor(reply: Reply | undefined) {
@@ -34,33 +34,34 @@ export interface RequestOwner extends CommandClient {
   readonly closed: boolean;
   /** The client gets MOVED instead of having its commands forwarded. */
   readonly redirect: boolean;
-  /** Any replica may serve the client's reads. */
+  /** The client accepts stale reads (READONLY), so any replica may serve them. */
   readonly stale: boolean;
   onCompleted(request: InFlightRequest): void;
-  /** The shard has escalated the request: it has not run the request, which has to be sent to the coordinator. */
+  /** The shard could not run the request, which must now be sent to the coordinator. */
   onEscalated(request: InFlightRequest): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
-  /** No buffer had room for this read's reply, which is `bytes` long. */
+  /** The node had no memory for this read's reply, which is `bytes` long. */
   onPostponed(request: InFlightRequest, bytes: number): void;
 }
 
-/** A command in flight to a shard. The object is also its own entry in the reply queue, which saves an allocation. */
+/**
+ * A command in flight to a shard. The object is both the `Request` that the node executes and the command's item in the
+ * reply queue, which saves an allocation.
+ */
 export class InFlightRequest extends QueuedReply implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
+  /** These two are copied from `RequestOwner`, because the client may change them while the request is in flight. */
   readonly redirect: boolean;
   readonly stale: boolean;
-  /** The shard of `slot`, or COORDINATOR. */
+  /** The Raft group of the shard that owns `slot`, or COORDINATOR. */
   group: GroupId;
   readonly isWrite: boolean;
-  /**
-   * The id that a connection's pipelined writes share. A shard that escalates one of them also escalates the later ones
-   * (see `Request.pipelineId`).
-   */
+  /** Shared by the writes of one connection. A shard that escalates one of them also escalates the later ones. */
   pipelineId: number = NO_PIPELINE;
-  /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
+  /** Identifies the request's script, or the scripts of its transaction, in `ScriptRoutes`. */
   scriptId: number = NO_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
   isBarrier = false;
@@ -79,7 +80,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
    * therefore be repeated after the earlier one.
    */
   mustRepeat = false;
-  /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
+  /** The size of the reply that was dropped. It is undefined unless the read waits to be repeated. */
   droppedReplyBytes: number | undefined;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
   traced = false;
@@ -111,16 +112,18 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     return this.owner.id;
   }
 
+  /** Set with CLIENT TRACKING NOLOOP, so that the client gets no invalidations for its own write. */
   get writer(): WriterId | undefined {
     return this.tracked?.writer;
   }
 
+  /** Whether the reply would be discarded, so that a read need not run. */
   get unwanted(): boolean {
     return this.owner.closed || this.mustRepeat;
   }
 
   /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
-  get mayRunScripts(): boolean {
+  get mayCallCommands(): boolean {
     return this.spec.hasUndeclaredKeys === true || this.spec.commandsIn !== undefined;
   }
 
@@ -141,9 +144,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.reply = undefined;
   }
 
-  /**
-   * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
-   */
+  /** Records that the node had no memory for a reply of this size. The read stays in the queue, to be repeated. */
   markPostponed(bytes: number): void {
     assert(!this.isWrite && this.reply === undefined, "only a read without a reply can be postponed");
     this.droppedReplyBytes = bytes;
@@ -168,6 +169,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.owner.onPostponed(this, bytes);
   }
 
+  /** The node calls this with the reply of the shard or of the coordinator. */
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a request is completed once");
     if (needsCoordinator(reply) && this.group !== COORDINATOR) return this.owner.onEscalated(this);

@@ -1,15 +1,23 @@
 /**
  * requests: one client's commands in flight, and the order of their replies.
  *
- * Invariants
- * - Replies are sent in the order of the commands, whatever order the commands complete in.
- * - A read that may have seen an older state than an earlier read is repeated. So is a read whose reply was too large
- *   to buffer.
- * - Requests that a shard has escalated (handed back without running them) reach the cross-shard coordinator in the
- *   order of the commands.
- * - The output buffered for a client that does not read is bounded.
+ * Redis runs a pipeline one command at a time. Here many commands of a pipeline are in flight at once, so four
+ * mechanisms keep their order:
+ * 1. Replies can arrive in any order. `ReplyQueue` holds each one back until the earlier replies are encoded.
+ * 2. Reads skip the Raft log, so a read and a write could overtake each other. `ShardOrder` never lets both be in
+ *    flight to the same shard.
+ * 3. The node may have to retry a read, for example after a change of leader. The retry could see newer data than a
+ *    later read has seen. `ReplyQueue` therefore drops the replies of the later reads, and repeats those reads.
+ * 4. A shard cannot run a request if one of its keys is locked by a cross-shard transaction, or belongs to another
+ *    shard. The shard then escalates the request to the coordinator, which is the node that runs cross-shard requests.
+ *    `EscalatedRequests` sends such requests to the coordinator in the order of the commands.
  *
- * This folder does not parse commands or send them to shards.
+ * Invariants
+ * - A client never sees the internal reply with which a shard escalates a request.
+ * - The output that is buffered for a client that does not read is bounded. If a read's reply does not fit, the reply
+ *   is dropped and the read is repeated later.
+ *
+ * It does not: parse commands, or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";

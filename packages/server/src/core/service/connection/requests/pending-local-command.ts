@@ -2,7 +2,7 @@ import type { AsyncReply } from "../../../execution/commands/index.ts";
 import type { TimedCommand } from "../../statistics/index.ts";
 import { QueuedReply } from "./in-flight-request.ts";
 
-/** The reply queue entry of a local command whose reply is deferred. */
+/** A local command whose handler replies asynchronously, such as BLPOP or WAIT. It is an item of the reply queue. */
 export class PendingLocalCommand extends QueuedReply {
   readonly asyncReply: AsyncReply;
   readonly command: TimedCommand;

@@ -2,18 +2,22 @@ import { CONNECTION_OUTPUT_BYTES_MAX } from "../../../base/index.ts";
 import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
 
 /**
- * Limits a client's reads in flight, like TCP's slow start. The size of a reply is unknown until it arrives: a hundred
- * pipelined GETs may return 8 MiB each, of which only two can be buffered for a client that does not read. The others
- * would be dropped after the nodes had produced them, and read again. A client therefore starts with one read. It may
- * then have as many reads as could be buffered if every reply were as large as the largest recent one. With small
- * replies, the window reaches thousands after four round trips.
+ * Limits a client's reads in flight, like TCP's slow start.
+ *
+ * The size of a reply is unknown until it arrives. A hundred pipelined GETs may return 8 MiB each, but only two such
+ * replies can be buffered for a client that does not read. The nodes would produce the others in vain, and then have to
+ * read them again.
+ *
+ * A client therefore starts with one read in flight. The window is the number of replies of the estimated size that fit
+ * into the buffer. Each reply halves the estimate, or raises it to that reply's size. With small replies, the window
+ * reaches thousands after four round trips.
  */
 export class ReadWindow {
   #inFlight = 0;
-  #likelyBytes = CONNECTION_OUTPUT_BYTES_MAX;
+  #estimatedReplyBytes = CONNECTION_OUTPUT_BYTES_MAX;
 
   get mayStart(): boolean {
-    return this.#inFlight === 0 || (this.#inFlight + 1) * this.#likelyBytes <= CONNECTION_OUTPUT_BYTES_MAX;
+    return this.#inFlight === 0 || (this.#inFlight + 1) * this.#estimatedReplyBytes <= CONNECTION_OUTPUT_BYTES_MAX;
   }
 
   /** Records that a read starts, possibly as a repetition. */
@@ -23,6 +27,6 @@ export class ReadWindow {
 
   completed(reply: Reply): void {
     this.#inFlight -= 1;
-    this.#likelyBytes = Math.max(this.#likelyBytes / 2, replyBytes(reply));
+    this.#estimatedReplyBytes = Math.max(this.#estimatedReplyBytes / 2, replyBytes(reply));
   }
 }

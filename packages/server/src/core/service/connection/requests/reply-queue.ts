@@ -15,38 +15,37 @@ const MIB = 1024 * 1024;
 export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
 
 /**
- * Puts one connection's replies into the order of its commands. The queue has an entry for each command that is in
- * flight or whose reply waits for an earlier one. Replies that are next in order are encoded into `out`, and large
- * ones go to `streamed`.
+ * A reorder buffer that puts one connection's replies into the order of its commands. The queue has an item for each
+ * command that is in flight, and for each reply that waits for an earlier one. A reply that is next in order is encoded
+ * into `out`. A large reply goes to `streamed` instead, which encodes it piece by piece.
  *
- * Reads of one shard run concurrently. If the node has to retry one, the later reads are repeated after it. A read's
- * reply that is too large to buffer for a slow client is dropped, and the read is repeated when there is space.
+ * Two further tasks depend on this order:
+ * - A pub/sub message must not overtake the reply to the command that published it.
+ * - Some reads must be repeated, because an earlier read is being retried or because the reply is too large to buffer.
+ *   Such a read loses its reply, but keeps its position in the queue.
  */
 export class ReplyQueue {
   readonly out: ReplyWriter = new ReplyWriter();
   readonly streamed: StreamedReplies;
-  /** The number of entries in the queue. */
+  /** The number of items in the queue. */
   length = 0;
   /** The size of the replies that wait for earlier ones, except for large replies. */
   waitingBytes = 0;
   #largeWaitingBytes = 0;
-  /**
-   * The number of reads to repeat, because their replies were too large to buffer, or because they are `mustRepeat`,
-   * which means that an earlier read of their shard has to run again first.
-   */
+  /** The number of reads that have to be repeated. No new command starts until it is 0. */
   readsToRepeat = 0;
   /** The client has too much unread output. No command starts until the client has read it. */
   isBackedUp = false;
-  /** The entries whose replies have not been written, oldest first. */
+  /** The items whose replies have not been encoded, oldest first. */
   #first: QueuedReply | undefined;
   #last: QueuedReply | undefined;
-  /** The bytes that the kernel had not accepted at the last flush. */
+  /** The bytes that the kernel had not accepted after the last write to the socket. */
   #pendingBytes = 0;
   /** The number of replies that CLIENT REPLY still suppresses. */
   #repliesToSuppress = 0;
   /**
-   * Pub/sub messages wait until this entry is written. The entry is either the latest command that may publish, or the
-   * latest message that is already waiting.
+   * Pub/sub messages wait until this item is encoded. It is either the latest command that may publish, or the latest
+   * message that is already waiting.
    */
   #messagesAfter: QueuedReply | undefined;
   /** The messages that the running command has published to its own client. */
@@ -75,7 +74,7 @@ export class ReplyQueue {
     return this.streamed.bytes + this.#largeWaitingBytes;
   }
 
-  /** The oldest entry. The others follow by `next`. */
+  /** The oldest item. The others are linked by `next`. */
   get first(): QueuedReply | undefined {
     return this.#first;
   }
@@ -89,6 +88,7 @@ export class ReplyQueue {
     this.#repliesToSuppress = replies;
   }
 
+  /** Reserves the next position in the order of replies. */
   enqueue(item: QueuedReply): void {
     if (this.#last === undefined) this.#first = item;
     else this.#last.next = item;
@@ -102,7 +102,7 @@ export class ReplyQueue {
     else this.#enqueueReply(reply);
   }
 
-  /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
+  /** Call this for a command that may publish. As in Valkey, its client gets the reply before the message. */
   holdMessagesAfter(item: QueuedReply): void {
     this.#messagesAfter = item;
   }
@@ -122,18 +122,18 @@ export class ReplyQueue {
     return true;
   }
 
-  /** Keeps a message that the client's running command has published, until `endCommand`. */
+  /** Keeps a message that the client's current command has published to this same client, until `endCommand`. */
   pushAfterReply({ reply }: PushedMessage): void {
     this.#countWaiting(reply, 1);
     this.#ownMessages.push(reply);
   }
 
-  /** Releases the running command's own messages, now that its reply is written or queued. */
+  /** Sends or queues the messages from `pushAfterReply`, now that the command's reply is encoded or queued. */
   endCommand(): void {
     if (this.#ownMessages.length === 0) return;
     for (const reply of this.#ownMessages.splice(0)) {
       this.#countWaiting(reply, -1);
-      // Nothing may be queued after a blocking command.
+      // A pending local command, such as BLPOP, must stay the only item of the queue.
       if (this.#first === undefined || this.#first instanceof PendingLocalCommand) this.#encode(reply);
       else this.#holdMessage(reply);
     }
@@ -145,8 +145,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Drops the reply of a completed read if it was overtaken or is too large to buffer. Returns true if the read must be
-   * repeated.
+   * Drops the reply of a completed read if an earlier read must run again first, or if the reply is too large to
+   * buffer. Returns true if it has dropped the reply.
    */
   dropReplyIfNeeded(request: InFlightRequest): boolean {
     if (request.mustRepeat) {
@@ -166,8 +166,8 @@ export class ReplyQueue {
   }
 
   /**
-   * No buffer had room for a read's reply of `bytes` bytes. The read is repeated when all earlier commands have their
-   * replies.
+   * The node had no memory for a read's reply, which is `bytes` long. The read is repeated when all earlier commands
+   * have their replies.
    */
   postpone(request: InFlightRequest, bytes: number): void {
     if (!request.mustRepeat) this.#repeatLater(request);
@@ -175,8 +175,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Writes a request's reply, and the later replies that were waiting for it. Returns false if this reply has to wait
-   * itself.
+   * Encodes a request's reply, and the later replies that were waiting for it. Returns false, and encodes nothing, if
+   * an earlier reply is still missing.
    */
   complete(request: InFlightRequest): boolean {
     if (request !== this.#first) {
@@ -191,10 +191,10 @@ export class ReplyQueue {
       item.tracked?.replied(item.reply);
       this.length -= 1;
       if (item === this.#messagesAfter) this.#messagesAfter = undefined;
-      const written: QueuedReply = item;
-      item = written.next;
-      // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
-      written.next = undefined;
+      const encoded: QueuedReply = item;
+      item = encoded.next;
+      // Unlink the item. If it is in the garbage collector's old generation, it would keep all later items alive.
+      encoded.next = undefined;
     }
     this.#first = item;
     if (item === undefined) this.#last = undefined;
@@ -220,18 +220,18 @@ export class ReplyQueue {
   }
 
   /**
-   * A shard has escalated a read, that is, handed it back to be run by the cross-shard coordinator. The later reads of
-   * that shard must be repeated after this read.
+   * A shard has escalated a read to the coordinator. The later reads of that shard must be repeated after this read.
    */
   onReadEscalated(request: InFlightRequest): void {
     if (!request.mustRepeat) return this.repeatReadsAfter(request);
+    // The later reads are marked already. This read now runs again on the coordinator, so it needs no repetition.
     request.mustRepeat = false;
     this.readsToRepeat -= 1;
   }
 
   /**
-   * Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. Reads for shards and
-   * reads for the coordinator could overtake each other, so only one of the two kinds is repeated at a time.
+   * Repeats the dropped reads at the front of the queue, as many as the output buffer can hold. A read on a shard and a
+   * read on the coordinator could overtake each other, so one call repeats only one of the two kinds.
    */
   repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
@@ -249,9 +249,9 @@ export class ReplyQueue {
     }
   }
 
-  /** Removes the only entry. The caller then passes its reply to `add`. */
+  /** Removes a pending local command, which is the only item. The caller then passes its reply to `add`. */
   removeOnly(item: QueuedReply): void {
-    assert(item === this.#first && item === this.#last, "no command starts after a deferred reply");
+    assert(item === this.#first && item === this.#last, "no command starts while a local command is pending");
     this.clear();
   }
 
@@ -262,9 +262,7 @@ export class ReplyQueue {
     this.length = 0;
   }
 
-  /**
-   * Gives the encoded replies to the socket, and returns their size in bytes. A large reply is sent one piece per call.
-   */
+  /** Writes the encoded replies, or the next piece of a large reply, to the socket. Returns the number of bytes. */
   writeToSocket(): number {
     const { out, streamed } = this;
     let bytes = streamed.sendPiece();
@@ -301,19 +299,19 @@ export class ReplyQueue {
 
   #isTooLargeToBuffer(request: InFlightRequest): boolean {
     if (request.isWrite) return false;
-    // The oldest reply is dropped only if the client already has too much unread output, because the read would
-    // otherwise be repeated immediately. The later replies do not count as unread output here, because they cannot be
-    // sent before the oldest one.
-    const oldest = request === this.#first;
+    const isOldest = request === this.#first;
     const bytes = replyBytes(request.reply as Reply);
-    // A large reply is kept only if it can be sent at once, because only then does `ReplyMemory` limit it.
-    if (bytes > this.#largeFromBytes && !(oldest && this.streamed.isEmpty)) return true;
-    const held = this.out.length + this.#pendingBytes + (oldest ? 0 : this.waitingBytes);
-    if (held <= (oldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
-    return held + bytes > CONNECTION_OUTPUT_BYTES_MAX;
+    // A large reply is kept only if streaming it can begin at once, because `ReplyMemory` counts only streamed replies.
+    if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
+    // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
+    const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
+    // The oldest reply is dropped only if the client has too much unread output, because the read would otherwise be
+    // repeated immediately. Any other reply is kept if nothing else is buffered.
+    if (bufferedBytes <= (isOldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
+    return bufferedBytes + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
 
-  /** Returns the `replyBytes` of a command's reply that is sent, and otherwise 0. */
+  /** Encodes a reply, and returns its size for COMMANDLOG. Returns 0 for pub/sub output and for a suppressed reply. */
   #encode(reply: Reply): number {
     // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
     if (reply.type === "push" || reply.type === "several") {

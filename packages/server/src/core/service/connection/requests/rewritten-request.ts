@@ -6,8 +6,9 @@ import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
 
 /**
- * A request for which the shard executes a different command than the client sent: a script wrapped with ACL rules, or
- * SHERD.OPEN or SHERD.CLOSE. ACL checks and statistics use the command that the client sent.
+ * A request for which the shard executes a different command than the client sent. This applies to the script of a
+ * restricted user, which is wrapped with the user's ACL rules, and to SHERD.OPEN and SHERD.CLOSE. ACL checks and
+ * statistics use the command that the client sent.
  */
 export class RewrittenRequest extends InFlightRequest {
   readonly #clientSpec: CommandSpec;

@@ -4,21 +4,21 @@ import { COORDINATOR, type InFlightRequest } from "./in-flight-request.ts";
 import { ReadWindow } from "./read-window.ts";
 
 /**
- * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.
- * Several reads or several writes may be in flight together, but never a read and a write to the same shard.
+ * Decides when a client's request may be sent, so that its requests to one shard take effect in order. The class counts
+ * the requests in flight to each shard. Several reads or several writes may be in flight to a shard, but never a read
+ * and a write, because they could overtake each other.
  *
- * The coordinator, which runs cross-shard requests, counts as one more shard, but its requests may use any key. A
- * request to the coordinator therefore waits for the requests in flight to all shards, and the reverse also holds.
- *
- * An *exclusive* request is one that its shard may escalate (hand back to be run by the coordinator), such as a script
- * that may use undeclared keys. While an exclusive request is in flight, requests to other shards wait too.
+ * Requests to different shards normally run concurrently, with these exceptions:
+ * - A request to the coordinator may use any key. It waits for the requests to all shards, and they wait for it.
+ * - A barrier is a request that may turn out to need other shards, such as a script. While a barrier is in flight, no
+ *   request is sent to another shard.
  */
 export class ShardOrder {
   /** The numbers of requests in flight, indexed by shard. */
   readonly #reads: number[] = [];
   readonly #writes: number[] = [];
   #total = 0;
-  /** The number of exclusive requests in flight, and their shard. */
+  /** The number of barriers in flight, and their shard. Requests to the coordinator count as barriers. */
   #barriers = 0;
   #barrierGroup: GroupId = COORDINATOR;
   readonly #readWindow: ReadWindow = new ReadWindow();
@@ -27,11 +27,12 @@ export class ShardOrder {
     return this.#total === 0;
   }
 
-  /** With `isOrdered`, every request waits for those in flight to other shards. */
+  /** `isOrdered` is the setting `ordered-pipelines`, with which every request waits for those to other shards. */
   mayStart({ group, isWrite }: InFlightRequest, isOrdered: boolean): boolean {
     const reads = this.#reads[group] ?? 0;
     const writes = this.#writes[group] ?? 0;
-    if (this.#total > reads + writes) {
+    const hasRequestsElsewhere = this.#total > reads + writes;
+    if (hasRequestsElsewhere) {
       if (isOrdered || group === COORDINATOR) return false;
       if (this.#barriers > 0 && group !== this.#barrierGroup) return false;
     }
@@ -66,8 +67,8 @@ export class ShardOrder {
   }
 
   /**
-   * Adds the shard to `written` for a write that is part of a multi-shard command. The write is not counted as in
-   * flight, because no other command of the client runs meanwhile.
+   * Adds a shard to `writtenShards`, without counting a write in flight. This is for the writes that a handler or the
+   * coordinator performs on that shard.
    */
   recordWrite(group: GroupId): void {
     this.#writes[group] ??= 0;

@@ -12,8 +12,8 @@ interface Streamed {
 }
 
 /**
- * The large replies that one connection is sending, in order. A piece is encoded only when the socket has sent most of
- * the previous one. The connection's later output must stay in its writer until `isEmpty` is true.
+ * Streams one connection's large replies to its socket, in order. The next piece is encoded only when the socket has
+ * sent most of the previous one. The caller must not write any later output to the socket until `isEmpty` is true.
  */
 export class StreamedReplies {
   /** The size of the replies, which count in full until their last piece has been sent. */
@@ -33,12 +33,14 @@ export class StreamedReplies {
     return this.#queue.length === 0;
   }
 
-  /** If this is false and a reply is left, the socket's `onDrain` says when to continue. */
+  /**
+   * Whether a piece is left and the socket has room for it. If the socket is full, its drain event says when to go on.
+   */
   get maySend(): boolean {
     return this.#queue.length > 0 && this.#socket.pendingBytes < this.#memory.limits.pieceBytes;
   }
 
-  /** Adds a reply after the output that `out` holds. */
+  /** Adds a reply. The output that is already in `out` is taken from there, and sent before the reply. */
   add(reply: Reply, out: ReplyWriter): void {
     coverageProbe("connection: large reply streamed");
     const before: Uint8Array[] = [];

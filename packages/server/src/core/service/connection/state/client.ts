@@ -21,7 +21,7 @@ import {
 } from "../requests/index.ts";
 import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
-/** A client's queued transaction and watched keys. */
+/** A client's MULTI and WATCH state, as far as code outside `transactions` needs it. */
 export interface TransactionState {
   /** The number of commands queued since MULTI, or -1 outside a transaction. */
   readonly queued: number;
@@ -47,7 +47,9 @@ export interface ClientUsage {
   readonly transactionBytes: number;
   /** The number of watched keys. */
   readonly watched: number;
-  /** The replies that have not been given to the socket yet. `outputCapacityBytes` is the size of their buffer. */
+  /**
+   * The encoded replies that have not been written to the socket. `outputCapacityBytes` is the size of their buffer.
+   */
   readonly outputBytes: number;
   readonly outputCapacityBytes: number;
   /** The replies that wait for earlier replies, and the large replies that are being sent. */
@@ -57,8 +59,8 @@ export interface ClientUsage {
 }
 
 /**
- * The state of one client: its identity, settings, input and replies. Handlers, limits and ACL checks see only this
- * class. The subclass `Connection` adds the behaviour.
+ * The state of one client: its identity, settings, input and replies. It corresponds to `struct client` in Redis.
+ * Handlers, limits and ACL checks see only this class, and the subclass `Connection` adds the behaviour.
  */
 export abstract class Client implements RequestOwner, PubSubClient, TrackingClient {
   readonly id: number;
@@ -79,7 +81,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   orderedPipelines: boolean | undefined;
   /** The selected database. */
   database = 0;
-  /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */
+  /** The client's last SELECT failed, so commands on keys are rejected (`checks/database.ts`). */
   selectFailed = false;
   /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
   needsPassword = false;
@@ -94,8 +96,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   commands = 0;
   lastCommand: CommandSpec | undefined;
   /**
-   * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
-   * client may then stay idle for a long time.
+   * The reply of the local command that the client waits for, if any. It is cleared on completion, because a reply may
+   * be large and the client may then stay idle for a long time.
    */
   asyncReply: AsyncReply | undefined;
   /** Undefined until the first subscription. */
@@ -146,7 +148,10 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.user = access.anonymousUser;
   }
 
-  /** Any replica may serve the present command. A tracked read must not be older than the last invalidation. */
+  /**
+   * Whether any replica may serve the current command, which may then read stale data. READONLY allows that, except for
+   * a read that the client may cache: its reply must not be older than an invalidation that was already sent.
+   */
   get stale(): boolean {
     return this.isReadOnly && this.tracker?.tracksCommand !== true;
   }
@@ -173,7 +178,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     return this.#user !== undefined;
   }
 
-  /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
+  /** The pending reply of the client's blocking command, if any. CLIENT UNBLOCK can end the wait. */
   get blockedBy(): AsyncReply | undefined {
     return this.asyncReply?.unblock === undefined ? undefined : this.asyncReply;
   }
@@ -182,7 +187,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.order.recordWrite(group);
   }
 
-  /** The bytes of replies and messages that the kernel has not accepted yet. Large replies are counted apart. */
+  /** The bytes of replies and messages that the kernel has not accepted yet, not counting large replies. */
   get unsentBytes(): number {
     return this.replies.out.length + this.replies.waitingBytes + this.socket.pendingBytes;
   }
@@ -212,7 +217,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     };
   }
 
-  /** Whether a command is in flight or held. */
+  /** Whether a command is in flight or waits to start, or a large reply is still being sent. */
   abstract get hasPendingCommands(): boolean;
   /** Schedules the client to process its input at the end of this event-loop iteration. */
   abstract wake(): void;
@@ -220,6 +225,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   abstract onIterationEnd(): void;
   /** Sends a pub/sub message. */
   abstract push(message: PushedMessage): void;
+  /** Sends a RESP3 push, such as an invalidation, without waiting for the replies of commands in flight. */
   abstract pushAhead(message: PushedMessage): void;
   /** Sends output that is not the reply to a command, such as a MONITOR line. */
   abstract sendUnsolicited(reply: Reply): void;

@@ -3,14 +3,14 @@ const MIB = 1024 * KIB;
 /** The maximum backlog of one authenticated client. This is the default of Redis' `client-query-buffer-limit`. */
 export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
 /**
- * Any stalled client may have this backlog immediately, outside the node's limit. An unauthenticated client gets no
- * more.
+ * Any stalled client may have a backlog of this size at once, and it is exempt from the node's total limit. An
+ * unauthenticated client gets no more.
  */
 export const BACKLOG_BYTES_EXEMPT: number = 64 * KIB;
 /**
- * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only
- * briefly, so it keeps a small backlog and feels backpressure. A client that reads nothing reaches BACKLOG_BYTES_MAX in
- * eight seconds.
+ * A backlog may grow by this much for each second that its client has been stalled. A client that reads its replies
+ * stalls only briefly, so its backlog stays small and backpressure reaches it. A client that reads nothing reaches
+ * BACKLOG_BYTES_MAX in eight seconds.
  */
 export const BACKLOG_BYTES_PER_SECOND: number = 128 * MIB;
 /** A client whose backlog cannot grow any more is closed once its stall has lasted this long. */
@@ -48,15 +48,16 @@ interface Block {
 }
 
 /**
- * The input of one client that arrived while its commands could not start, and that the parser has not seen yet.
+ * The unparsed input that one client has sent while its commands could not start. It corresponds to Redis' query
+ * buffer.
  *
- * Usually the socket is paused as soon as there is a backlog, because the node catches up by itself. That does not work
- * for a *stalled* client, whose commands wait until it reads its replies or until a blocking command ends. Synchronous
- * clients write a whole pipeline before they read, so both sides would deadlock. The node therefore keeps reading the
- * socket of a stalled client, within limits.
+ * Usually the socket is paused as soon as there is a backlog, because the commands will start soon. That does not work
+ * for a stalled client: one that does not read its replies, or is in a blocking command. Synchronous clients write a
+ * whole pipeline before they read. With the socket paused, such a client and the node would wait for each other
+ * forever. The node therefore keeps reading the socket of a stalled client, within limits.
  */
 export class InputBacklog {
-  /** How long the present stall had lasted at the last tick. */
+  /** How long the current stall had lasted at the last tick. */
   stalledMs = 0;
   readonly #owner: BacklogOwner;
   readonly #all: Backlogs<BacklogOwner>;
@@ -64,7 +65,7 @@ export class InputBacklog {
   #first: Block | undefined;
   #last: Block | undefined;
   #isStalled = false;
-  /** The time of the first tick of the present stall. */
+  /** The time of the first tick of the current stall. */
   #stalledSinceMs: number | undefined;
 
   constructor(owner: BacklogOwner, all: Backlogs<BacklogOwner>) {
@@ -76,7 +77,7 @@ export class InputBacklog {
     return this.#bytes;
   }
 
-  /** The backlog has reached the limit of its own client. */
+  /** Whether the backlog has reached the limit for one client. */
   get isFull(): boolean {
     return this.#bytes > (this.#owner.isAuthenticated ? BACKLOG_BYTES_MAX : BACKLOG_BYTES_EXEMPT);
   }
@@ -89,8 +90,8 @@ export class InputBacklog {
   }
 
   /** Begins, continues or ends a stall. A client without a backlog is never stalled. */
-  setStalled(cannotGoOn: boolean): void {
-    const isStalled = cannotGoOn && this.#bytes > 0;
+  setStalled(cannotContinue: boolean): void {
+    const isStalled = cannotContinue && this.#bytes > 0;
     if (isStalled === this.#isStalled) return;
     this.#isStalled = isStalled;
     this.#stalledSinceMs = undefined;

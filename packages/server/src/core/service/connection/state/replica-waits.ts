@@ -1,13 +1,15 @@
 import { type GroupId, REQUEST_MS_MAX } from "../../../base/index.ts";
 import type { NodeApi, ReplicationProgress } from "../../../node/index.ts";
 
-/** The condition of a WAIT: a number of followers in every shard, and optionally the leaders' own disks. */
+/** The condition of a WAIT or WAITAOF, which every shard that the client has written to must meet. */
 export interface WaitCondition {
+  /** The number of followers that must have the client's writes on disk. */
   readonly replicas: number;
+  /** Whether the leader must have them on disk too. */
   readonly leaders: boolean;
 }
 
-export type WaitDone = (replicas: number, leadersHold: boolean) => void;
+export type WaitDone = (replicas: number, areOnLeaders: boolean) => void;
 
 /** WAIT or WAITAOF of one connection. */
 export class ReplicaWait {
@@ -15,41 +17,42 @@ export class ReplicaWait {
   readonly #untilMs: number;
   readonly #done: WaitDone;
   /**
-   * For each shard, the log index that covers the connection's writes (undefined until known), and which replicas have
-   * stored it.
+   * For each shard: the log index that covers the client's writes (undefined until the leader has reported it), the
+   * number of followers that have stored that index, and whether the leader has.
    */
-  readonly shards: Map<GroupId, { index: number | undefined; holding: number; leaderHolds: boolean }> = new Map();
-  over = false;
+  readonly shards: Map<GroupId, { index: number | undefined; followers: number; isOnLeader: boolean }> = new Map();
+  isOver = false;
 
   constructor(groups: readonly GroupId[], condition: WaitCondition, untilMs: number, done: WaitDone) {
-    for (const group of groups) this.shards.set(group, { index: undefined, holding: 0, leaderHolds: false });
+    for (const group of groups) this.shards.set(group, { index: undefined, followers: 0, isOnLeader: false });
     this.#condition = condition;
     this.#untilMs = untilMs;
     this.#done = done;
   }
 
   /** Records the replication progress that a shard's leader reported. */
-  recordProgress(group: GroupId, held: ReplicationProgress): void {
+  recordProgress(group: GroupId, progress: ReplicationProgress): void {
     const shard = this.shards.get(group);
     if (shard === undefined) return;
-    // The leader has applied every write that this connection was acknowledged. Later writes are not waited for.
-    shard.index ??= held.applied;
+    // The leader's applied index at its first report covers every write that was acknowledged to this client. The WAIT
+    // does not wait for later entries.
+    shard.index ??= progress.applied;
     const { index } = shard;
-    shard.leaderHolds = held.own >= index;
-    shard.holding = held.matched.filter((matched) => matched >= index).length;
+    shard.isOnLeader = progress.own >= index;
+    shard.followers = progress.matched.filter((matched) => matched >= index).length;
   }
 
   /** Completes the wait if its condition is met or its timeout has passed. */
   completeIfDue(nowMs: number): void {
-    if (this.over) return;
+    if (this.isOver) return;
     const shards = [...this.shards.values()];
     const known = shards.every(({ index }) => index !== undefined);
-    const least = Math.min(...shards.map(({ holding }) => holding));
-    const leadersHold = shards.every(({ leaderHolds }) => leaderHolds);
-    const enough = known && least >= this.#condition.replicas && (leadersHold || !this.#condition.leaders);
+    const least = Math.min(...shards.map(({ followers }) => followers));
+    const areOnLeaders = shards.every(({ isOnLeader }) => isOnLeader);
+    const enough = known && least >= this.#condition.replicas && (areOnLeaders || !this.#condition.leaders);
     if (nowMs < this.#untilMs && !enough) return;
-    this.over = true;
-    this.#done(least, leadersHold);
+    this.isOver = true;
+    this.#done(least, areOnLeaders);
   }
 }
 
@@ -93,7 +96,7 @@ export class ReplicaWaits {
 
   /** Cancels a wait. */
   end(wait: ReplicaWait): void {
-    wait.over = true;
+    wait.isOver = true;
     this.#waits.delete(wait);
   }
 
@@ -102,7 +105,7 @@ export class ReplicaWaits {
     const groups = new Map<GroupId, ReplicaWait[]>();
     for (const wait of this.#waits) {
       wait.completeIfDue(nowMs);
-      if (wait.over) {
+      if (wait.isOver) {
         this.#waits.delete(wait);
         continue;
       }
@@ -122,22 +125,22 @@ export class ReplicaWaits {
   #query(group: GroupId, waits: readonly ReplicaWait[]): void {
     const query: ProgressQuery = { askedMs: this.#node.nowMs, next: [] };
     this.#queries.set(group, query);
-    this.#node.queryProgress(group, (held) => {
-      if (held !== undefined) this.#onProgress(group, held, waits);
+    this.#node.queryProgress(group, (progress) => {
+      if (progress !== undefined) this.#onProgress(group, progress, waits);
       // This query timed out, and a newer one has been sent for all waits.
       if (this.#queries.get(group) !== query) return;
       this.#queries.delete(group);
-      const next = query.next.filter((wait) => !wait.over);
+      const next = query.next.filter((wait) => !wait.isOver);
       if (next.length > 0) this.#query(group, next);
     });
   }
 
-  #onProgress(group: GroupId, held: ReplicationProgress, waits: readonly ReplicaWait[]): void {
+  #onProgress(group: GroupId, progress: ReplicationProgress, waits: readonly ReplicaWait[]): void {
     for (const wait of waits) {
-      if (wait.over) continue;
-      wait.recordProgress(group, held);
+      if (wait.isOver) continue;
+      wait.recordProgress(group, progress);
       wait.completeIfDue(this.#node.nowMs);
-      if (wait.over) this.#waits.delete(wait);
+      if (wait.isOver) this.#waits.delete(wait);
     }
   }
 }

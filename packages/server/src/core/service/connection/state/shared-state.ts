@@ -40,7 +40,7 @@ class SharedInputBudget implements InputBudget {
     this.reservedBytes -= bytes;
   }
 
-  /** Releases the memory at the first tick at which `isOver` returns true. */
+  /** Releases `bytes` at the first tick at which `isOver` returns true. */
   releaseWhen(bytes: number, isOver: () => boolean): void {
     this.#pending.add({ bytes, isOver });
   }
@@ -72,7 +72,7 @@ export class SharedState {
   readonly pause: ClientPause = new ClientPause();
   readonly waits: ReplicaWaits;
   readonly timeSlice: IntakeTimeSlice;
-  /** These counters count from the start of the process. */
+  /** The counters of INFO, since the start of the process. The first two count connections. */
   accepted = 0;
   rejected = 0;
   commands = 0;
@@ -144,7 +144,9 @@ export class SharedState {
     if (this.pause.end()) this.wakeAll();
   }
 
-  /** Stops waiting for the ACL users to load. From now on, unauthenticated clients get replies either way. */
+  /**
+   * Stops waiting for the ACL users to load. Until they have loaded, unauthenticated clients now get LOADING errors.
+   */
   stopAwaitingUsers(): void {
     if (this.access.stopAwaitingUsers()) this.wakeAll();
   }

@@ -14,7 +14,9 @@ import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { isLocal, type Queued } from "./queued.ts";
 
-/** The local commands have run, but the shard's replies were dropped and the repeated read failed. */
+/**
+ * The error for a read-only transaction that was repeated and then failed, after its local commands had already run.
+ */
 const ONLY_LOCAL_RAN = errorReply(
   "INDETERMINATE",
   "the transaction's server commands, such as PUBLISH, have run, but its reads had to be repeated and failed",
@@ -62,7 +64,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     // Once the local commands have run, an error that clients retry would make them publish twice.
     if (reply.type !== "array" || !this.#matchesQueue(reply.items))
       return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);
-    // A shard completes many transactions at once, so each one's local commands are admitted separately.
+    // Each transaction's expensive local commands pass admission control separately, because a shard may complete many
+    // transactions in one iteration.
     if (this.#admission === undefined) this.#localReplies ??= runLocalCommands(this.#queue);
     else this.#localReplies ??= this.#admission.runIfAdmitted(this, () => runLocalCommands(this.#queue));
     if (this.#localReplies === undefined) {
@@ -74,8 +77,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   }
 
   /**
-   * With SHERD.ONCE, the client may have reused a sequence number. The shard then returns another transaction's
-   * replies.
+   * Whether the shard has sent one reply for each queued command. It may not have if the client has reused a sequence
+   * number of SHERD.ONCE, because the shard then returns the stored replies of another transaction.
    */
   #matchesQueue(shardReplies: readonly Reply[]): boolean {
     return shardReplies.length === this.#queue.filter((queued) => !isLocal(queued)).length;

@@ -40,8 +40,8 @@ export const transactionTooLarge = ({ transactionCommandsMax, transactionBytesMa
   );
 
 /**
- * The location of a command's first key. `key` is undefined for a script without keys, which runs where the other keys
- * are.
+ * The first key of a command, and its slot. `key` is undefined for a script without keys, which runs in the shard of
+ * the transaction's other keys.
  */
 interface KeyLocation {
   readonly key: Uint8Array | undefined;
@@ -68,17 +68,21 @@ export class Multi {
   expensiveLocalCount = 0;
   /** A command could not be queued, so EXEC will fail. */
   aborted = false;
-  /** The internal command as which the shard executes the transaction. */
+  /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
+  /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */
   location: KeyLocation | undefined;
   /** Set if the keys span several shards, or several slots on the cluster port. Without a coordinator, EXEC fails. */
   crossSlotError: Reply | undefined;
-  /** A queued command needs the coordinator by itself. */
+  /** One of the queued commands needs the coordinator even on its own. */
   needsCoordinator = false;
   /** The result of `combinedScriptId` for the queued scripts. */
   scriptId: number = NO_SCRIPT;
   #lastScriptId: number = NO_SCRIPT;
-  /** Each command must name its database, because that of `location` may be another one. */
+  /**
+   * Every command must be encoded with its database. `location` is the key of an invalid command that is not encoded,
+   * and its database may be a different one.
+   */
   namesDatabases = false;
   /** The size and the keys of the queued commands, which the limits refer to. */
   #bytes = 0;
@@ -119,15 +123,15 @@ export class Multi {
     this.reservedBytes = 0;
   }
 
-  /** Queues a command for the shard, which names this many keys, or returns an error. */
+  /** Queues a command for the shard, or returns an error. `keys` is the number of the command's keys. */
   add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation, keys: number): ErrorReply | undefined {
     const { transactionKeysMax } = this.limits;
     this.#keys += keys;
     if (!this.aborted && this.#keys > transactionKeysMax) {
       return err(`the transaction is too large: its commands may name ${transactionKeysMax} keys in total`);
     }
-    const refusal = this.#reserveAndQueue(args, 0, spec);
-    if (refusal !== undefined || this.aborted) return refusal;
+    const error = this.#reserveAndQueue(args, 0, spec);
+    if (error !== undefined || this.aborted) return error;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
     if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return transactionTooLarge(this.limits);
@@ -136,7 +140,10 @@ export class Multi {
     return undefined;
   }
 
-  /** Records a queued script. Repeating a script changes nothing, so that bulk operations of any size share one id. */
+  /**
+   * Records a queued script. Consecutive calls of one script count once, so that transactions that differ only in the
+   * number of calls get the same id.
+   */
   addScript(scriptId: number): void {
     if (scriptId === NO_SCRIPT || scriptId === this.#lastScriptId) return;
     this.#lastScriptId = scriptId;
@@ -177,7 +184,7 @@ export class Multi {
       return transactionTooLarge(this.limits);
     }
     this.#bytes += bytes;
-    // The lengths of many short arguments add up as well.
+    // In a long transaction, the overhead per command and the length fields of the arguments add up.
     const isLong =
       this.queue.length >= LEVEL_2_REQUEST_LIMITS.transactionCommandsMax ||
       this.encoder.bytes > LEVEL_2_REQUEST_LIMITS.transactionBytesMax;

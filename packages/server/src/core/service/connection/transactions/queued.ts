@@ -22,7 +22,7 @@ export type Queued = CommandSpec | QueuedLocal;
 
 export const isLocal = (queued: Queued): queued is QueuedLocal => "runLocally" in queued;
 
-/** The shard has already executed its part by then, so only the individual command can fail. */
+/** The reply of a local command beyond the budget. The whole EXEC cannot fail, because the shard has run its part. */
 const NOT_RUN = err(
   `not run: the earlier server commands of this transaction, such as INFO, returned more than ${TRANSACTION_LOCAL_REPLY_BYTES_MAX} bytes ` +
     `or took more than ${TRANSACTION_LOCAL_MS_MAX} ms; send this command separately`,

@@ -81,7 +81,7 @@ export class Transactions implements TransactionState {
     return this.#shared.dispatcher.shardLookupFor(this.#client);
   }
 
-  /** Discards the queued commands and watched keys, for DISCARD, UNWATCH, RESET or a disconnect. */
+  /** Discards the queued commands and watched keys, for EXEC, DISCARD, UNWATCH, RESET or a disconnect. */
   end(): void {
     this.#watches.end();
     this.#multi?.end();
@@ -94,6 +94,11 @@ export class Transactions implements TransactionState {
     this.abort();
     this.#watches.end();
     this.#evicted = true;
+  }
+
+  /** Whether the client has sent MULTI, and no EXEC or DISCARD yet. */
+  get isInMulti(): boolean {
+    return this.#multi !== undefined;
   }
 
   /** The number of commands queued since MULTI, or -1 outside a transaction. */
@@ -163,8 +168,8 @@ export class Transactions implements TransactionState {
     if (NEVER_QUEUED.has(spec.name)) return undefined;
     if (spec.family === "transactions" && spec.name !== "unwatch") return undefined;
     if (!arityFits(spec, args.length)) return this.#abortWith(wrongArity(spec.name));
-    const refusal = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
-    return refusal === undefined ? QUEUED : this.#abortWith(refusal);
+    const error = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
+    return error === undefined ? QUEUED : this.#abortWith(error);
   }
 
   #abortWith(reply: Reply): Reply {
@@ -173,43 +178,46 @@ export class Transactions implements TransactionState {
   }
 
   #queueLocal(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
-    const own = args.map((arg) => arg.slice());
+    const copiedArgs = args.map((arg) => arg.slice());
     // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
-    if (spec.name === "unwatch") return multi.addLocal(own, () => OK);
+    if (spec.name === "unwatch") return multi.addLocal(copiedArgs, () => OK);
     // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
-    const selected = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
-    const refusal = subcommandOrArityError(spec, own) ?? (typeof selected === "number" ? undefined : selected);
-    if (refusal !== undefined) return this.#shared.countRejected(spec, refusal);
-    const wide = this.#shared.dispatcher.mayCoordinate(this.#client) ? commandOnAllShards(spec, args) : undefined;
-    if (wide !== undefined) return this.#queueForAllShards(multi, spec, wide);
+    const selected = spec.name === "select" ? parseDatabase(copiedArgs[0] as Uint8Array) : undefined;
+    const error = subcommandOrArityError(spec, copiedArgs) ?? (typeof selected === "number" ? undefined : selected);
+    if (error !== undefined) return this.#shared.countRejected(spec, error);
+    const onAllShards = this.#shared.dispatcher.mayCoordinate(this.#client)
+      ? commandOnAllShards(spec, args)
+      : undefined;
+    if (onAllShards !== undefined) return this.#queueForAllShards(multi, spec, onAllShards);
     if (typeof selected === "number") {
       multi.database = selected;
       multi.selects = true;
     }
     // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
-    const named = own[0] === undefined ? undefined : findSubcommand(spec, own[0]);
+    const named = copiedArgs[0] === undefined ? undefined : findSubcommand(spec, copiedArgs[0]);
     const { flags, waits } = named ?? spec;
-    if (spec.name === "ssubscribe") return multi.addLocal(own, () => SSUBSCRIBE_INSIDE);
+    if (spec.name === "ssubscribe") return multi.addLocal(copiedArgs, () => SSUBSCRIBE_INSIDE);
     if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_IN_TRANSACTION;
-    const limited = !flags.includes("fast");
-    if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_LOCAL_COMMANDS;
+    const countsAsExpensive = !flags.includes("fast");
+    if (countsAsExpensive && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX)
+      return TOO_MANY_LOCAL_COMMANDS;
     const { localBudget } = multi;
     const run = (): Reply => {
-      const reply = this.#localCommands.execute(spec, own, this.#client);
+      const reply = this.#localCommands.execute(spec, copiedArgs, this.#client);
       assert(!(reply instanceof PendingLocalCommand), "only commands that set `waits` defer their replies");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
     const runInBudget = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? localBudget.run(run) : run());
-    const notAdded = multi.addLocal(own, runInBudget);
-    if (limited && notAdded === undefined) multi.expensiveLocalCount += 1;
-    return notAdded;
+    const queueError = multi.addLocal(copiedArgs, runInBudget);
+    if (countsAsExpensive && queueError === undefined) multi.expensiveLocalCount += 1;
+    return queueError;
   }
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
-    const refused = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
-    if (refused !== undefined) return this.#queueInvalid(multi, spec, args, refused);
+    const invalid = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
+    if (invalid !== undefined) return this.#queueInvalid(multi, spec, args, invalid);
     const { node, dispatcher } = this.#shared;
     const { redirect, stale, user } = this.#client;
     const route = dispatcher.routeUnsplit(spec, args, multi.database, this.#client);
@@ -230,15 +238,16 @@ export class Transactions implements TransactionState {
   #queueForAllShards(multi: Multi, sent: CommandSpec, command: ShardCommand | Reply): Reply | undefined {
     if ("type" in command) return this.#queueInvalid(multi, sent, [], command);
     const { count } = multi.encoder;
-    const refusal = this.#queueForShard(multi, command.spec, command.args);
+    const error = this.#queueForShard(multi, command.spec, command.args);
     if (multi.encoder.count > count) multi.needsCoordinator = true;
-    return refusal;
+    return error;
   }
 
   /** Queues a command that will only reply with this error. */
   #queueInvalid(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[], error: Reply): Reply | undefined {
     const key = args[spec.keys.first - 1];
-    // With SHERD.ONCE the session is in the shard of the first key, and the client cannot know that its command fails.
+    // The key still decides where the transaction runs. A client that uses SHERD.ONCE picks the session of the first
+    // key's shard, and cannot know that this command is invalid.
     if (key !== undefined && multi.location?.key === undefined && this.#shared.dispatcher.mayCoordinate(this.#client)) {
       multi.addLocation({ key, slot: withDatabaseNumber(multi.database, slotOfKey(key)) });
       multi.namesDatabases = true;
@@ -255,9 +264,9 @@ export class Transactions implements TransactionState {
     if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) return route;
     const location = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
     const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(location, this.#shardOf);
-    const refusal = crossKey ?? watches.limitError(args.length, node.requestLimits);
-    // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
-    if (refusal !== undefined) return watches.isInFlight ? undefined : refusal;
+    const error = crossKey ?? watches.limitError(args.length, node.requestLimits);
+    // Wait if an earlier WATCH is still in flight. It may fail, and this WATCH would then no longer conflict with it.
+    if (error !== undefined) return watches.isInFlight ? undefined : error;
     if (typeof route === "number") {
       const group = node.shardOf(route);
       return group === undefined ? SLOT_NOT_SERVED : watches.add(client, args, route, group, timer.arrivalUs());
@@ -268,12 +277,12 @@ export class Transactions implements TransactionState {
     return asyncReply.reply ?? new PendingLocalCommand(asyncReply, { spec, args, owner: client }, timer.nowUs());
   }
 
-  /** If this returns false, the connection is woken when EXEC can be tried again. */
+  /** Whether EXEC has all that it needs from WATCH. If not, the connection is woken when EXEC can be tried again. */
   #areWatchesComplete(): boolean {
     const watches = this.#watches;
     if (watches.isInFlight) return false;
     if (!watches.needsConfirmation) return true;
-    // The confirmation must follow the client's reads.
+    // The confirmation must cover the time of the client's reads, so it waits until they have completed.
     if (!this.#client.replies.isEmpty) return false;
     watches.confirmAbsence(this.#shared.node, () => this.#client.wake());
     return !watches.isInFlight;

@@ -31,7 +31,7 @@ import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.
 
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
-/** No new row gets this version, so a transaction that expects it of an absent key is aborted. */
+/** No new row gets this version. Expecting it of a key that was absent therefore makes the shard abort EXEC. */
 const VERSION_OF_NO_ROW = 1;
 
 const numbersOf = (items: readonly Reply[]): number[] =>
@@ -45,19 +45,22 @@ class WatchedKeys {
   readonly keys: readonly Uint8Array[];
   readonly slot: Slot;
   /**
-   * The client reads from a local replica. The versions must come from there too, or they could be newer than its
-   * reads.
+   * The client has sent READONLY, and reads from this node's replica. The versions must come from that replica too, or
+   * they could be newer than the values that the client reads.
    */
   readonly stale: boolean;
   /** The memory that the keys have reserved from the shared input budget. */
   readonly bytes: number;
   /** The keys with their versions. Undefined until the shard has replied. */
   watched: readonly Watched[] | undefined;
-  /** When a field of one of the keys expires. It is infinite if none does. */
+  /** The earliest time at which a hash field of these keys expires, which counts as a change. Infinite if none does. */
   untilMs: number = Number.POSITIVE_INFINITY;
-  /** Since when the shard has known the absent keys to be absent. Undefined if EXEC has nothing to confirm. */
+  /**
+   * The position in the shard's log (an LSN) since which the absent keys have been absent, or 0 if the shard does not
+   * know. It is undefined if no key was absent, or if `confirm` has been called.
+   */
   absentSince: number | undefined;
-  /** How often the slots of the absent keys have moved. Each shard counts `absentSince` in its own log. */
+  /** How often the slots of the absent keys have moved. After a move, `absentSince` refers to another shard's log. */
   #moves: number | undefined;
 
   /** Copies the keys, which are views of the connection's input. */
@@ -68,7 +71,10 @@ class WatchedKeys {
     this.bytes = bytesOf(keys);
   }
 
-  /** Takes the versions from the shard's reply. Those of a repeated read replace the earlier ones. */
+  /**
+   * Records the shard's reply, which lists the keys' versions, followed by `untilMs`, `absentSince` and `#moves`. If
+   * the read is repeated, the new reply replaces the earlier one.
+   */
   record(items: readonly Reply[]): void {
     const numbers = numbersOf(items);
     const database = databaseOf(this.slot);
@@ -77,13 +83,17 @@ class WatchedKeys {
     [this.absentSince, this.#moves] = numbers.slice(this.keys.length + 1);
   }
 
-  /** Takes the reply to a second read. Unless the absent keys have stayed absent, the transaction will be aborted. */
+  /**
+   * Records the reply to the second read (see `Watches.confirmAbsence`). Unless the absent keys have stayed absent, the
+   * transaction will be aborted.
+   */
   confirm(reply: Reply): void {
     const numbers = reply.type === "array" ? numbersOf(reply.items) : [];
     const [since, moves] = numbers.slice(this.keys.length + 1);
-    // The LSN says nothing about a key that exists now, and that may be deleted again before EXEC.
+    // `since` covers only the keys that are still absent. A key that exists now may be deleted again before EXEC.
     const isCreated = this.watched?.some(({ version }, at) => version === 0 && numbers[at] !== 0);
-    // The shard aborts it and not this node, because a retry with SHERD.ONCE must still find its cached reply.
+    // Let the shard abort the transaction, instead of this node. A retry with SHERD.ONCE must reach the shard, which
+    // may have a stored reply for it.
     if (isCreated || since === 0 || since !== this.absentSince || moves !== this.#moves) {
       this.watched = this.watched?.map((watched) => ({ ...watched, version: watched.version || VERSION_OF_NO_ROW }));
     }
@@ -130,9 +140,9 @@ export class Watches {
   readonly #input: InputBudget;
   /** The keys of each WATCH that has not failed. */
   #parts: WatchedKeys[] = [];
-  /** The parts whose versions have not arrived. Totals are kept, because a client may send one WATCH per key. */
+  /** The parts whose versions have not arrived. */
   readonly #inFlight: Set<WatchedKeys> = new Set();
-  /** The number of watched keys. */
+  /** The number of watched keys and their memory. These are running totals, because there may be one WATCH per key. */
   keys = 0;
   bytes = 0;
 
@@ -151,9 +161,13 @@ export class Watches {
   }
 
   /**
-   * Asks the shards whether the keys that were absent at WATCH have existed since. The versions cannot show that, yet
-   * the client may have read such a key. What happens after this read cannot have influenced the queued commands, so
-   * for that time the versions are enough. The watches are in flight until `done` is called, which may be at once.
+   * Asks the shards whether the keys that were absent at WATCH have stayed absent.
+   *
+   * Versions alone have an ABA problem: a key that was created and deleted again has version 0, as before, but the
+   * client may have read it in between. A key that is created and deleted after this check is harmless, because the
+   * client has queued its commands by now.
+   *
+   * `isInFlight` is true until `done` is called, which may happen synchronously.
    */
   confirmAbsence(node: NodeApi, done: () => void): void {
     const parts = this.#parts.filter(({ absentSince }) => absentSince !== undefined);
