@@ -100,7 +100,7 @@ const mayImport = {
     "admin",
     "connection/requests",
   ],
-  "connection/refusals": ["commands", "acl", "pubsub", "connection/requests", "connection/state"],
+  "connection/checks": ["commands", "acl", "pubsub", "connection/requests", "connection/state"],
   "connection/handlers": [
     "commands",
     "cluster",
@@ -113,7 +113,7 @@ const mayImport = {
     "admin",
     "connection/requests",
     "connection/state",
-    "connection/refusals",
+    "connection/checks",
   ],
   "connection/transactions": [
     "commands",
@@ -126,7 +126,7 @@ const mayImport = {
     "statistics",
     "connection/requests",
     "connection/state",
-    "connection/refusals",
+    "connection/checks",
     "connection/handlers",
   ],
   connection: [
@@ -145,7 +145,7 @@ const mayImport = {
     "admin",
     "connection/requests",
     "connection/state",
-    "connection/refusals",
+    "connection/checks",
     "connection/handlers",
     "connection/transactions",
   ],

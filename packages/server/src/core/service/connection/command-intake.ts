@@ -19,8 +19,6 @@ import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { SessionHeader } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { CoordinatorRoute, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
-import type { LocalCommands } from "./handlers/index.ts";
-import { LargeCommands } from "./large-commands.ts";
 import {
   checkPermission,
   concernsKeys,
@@ -30,7 +28,9 @@ import {
   parseDatabase,
   recheckPermission,
   unknownCommandError,
-} from "./refusals/index.ts";
+} from "./checks/index.ts";
+import type { LocalCommands } from "./handlers/index.ts";
+import { LargeCommands } from "./large-commands.ts";
 import type { RequestSender } from "./request-sender.ts";
 import {
   COORDINATOR,

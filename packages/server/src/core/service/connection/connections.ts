@@ -1,11 +1,11 @@
 import { LEADERLESS_HOLD_MS } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
+import { allowsSubscriptions } from "./checks/index.ts";
 import { ClientReaper } from "./client-reaper.ts";
 import { ClientStatisticsView } from "./client-statistics.ts";
 import { Connection } from "./connection.ts";
 import { LocalCommands } from "./handlers/index.ts";
-import { allowsSubscriptions } from "./refusals/index.ts";
 import type { ClientSocket } from "./requests/index.ts";
 import { SharedState } from "./state/index.ts";
 

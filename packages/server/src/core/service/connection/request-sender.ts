@@ -6,7 +6,7 @@ import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
-import { recheckPermission } from "./refusals/index.ts";
+import { recheckPermission } from "./checks/index.ts";
 import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 

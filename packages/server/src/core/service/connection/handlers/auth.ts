@@ -16,7 +16,7 @@ import {
   word,
 } from "../../../execution/commands/index.ts";
 import { REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
-import { authenticate } from "../refusals/index.ts";
+import { authenticate } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/index.ts";
 import { err, type NodeHandlers, OK, type Reply } from "../../../execution/commands/index.ts";
-import { parseDatabase } from "../refusals/index.ts";
+import { parseDatabase } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { option } from "./options.ts";
 import { wait, waitaof } from "./wait.ts";

@@ -11,7 +11,7 @@ import {
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
 import { pubsubHandlers } from "../../pubsub/index.ts";
 import { trackingHandlers } from "../../tracking/index.ts";
-import { subcommandOrArityError } from "../refusals/index.ts";
+import { subcommandOrArityError } from "../checks/index.ts";
 import { PendingLocalCommand } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { authHandlers } from "./auth.ts";

@@ -18,7 +18,6 @@ import {
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
-import type { LocalCommands } from "../handlers/index.ts";
 import {
   discardedBecauseOf,
   MULTI_WHILE_LOADING,
@@ -26,7 +25,8 @@ import {
   RULES_CHANGED,
   subcommandOrArityError,
   unknownCommandError,
-} from "../refusals/index.ts";
+} from "../checks/index.ts";
+import type { LocalCommands } from "../handlers/index.ts";
 import { COORDINATOR, type InFlightRequest, PendingLocalCommand } from "../requests/index.ts";
 import { type Client, isExpensive, type SharedState, type TransactionState } from "../state/index.ts";
 import { commandOnAllShards } from "./all-shards.ts";
