@@ -11,14 +11,13 @@
  */
 
 export { splitInline } from "./inline.ts";
-export { ReplyStream } from "./reply-stream.ts";
-export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {
   type AuthState,
   INLINE_BYTES_MAX,
   INPUT_BYTES_EXEMPT,
   type InputBudget,
   type LimitsSource,
-  Parsed,
-  RequestParser,
-} from "./request-parser.ts";
+} from "./input-limits.ts";
+export { ReplyStream } from "./reply-stream.ts";
+export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
+export { Parsed, RequestParser } from "./request-parser.ts";

@@ -2,14 +2,8 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesEqual, LEVEL_2_REQUEST_LIMITS, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
-import {
-  INLINE_BYTES_MAX,
-  INPUT_BYTES_EXEMPT,
-  type InputBudget,
-  Parsed,
-  RequestParser,
-  SKIPPED_BYTES_MAX,
-} from "./request-parser.ts";
+import { INLINE_BYTES_MAX, INPUT_BYTES_EXEMPT, type InputBudget, SKIPPED_BYTES_MAX } from "./input-limits.ts";
+import { Parsed, RequestParser } from "./request-parser.ts";
 
 class Budget implements InputBudget {
   taken = 0;

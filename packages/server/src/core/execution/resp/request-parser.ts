@@ -5,7 +5,6 @@ import {
   LEVEL_2_REQUEST_LIMITS,
   latin1,
   REQUEST_LIMITS,
-  type RequestLimits,
 } from "../../base/index.ts";
 import {
   argumentTooLong,
@@ -15,24 +14,17 @@ import {
   tooManyArguments,
 } from "../commands/index.ts";
 import { splitInline } from "./inline.ts";
-
-const KIB = 1024;
-const MIB = 1024 * 1024;
-/** The maximum length of an inline command, including its line ending. */
-export const INLINE_BYTES_MAX: number = 64 * KIB;
-/**
- * The parser skips an argument that is too long, so that the connection stays usable. An argument above this size is a
- * protocol error instead, which closes the connection.
- */
-export const SKIPPED_BYTES_MAX: number = 512 * MIB;
-/** Likewise, the parser skips a command with too many arguments, but more than this many are a protocol error. */
-const SKIPPED_ARGS_MAX: number = 64 * 1024 * 1024;
-/** The maximum number of arguments from an unauthenticated client, as in Redis. */
-const UNAUTHENTICATED_ARGS_MAX = 10;
-/** The maximum length of an argument from an unauthenticated client, as in Redis. */
-export const UNAUTHENTICATED_ARG_BYTES_MAX: number = 16 * KIB;
-/** This much of each connection's buffer is exempt from `InputBudget`. It is the size of one socket read. */
-export const INPUT_BYTES_EXEMPT: number = 64 * KIB;
+import {
+  type AuthState,
+  INLINE_BYTES_MAX,
+  INPUT_BYTES_EXEMPT,
+  type InputBudget,
+  type LimitsSource,
+  SKIPPED_ARGS_MAX,
+  SKIPPED_BYTES_MAX,
+  UNAUTHENTICATED_ARG_BYTES_MAX,
+  UNAUTHENTICATED_ARGS_MAX,
+} from "./input-limits.ts";
 
 /** The results of `RequestParser.next`. */
 export const Parsed = {
@@ -52,25 +44,7 @@ export const Parsed = {
 } as const;
 export type Parsed = (typeof Parsed)[keyof typeof Parsed];
 
-/** The memory budget for partial commands, which all connections share. */
-export interface InputBudget {
-  /** Reserves memory. Returns false if not enough is left. */
-  reserve(bytes: number): boolean;
-  release(bytes: number): void;
-}
-
-/** Tells the parser whether authentication is known to be required. */
-export interface AuthState {
-  /** The ACL users are still loading, and may turn out to allow clients without a password. */
-  readonly isAnonymousAccessUnknown: boolean;
-}
-
 const AUTH_REQUIRED: AuthState = { isAnonymousAccessUnknown: false };
-
-/** Provides the current limits on requests. They rise when an upgrade of the cluster finishes. */
-export interface LimitsSource {
-  readonly requestLimits: RequestLimits;
-}
 
 const CR = 0x0d;
 const LF = 0x0a;

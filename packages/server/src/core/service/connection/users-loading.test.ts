@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS, utf8Bytes } from "../../base/index.ts";
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
-import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/request-parser.ts";
+import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/input-limits.ts";
 import { SHUTDOWN_IDLE_MS } from "./connection.ts";
 import { type World, world } from "./testing/world.ts";
 

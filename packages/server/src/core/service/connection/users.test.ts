@@ -7,7 +7,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
-import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/request-parser.ts";
+import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/input-limits.ts";
 import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./client-reaper.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
