@@ -229,7 +229,7 @@ test("a node that stops answers the commands in flight, and then closes its WebS
   // 1005 is an orderly close without a reason. A destroyed socket gives 1006.
   expect((await once(idle.socket, "close"))[0]).toBe(1005);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(await reply).toBe("+OK");
   await closed;
 });

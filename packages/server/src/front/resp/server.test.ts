@@ -183,7 +183,7 @@ test("closing finishes the commands in flight, accepts no new ones, and frees th
   await expect.poll(() => node.waiting.length).toBe(1);
   const closing = front.close();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(await client.replies(1)).toEqual(["OK"]);
   await client.closed;
   await closing;
@@ -201,7 +201,7 @@ test("a connection with requests in flight at shutdown gets all its replies", as
   const closing = front.close();
   for (let turn = 0; turn < commands.length; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(await client.replies(4)).toEqual(["OK", Buffer.from("v"), "PONG", Buffer.from("v")]);
   await client.closed;

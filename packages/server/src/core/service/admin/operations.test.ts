@@ -13,12 +13,12 @@ import { infoOf, WALL_MS, world } from "../connection/testing/world.ts";
 import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/command-log.ts";
 
 test("SLOWLOG lists the commands that were slow from arrival to reply, newest first", () => {
-  const { node, client, pass } = world({ manual: true });
+  const { node, client, iterate } = world({ manual: true });
   client.ask("CLIENT", "SETNAME", "me");
   const run = (afterMs: number, ...args: string[]): void => {
     client.send(...args);
     node.answerAll();
-    pass(afterMs);
+    iterate(afterMs);
     client.take();
   };
   run(9, "SET", "quick", "1");
@@ -41,12 +41,12 @@ test("SLOWLOG lists the commands that were slow from arrival to reply, newest fi
 });
 
 test("SLOWLOG truncates arguments, respects its maximum length, and redacts passwords", () => {
-  const { node, client, pass } = world({ manual: true });
+  const { node, client, iterate } = world({ manual: true });
   client.ask("CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "3");
   client.send("MSET", ...Array.from({ length: SLOWLOG_ARGS_MAX * 2 }, (_, n) => `{t}${n}`));
   client.send("SET", "{t}", "x".repeat(SLOWLOG_ARG_BYTES_MAX + 7));
   node.answerAll();
-  pass(1);
+  iterate(1);
   client.take();
   client.ask("AUTH", "default", "secret");
   const shown = (client.ask("SLOWLOG", "GET", "10") as Shown[][]).map((entry) => entry[3] as Shown[]);
@@ -62,11 +62,11 @@ test("SLOWLOG truncates arguments, respects its maximum length, and redacts pass
 });
 
 test("LATENCY records the events above its threshold, and none while it is disabled", () => {
-  const { node, client, pass } = world({ manual: true });
+  const { node, client, iterate } = world({ manual: true });
   const slow = (ms: number, ...args: string[]): void => {
     client.send(...args);
     node.answerAll();
-    pass(ms);
+    iterate(ms);
     client.take();
   };
   slow(500, "SET", "k", "v");
@@ -114,11 +114,11 @@ test("LATENCY records slow event-loop iterations", () => {
 });
 
 test("LATENCY HISTOGRAM counts by powers of two", () => {
-  const { node, client, pass } = world({ manual: true });
+  const { node, client, iterate } = world({ manual: true });
   for (const ms of [1, 1, 3]) {
     client.send("SET", "k", "v");
     node.answerAll();
-    pass(ms);
+    iterate(ms);
   }
   client.take();
   expect(client.ask("LATENCY", "HISTOGRAM", "SET", "nosuch")).toEqual([
@@ -141,7 +141,7 @@ test("MONITOR shows other clients' commands, without passwords or administrative
     ["NOSUCH"],
     ["SET", "k", "x".repeat(5_000)],
   );
-  node.pass();
+  node.iterate();
   const seen = (monitor.take() as string[]).map((line) => line.replace(/^\d+\.\d{6} /, ""));
   expect(seen.slice(0, 5)).toEqual([
     '[0 127.0.0.1:5000] "set" "k" "a \\"quoted\\" \\\\ line\\r\\n\\x01"',
@@ -155,10 +155,10 @@ test("MONITOR shows other clients' commands, without passwords or administrative
   client.take();
   // RESET ends monitoring, and is the last command shown.
   monitor.send("RESET");
-  node.pass();
+  node.iterate();
   expect(monitor.take()).toEqual([expect.stringMatching(/"reset"$/), "RESET"]);
   client.ask("PING");
-  node.pass();
+  node.iterate();
   expect(monitor.take()).toEqual([]);
 });
 
@@ -171,7 +171,7 @@ test("a MONITOR client that does not read is disconnected, and other clients con
   for (let sent = 0; sent < MONITOR_OUTPUT_BYTES_MAX * 1.1; sent += value.length) {
     client.send("ECHO", value);
     if (monitor.destroyed) break;
-    node.pass();
+    node.iterate();
   }
   expect(monitor.destroyed).toBe(true);
   expect([connections.size, connections.monitors.size]).toEqual([1, 0]);
@@ -183,7 +183,7 @@ test("WAIT counts the replicas that have the connection's writes on disk, and wa
   const { node, client, after } = world({ shards: 1 });
   node.holding = () => ({ applied: 10, own: 10, matched: [10, 9] });
   client.send("SET", "k", "v");
-  node.pass();
+  node.iterate();
   client.take();
   expect(client.ask("WAIT", "0", "100")).toBe(1);
   expect(client.ask("WAIT", "1", "100")).toBe(1);
@@ -205,7 +205,7 @@ test("WAIT counts the replicas that have the connection's writes on disk, and wa
 test("WAIT without a timeout also returns, and without a leader returns the last known count", () => {
   const { node, client, after, connections } = world();
   client.send("SET", "k", "v");
-  node.pass();
+  node.iterate();
   client.take();
   node.holding = () => undefined;
   client.send("WAIT", "1", "0");
@@ -223,11 +223,11 @@ test("WAIT returns the minimum over all shards that were written to", () => {
   node.holding = (group) =>
     group === 1 ? { applied: 5, own: 5, matched: [5, 5] } : { applied: 7, own: 7, matched: [7, 1] };
   client.send("SET", "bar", "v");
-  node.pass();
+  node.iterate();
   client.take();
   expect(client.ask("WAIT", "0", "10")).toBe(2);
   client.send("SET", "foo", "v");
-  node.pass();
+  node.iterate();
   client.take();
   expect(client.ask("WAIT", "0", "10")).toBe(1);
   expect(client.ask("WAITAOF", "1", "1", "10")).toEqual([1, 1]);
@@ -237,7 +237,7 @@ test("WAITAOF's first number shows whether the leader's disk has the write, whic
   const { node, client, after } = world({ shards: 1 });
   node.holding = () => ({ applied: 10, own: 9, matched: [10, 10] });
   client.send("SET", "k", "v");
-  node.pass();
+  node.iterate();
   client.take();
   expect(client.ask("WAITAOF", "0", "2", "1000")).toEqual([0, 2]);
   expect(client.ask("WAIT", "2", "1000")).toBe(2);
@@ -359,7 +359,7 @@ test("DEBUG is rejected unless it was enabled at start-up", () => {
 });
 
 test("COMMANDLOG has the slow log, and logs of large requests and large replies", () => {
-  const { client, pass } = world();
+  const { client, iterate } = world();
   const entriesOf = (type: string): Shown[] =>
     (client.ask("COMMANDLOG", "GET", "-1", type) as Shown[][]).map(([, , bytes, args]) => [
       bytes as Shown,
@@ -370,7 +370,7 @@ test("COMMANDLOG has the slow log, and logs of large requests and large replies"
     client.ask("SET", "k", "v".repeat(length));
     client.ask("GET", "k");
   }
-  pass(1);
+  iterate(1);
   client.ask("ECHO", "e".repeat(1_200));
   expect(entriesOf("large-request")).toEqual([
     [1_220, "echo"],
@@ -417,7 +417,7 @@ test("MEMORY and OBJECT: some of their subcommands run on shards", () => {
     ["MEMORY", "USAGE", "k"],
   ])
     client.send(...args);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "int", 1, 51]);
   expect(client.ask("OBJECT", "nosuch", "k")).toBe("-ERR unknown subcommand 'nosuch'. Try OBJECT HELP.");
   expect(client.ask("OBJECT", "HELP")).toContain("ENCODING key");
@@ -426,20 +426,20 @@ test("MEMORY and OBJECT: some of their subcommands run on shards", () => {
   expect(client.ask("MEMORY", "DOCTOR")).toMatch(/Nothing about this node's memory is unusual/);
   expect(client.ask("MEMORY", "STATS")).toContain("keys.count");
   client.pipeline(["MULTI"], ["OBJECT", "ENCODING", "k"], ["EXEC"]);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "QUEUED", ["int"]]);
   expect(client.ask("COMMAND", "GETKEYS", "OBJECT", "ENCODING", "k")).toEqual(["k"]);
   expect(client.ask("COMMAND", "GETKEYS", "MEMORY", "USAGE", "k")).toEqual(["k"]);
 });
 
 test("INFO: sections by name, `all`, `default`, several; statistics of commands", () => {
-  const { node, client, pass } = world({ manual: true });
+  const { node, client, iterate } = world({ manual: true });
   client.ask("CONFIG", "RESETSTAT");
   client.ask("CONFIG", "SET", "latency-tracking-info-percentiles", "50 99.9");
   client.send("SET", "k", "v", "EX", "100");
   client.send("GET", "k", "more");
   node.answerAll();
-  pass(3);
+  iterate(3);
   client.take();
   const sections = (text: Shown): string[] => (text as string).match(/^# .*$/gm)?.map((line) => line.slice(2)) ?? [];
   expect(sections(client.ask("INFO", "commandstats", "keyspace"))).toEqual(["Commandstats", "Keyspace"]);
@@ -474,12 +474,12 @@ test("INFO lists each problem on a line of its own", () => {
 });
 
 test("CONFIG RESETSTAT resets the counters of INFO, but not those of the metrics", () => {
-  const { node, client, connections, pass } = world({ manual: true });
+  const { node, client, connections, iterate } = world({ manual: true });
   Object.assign(node.keyspace, { hits: 7, misses: 2, expired: 3 });
   client.send("SET", "k", "v");
   client.send("GET");
   node.answerAll();
-  pass(1);
+  iterate(1);
   client.take();
   const before = infoOf(client.ask("INFO", "all"));
   expect(before).toMatchObject({

@@ -12,7 +12,7 @@ test("a protocol error is reported in order, and then the connection is closed",
   client.sendRaw("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n!oops\r\n*1\r\n$4\r\nPING\r\n");
   expect(client.closed).toBe(false);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([null, "-ERR Protocol error: expected '$', got '!'"]);
   expect(client.closed).toBe(true);
 });
@@ -21,7 +21,7 @@ test("after QUIT or a half-close, earlier commands get their replies before the 
   const quitting = world(manual);
   quitting.client.pipeline(["GET", "k"], ["QUIT"], ["GET", "k"]);
   quitting.node.answer();
-  quitting.node.pass();
+  quitting.node.iterate();
   expect(quitting.client.take()).toEqual([null, "OK"]);
   expect([quitting.client.closed, quitting.node.waiting.length]).toEqual([true, 0]);
 
@@ -29,10 +29,10 @@ test("after QUIT or a half-close, earlier commands get their replies before the 
   half.client.pipeline(["SET", "k", "1"], ["GET", "k"]);
   half.client.connection.onEnd();
   half.node.answer();
-  half.node.pass();
+  half.node.iterate();
   expect(half.client.closed).toBe(false);
   half.node.answer();
-  half.node.pass();
+  half.node.iterate();
   expect(half.client.take()).toEqual(["OK", "1"]);
   expect(half.client.closed).toBe(true);
 });
@@ -43,16 +43,16 @@ test("a half-close unblocks the client, which still gets an element that is alre
   // The first attempt finds nothing, and the node then asks the shard's leader for a notification.
   waiting.node.answer();
   waiting.client.connection.onEnd();
-  waiting.node.pass();
+  waiting.node.iterate();
   expect([waiting.client.take(), waiting.client.closed]).toEqual([[null], true]);
 
   const taking = world(manual);
   taking.client.send("BLPOP", "l", "0");
   taking.client.connection.onEnd();
-  taking.node.pass();
+  taking.node.iterate();
   expect(taking.client.closed).toBe(false);
   taking.node.waiting[0]?.complete({ type: "array", items: [] });
-  taking.node.pass();
+  taking.node.iterate();
   expect([taking.client.take(), taking.client.closed]).toEqual([[[]], true]);
 });
 
@@ -86,7 +86,7 @@ test("a disconnected client's commands still execute, and its state is freed", (
   client.connection.onClose();
   expect(connections.size).toBe(0);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect([node.rows.size, node.executed]).toEqual([1, ["set"]]);
   expect(client.take()).toEqual([]);
 });
@@ -103,7 +103,7 @@ test("at shutdown a connection keeps serving until it is idle, and then closes",
   client.sendRaw("*1\r\n$4\r\nPI");
   for (let turn = 0; turn < 3; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toEqual(["OK", "1", "1"]);
   expect(client.closed).toBe(false);
@@ -129,7 +129,7 @@ test("after the shutdown deadline a connection replies to what has arrived, and 
   client.send("SET", "k", "2");
   for (let turn = 0; turn < 3; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toEqual(["OK", "1", "PONG", "1"]);
   expect(client.closed).toBe(true);

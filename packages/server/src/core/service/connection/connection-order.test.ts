@@ -12,10 +12,10 @@ test("replies are sent in the order of the commands, whatever order the commands
   client.pipeline(["GET", "a"], ["NOSUCH", "x"], ["GET", "b"], ["EXISTS", "a"]);
   node.answer(2);
   node.answer(1);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([]);
   node.answer(0);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["1", "-ERR unknown command 'NOSUCH', with args beginning with: 'x' ", null, 1]);
 });
 
@@ -24,7 +24,7 @@ test("all replies of an event-loop iteration are sent in one write", () => {
   client.pipeline(...Array.from({ length: 100 }, (_, n) => ["GET", `k${n}`]));
   node.answerAll();
   expect(client.writes).toBe(0);
-  node.pass();
+  node.iterate();
   expect(client.writes).toBe(1);
   expect(client.take()).toHaveLength(100);
 });
@@ -34,18 +34,18 @@ test("a read waits for the connection's writes in flight to its shard, and a wri
   client.pipeline(["SET", "k", "1"], ["SET", "k", "2"], ["GET", "k"], ["GET", "k"], ["SET", "k", "3"], ["GET", "k"]);
   expect(node.executed).toEqual(["set", "set"]);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["set", "set"]);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["set", "set", "get", "get"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["set", "set", "get", "get", "set"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "OK", "2", "2", "OK", "3"]);
 });
 
@@ -84,13 +84,13 @@ test("for any pipeline and completion order, the order per shard holds and every
         const chosen = node.waiting[choice] as (typeof node.waiting)[number];
         const group = node.shardOf(chosen.slot);
         node.answer(node.waiting.findIndex(({ spec, slot }) => spec === chosen.spec && node.shardOf(slot) === group));
-        if (turn % 3 === 0) node.pass();
+        if (turn % 3 === 0) node.iterate();
       }
       for (let left = 0; left <= wire.length; left += 1) {
-        node.pass();
+        node.iterate();
         node.answerAll();
       }
-      node.pass();
+      node.iterate();
       expect(client.take()).toEqual(expected);
     }),
   );
@@ -109,11 +109,11 @@ test("when the first of two pipelined reads is retried, the second is repeated a
   node.rows.set("k", row("old"));
   node.answer(0);
   node.rows.set("k", row("newer"));
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["new"]);
   expect(node.executed).toHaveLength(5);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["newer", "newer"]);
 });
 
@@ -123,16 +123,16 @@ test("a write waits for an earlier read that is repeated; reads of other shards 
   client.pipeline(["GET", "foo"], ["GET", "bar"], ["GET", "foo"], ["SET", "foo", "mine"], ["GET", "foo"]);
   node.waiting[0]!.retried!();
   node.answerAll();
-  node.pass();
+  node.iterate();
   // "bar" has not been read a second time.
   expect(node.executed).toEqual(["get", "get", "get", "get"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(node.executed.at(-1)).toBe("set");
   node.answerAll();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["old", null, "old", "OK", "mine"]);
 });
 
@@ -142,7 +142,7 @@ test("an overtaken read that failed keeps its error, and is not repeated", () =>
   node.waiting[0]!.retried!();
   node.reply = () => ({ type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" });
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "-CLUSTERDOWN The shard has no leader"]);
 });
 
@@ -162,7 +162,7 @@ test("with any retries, a pipelined read never sees an older state than an earli
         node.answer(at);
       };
       for (const { retry, at, pass } of choices) {
-        if (node.waiting.length === 0) node.pass();
+        if (node.waiting.length === 0) node.iterate();
         if (node.waiting.length === 0) break;
         const position = at % node.waiting.length;
         // The earlier reads have not completed, so this one completes out of order only if they are retried.
@@ -171,11 +171,11 @@ test("with any retries, a pipelined read never sees an older state than an earli
           before.retried!();
         }
         if (!retry) answer(position);
-        if (pass) node.pass();
+        if (pass) node.iterate();
       }
       for (let turn = 0; turn <= reads; turn += 1) {
         while (node.waiting.length > 0) answer(0);
-        node.pass();
+        node.iterate();
       }
       const seen = client.take().map(String);
       expect(seen).toHaveLength(reads);
@@ -195,8 +195,8 @@ test("a local command waits for all earlier commands, so HELLO affects only late
     return write(bytes);
   };
   node.answer();
-  node.pass();
+  node.iterate();
   node.answer();
-  node.pass();
+  node.iterate();
   expect(raw.join("")).toMatch(/^\$-1\r\n%8\r\n.*_\r\n$/s);
 });

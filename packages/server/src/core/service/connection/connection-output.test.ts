@@ -19,11 +19,11 @@ test("at the limit of commands in flight, the client is paused instead of buffer
   client.pipeline(["GET", "k"]);
   expect(client.paused).toBe(true);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.paused).toBe(false);
   expect(node.waiting).toHaveLength(11);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toHaveLength(CONNECTION_INFLIGHT_MAX + 11);
 });
 
@@ -39,7 +39,7 @@ test("a client's share of commands in flight shrinks as the node fills up, but n
   expect(node.waiting.length).toBeGreaterThan(before);
   while (node.waiting.length > 0) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   for (const one of clients) expect(one.take()).toHaveLength(CONNECTION_INFLIGHT_MAX);
 });
@@ -81,7 +81,7 @@ test("a pipeline of large reads is buffered within bounds, and repeated as the c
     // A write that came after the reads may not overtake those that are read again.
     if (node.waiting.some(({ spec }) => spec.name === "set")) expect(node.waiting).toHaveLength(1);
     node.answerAll();
-    node.pass();
+    node.iterate();
     highest = Math.max(highest, client.pendingBytes);
     client.catchUp();
   }
@@ -96,11 +96,11 @@ test("replies that wait for an older one count as well", () => {
   const names = largeRows(node, 5);
   client.pipeline(["GET", "first"], ...names.map((name) => ["GET", name]));
   while (node.waiting.length > 1) node.answer(1);
-  node.pass();
+  node.iterate();
   expect(node.waiting).toHaveLength(1);
   for (let turn = 0; turn < 10; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(firstCharacters(client.take())).toBe("nabcde");
 });
@@ -110,7 +110,7 @@ test("replies of local commands are counted only while they wait for an earlier 
   client.pipeline(["GET", "k"], ["NO-SUCH-COMMAND"], ["MULTI"], ["GET", "k"]);
   expect(client.connection.usage.waitingBytes).toBeGreaterThan(0);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toHaveLength(4);
   expect(client.connection.usage.waitingBytes).toBe(0);
 });
@@ -122,7 +122,7 @@ test("the oldest reply is never dropped because of the replies that wait for it"
   node.answer(2);
   node.answer(1);
   node.answer(0);
-  node.pass();
+  node.iterate();
   expect(firstCharacters(client.take())).toBe("abc");
 });
 
@@ -132,12 +132,12 @@ test("postponed reads are repeated in order as the client reads the earlier repl
   client.pipeline(...names.map((name) => ["GET", name]), ["SET", "a", "new"]);
   for (let postponed = 5; postponed >= 1; postponed -= 1) node.postpone(postponed, VALUE_BYTES_MAX);
   expect(node.waiting).toHaveLength(1);
-  node.pass();
+  node.iterate();
   expect(node.waiting).toHaveLength(1);
   let highest = 0;
   for (let turn = 0; turn < 10; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
     highest = Math.max(highest, node.waiting.length);
   }
   expect(highest).toBeLessThanOrEqual(2);
@@ -149,11 +149,11 @@ test("the oldest postponed read is repeated, even if its client has disconnected
   largeRows(node, 1);
   client.pipeline(["GET", "a"]);
   node.postpone(0, VALUE_BYTES_MAX);
-  node.pass();
+  node.iterate();
   expect(node.waiting).toHaveLength(1);
   client.connection.onClose();
   node.postpone(0, VALUE_BYTES_MAX);
-  node.pass();
+  node.iterate();
   expect(node.waiting).toEqual([]);
 });
 
@@ -172,7 +172,7 @@ test("however large the values and however slowly they are read, all replies com
       for (let turn = 0; turn < 60; turn += 1) {
         if (choices[turn] ?? true) node.answerAll();
         else if (node.waiting.length > 0) node.answer(node.waiting.length - 1);
-        node.pass();
+        node.iterate();
         if (choices[turn + 1] ?? true) client.catchUp();
         expect(client.pendingBytes).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX * 2);
       }
@@ -195,7 +195,7 @@ test("a million cheap commands are time-sliced, so other clients get replies in 
   expect(other.take()).toHaveLength(1);
   let all = first;
   for (let passes = 0; passes < 20; passes += 1) {
-    node.pass();
+    node.iterate();
     all += client.take().length;
   }
   expect(all).toBe(10 * COMMANDS_PER_CLOCK_CHECK);

@@ -29,11 +29,11 @@ test("READONLY reaches the node with the reads that follow it", () => {
   const { node, client } = world(manual);
   client.pipeline(["GET", "a"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   client.pipeline(["READONLY"], ["GET", "a"]);
   expect(node.waiting.map(({ stale }) => stale)).toEqual([true]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   client.pipeline(["READWRITE"], ["GET", "a"]);
   expect(node.waiting.map(({ stale }) => stale)).toEqual([false]);
 });

@@ -48,7 +48,7 @@ test("a connection switches between shards and coordinator only when it has noth
   while (node.waiting.length > 0) {
     rounds.push(node.waiting.map(({ spec }) => spec.name));
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(rounds).toEqual([["set"], ["copy", "copy"], ["get", "get"]]);
   expect(client.take()).toEqual(["OK", 1, 1, "1", "1"]);
@@ -103,10 +103,10 @@ describe("transactions", () => {
     client.pipeline(["SET", "b", "1"], ["WATCH", "a", "b"]);
     expect(node.executed).toEqual(["set"]);
     node.answer();
-    node.pass();
+    node.iterate();
     node.reply = ({ slot }) => (node.shardOf(slot) === groupId(1) ? errorReply("CLUSTERDOWN", "down") : undefined);
     node.answerAll();
-    node.pass();
+    node.iterate();
     expect(client.take()).toEqual(["OK", "-CLUSTERDOWN down"]);
     expect([client.connection.usage.watched, connections.input.reservedBytes]).toEqual([0, 0]);
   });
@@ -184,7 +184,7 @@ describe("SHERD.OPTION", () => {
     const startedAtOnce = (): number => {
       client.pipeline(["SET", "a", "1"], ["SET", "{a}x", "1"], ["SET", "b", "1"], ["GET", "c"]);
       const started = node.waiting.length;
-      for (; node.waiting.length > 0; node.pass()) node.answerAll();
+      for (; node.waiting.length > 0; node.iterate()) node.answerAll();
       expect(client.take()).toHaveLength(4);
       return started;
     };

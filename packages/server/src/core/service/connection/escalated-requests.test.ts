@@ -16,13 +16,13 @@ const READ_FROM = "return redis.call('GET', ARGV[1])";
 /** Answers the waiting request at `position` with an escalation. */
 function refuse(node: FakeNode, position = 0): void {
   node.waiting.splice(position, 1)[0]?.complete(NEEDS_COORDINATOR);
-  node.pass();
+  node.iterate();
 }
 
 function answerAll(node: FakeNode): void {
   do {
     node.answerAll();
-    node.pass();
+    node.iterate();
   } while (node.waiting.length > 0);
 }
 
@@ -40,10 +40,10 @@ test("escalated writes go to the coordinator in order once nothing is in flight,
   refuse(node, 0);
   expect(shown(node)).toEqual(["set"]);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(shown(node)).toEqual(["*append", "*append"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(shown(node)).toEqual(["append"]);
   expect([0, pipelineId]).not.toContain(node.waiting[0]?.pipelineId);
   client.send("GET", "a");
@@ -208,8 +208,8 @@ describe("whatever is escalated, retried or postponed", () => {
         client.pipeline(...commands);
         for (let at = 0; node.waiting.length > 0; at += 1) {
           step(node, broken, choices[at] ?? 7 * 64);
-          node.pass();
-          node.pass();
+          node.iterate();
+          node.iterate();
         }
         expect(client.take()).toEqual(commands.map((args) => single.ask(...args)));
         expect(connections.requestsInFlight).toBe(0);

@@ -36,7 +36,7 @@ test("expensive local commands have a time budget per iteration, and then queue 
   expect(got(client, other)).toEqual([1, 0]);
   const rounds: number[][] = [];
   for (let passes = 0; passes < 5; passes += 1) {
-    node.pass();
+    node.iterate();
     rounds.push(got(client, other));
   }
   expect(rounds).toEqual([
@@ -63,9 +63,9 @@ test("an EXEC with expensive local commands is expensive", () => {
   const other = another();
   other.sendRaw("MULTI\r\nINFO cpu\r\nPING\r\nEXEC\r\nMULTI\r\nPING\r\nEXEC\r\n");
   expect(got(client, other)).toEqual([1, 3]);
-  node.pass();
+  node.iterate();
   expect(got(client, other)).toEqual([1, 0]);
-  node.pass();
+  node.iterate();
   expect(got(client, other)).toEqual([0, 4]);
 });
 
@@ -75,7 +75,7 @@ test("a connection that closes while it is queued gives its time slice to the ot
   for (const each of [client, gone, last]) each.sendRaw("INFO cpu\r\nINFO cpu\r\n");
   gone.connection.onClose();
   expect(got(client, gone, last)).toEqual([1, 0, 0]);
-  for (let passes = 0; passes < 3; passes += 1) node.pass();
+  for (let passes = 0; passes < 3; passes += 1) node.iterate();
   expect(got(client, gone, last)).toEqual([1, 0, 2]);
 });
 
@@ -90,11 +90,11 @@ test("PUBLISH is expensive while there are patterns that make it slow", () => {
   const subscriber = another();
   const publish = "PUBLISH news x\r\n";
   subscriber.send("PSUBSCRIBE", "a*");
-  node.pass();
+  node.iterate();
   client.sendRaw(publish.repeat(4));
   expect(got(client)).toEqual([4]);
   subscriber.send("PSUBSCRIBE", "*abcdefghi*");
-  node.pass();
+  node.iterate();
   client.sendRaw(publish.repeat(4));
   expect(got(client)).toEqual([1]);
 });
@@ -106,7 +106,7 @@ test("the PUBLISHes of one EXEC have a time limit, even if the patterns were add
   client.take();
   another().send("PSUBSCRIBE", "*abcdefghi*");
   client.send("EXEC");
-  for (let passes = 0; passes < 3; passes += 1) node.pass();
+  for (let passes = 0; passes < 3; passes += 1) node.iterate();
   const [replies] = client.take() as string[][];
   expect(replies).toHaveLength(300);
   expect(replies?.slice(0, 2)).toEqual([0, 0]);
@@ -122,7 +122,7 @@ test("the local commands of many EXECs are time-sliced, although a shard complet
   node.answerAll();
   const rounds: number[][] = [];
   for (let passes = 0; passes < 4; passes += 1) {
-    node.pass();
+    node.iterate();
     rounds.push(got(...clients));
   }
   // One runs when the shard replies, and one at the end of each iteration.

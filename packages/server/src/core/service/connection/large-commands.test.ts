@@ -13,7 +13,7 @@ test("a large command runs alone on its connection, and keeps its memory reserve
   while (node.waiting.length > 0) {
     steps.push([node.waiting.length, connections.input.reservedBytes > VALUE.length]);
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(steps).toEqual([
     [1, true],

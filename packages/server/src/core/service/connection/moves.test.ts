@@ -19,7 +19,7 @@ function moveC(node: FakeNode): void {
 function answerAll(node: FakeNode): void {
   do {
     node.answerAll();
-    node.pass();
+    node.iterate();
   } while (node.waiting.length > 0);
 }
 
@@ -33,7 +33,7 @@ test("a write for a slot's new owner waits for the write that the former owner r
   client.send("APPEND", "c", "2");
   expect(waiting(node)).toEqual(["append"]);
   node.waiting.shift()?.complete(NEEDS_COORDINATOR);
-  node.pass();
+  node.iterate();
   expect(waiting(node)).toEqual(["*append"]);
   client.send("GET", "c");
   answerAll(node);

@@ -25,7 +25,7 @@ function flood({ after, node }: World, clients: readonly FakeClient[], forMs: nu
   for (let ms = 0; ms < forMs; ms += TICK_MS) {
     for (const client of clients) while (!client.paused && !client.destroyed) client.connection.onData(CHUNK);
     after(TICK_MS);
-    node.pass();
+    node.iterate();
   }
 }
 
@@ -44,7 +44,7 @@ test("a pipeline that is written completely before it is read gets its replies i
       for (let at = 0, n = 0; at < input.length; n += 1) {
         for (let ticks = 0; client.paused && ticks < 3; ticks += 1) {
           after(TICK_MS);
-          node.pass();
+          node.iterate();
         }
         expect(client.paused).toBe(false);
         const size = n < 100 ? (sizes[n % sizes.length] as number) : 50_000;
@@ -82,7 +82,7 @@ test("a client that waits for the node, or for the end of CLIENT PAUSE, gets bac
   flood(it, [it.client, paused], 2 * STALL_MS_MAX);
   for (const client of [it.client, paused]) expect([buffered(client), client.destroyed]).toEqual([CHUNK.length, false]);
   operator.ask("CLIENT", "UNPAUSE");
-  it.node.pass();
+  it.node.iterate();
   expect([paused.take().length, paused.paused]).toEqual([2, false]);
 });
 
@@ -136,7 +136,7 @@ test("a blocked client can finish writing its pipeline, and its departure is not
   expect([buffered(it.client) > MIB, it.client.paused]).toEqual([true, false]);
   const echoes = buffered(it.client) / CHUNK.length;
   it.client.connection.onEnd();
-  it.node.pass();
+  it.node.iterate();
   expect([it.client.take().length, it.client.closed]).toEqual([1 + echoes, true]);
 });
 
@@ -145,6 +145,6 @@ test("a client that is being closed is read, so that it gets to its last replies
   it.client.send("GET", "k");
   flood(it, [it.client], TICK_MS);
   it.client.connection.revokeAccess();
-  it.node.pass();
+  it.node.iterate();
   expect([it.client.paused, it.client.closed, buffered(it.client)]).toEqual([false, false, 0]);
 });

@@ -16,7 +16,7 @@ function begin(): World {
 function readAll({ node }: World, client: FakeClient): void {
   while (client.pendingBytes > 0) {
     client.catchUp();
-    node.pass();
+    node.iterate();
   }
 }
 
@@ -27,9 +27,9 @@ test("a large reply is sent as fast as its client reads, and later output follow
   client.ask("SUBSCRIBE", "news");
   client.slow = true;
   client.pipeline(["ECHO", "before"], ["GET", "k"], ["GET", "k"], ["ECHO", "after"]);
-  begun.pass(0);
+  begun.iterate(0);
   begun.client.ask("PUBLISH", "news", "hello");
-  for (let iterations = 0; iterations < 20; iterations += 1) begun.pass(0);
+  for (let iterations = 0; iterations < 20; iterations += 1) begun.iterate(0);
   expect(client.pendingBytes).toBeLessThan(2_100);
   expect(begun.node.admission.replies.bytes).toBeGreaterThan(VALUE.length);
   readAll(begun, client);
@@ -43,7 +43,7 @@ test("a connection that its client has half-closed stays open until the large re
   client.slow = true;
   client.send("GETDEL", "k");
   client.connection.onEnd();
-  begun.pass(0);
+  begun.iterate(0);
   expect(client.closed).toBe(false);
   readAll(begun, client);
   expect([client.take(), client.closed]).toEqual([[VALUE], true]);

@@ -26,7 +26,7 @@ test("after a start, a client without a password waits for the users to load, an
   client.send("PING");
   expect([client.take(), client.paused, node.executed]).toEqual([[], true, []]);
   node.hearOfMap();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", UNAUTHENTICATED_ARG_BYTES_MAX + 1, "PONG"]);
   expect(client.paused).toBe(false);
 });
@@ -39,7 +39,7 @@ test("after a start, waiting commands are rejected if a password turns out to be
     (users) => [...users.filter(({ name }) => name !== "default"), { name: "default", rules: "on ~* &* +@all" }],
     () => {},
   );
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([NOT_IN, WRONG, "OK", "alice"]);
   expect(node.rows.size).toBe(0);
 });
@@ -87,7 +87,7 @@ test("a client admitted with cached credentials is disconnected if its user turn
     () => [],
     () => {},
   );
-  node.pass();
+  node.iterate();
   expect(client.closed).toBe(true);
 });
 
@@ -116,7 +116,7 @@ test("a node that shuts down does not wait for the users to load", () => {
   const { node, client, after } = justStarted();
   client.send("GET", "a");
   client.connection.beginShutdown();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([LOADING]);
   after(SHUTDOWN_IDLE_MS);
   expect(client.closed).toBe(true);

@@ -187,7 +187,7 @@ test("changed rules apply from the next command; clients of a deleted or disable
   expect(admin.ask("ACL", "SETUSER", "alice", "-set")).toBe("OK");
   expect(client.ask("SET", "a", "1")).toMatch(/^-NOPERM User alice/);
   expect(admin.ask("ACL", "SETUSER", "alice", "off")).toBe("OK");
-  node.pass();
+  node.iterate();
   expect([client.closed, second.closed, admin.closed]).toEqual([true, true, false]);
   expect(connect().ask("AUTH", "alice", "pw")).toBe(WRONG);
 });
@@ -195,7 +195,7 @@ test("changed rules apply from the next command; clients of a deleted or disable
 test("a client that deletes its own user gets the reply, and is then closed", () => {
   const { client, node } = alice("~* +@all");
   client.pipeline(["ACL", "DELUSER", "alice", "nobody"], ["SET", "a", "1"]);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([1]);
   expect(client.closed).toBe(true);
   expect(node.rows.size).toBe(0);
@@ -315,7 +315,7 @@ test("commands held by CLIENT PAUSE are checked against the rules at the time th
     () => {},
   );
   expect(admin.ask("CLIENT", "UNPAUSE")).toBe("OK");
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["-NOPERM User alice has no permissions to run the 'set' command", "PONG"]);
   expect(allowed.take()).toEqual([null]);
   expect(transaction.take()).toEqual([expect.stringMatching(/^-EXECABORT .* NOPERM ACLs rules changed/)]);
@@ -339,11 +339,11 @@ test("a held command is checked again, and does not run if its user was deleted"
   expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["get", "get"]);
   expect(admin.ask("ACL", "SETUSER", "alice", "resetkeys", "~b")).toBe("OK");
   node.answer();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([null, "-NOPERM No permissions to access a key"]);
   expect(admin.ask("ACL", "DELUSER", "alice")).toBe(1);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(second.take()).toEqual([null]);
   expect([second.closed, node.rows.size, node.waiting.length]).toEqual([true, 0, 0]);
 });
@@ -364,7 +364,7 @@ test("reads that are repeated for a slow client are checked again", () => {
   const { client, admin, node, names } = slowReader();
   client.pipeline(...names.map((name) => ["GET", name]), ["PING"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   const before = client.take().length;
   expect(before).toBeLessThan(names.length);
   expect(admin.ask("ACL", "SETUSER", "alice", "resetkeys", "~j")).toBe("OK");
@@ -372,7 +372,7 @@ test("reads that are repeated for a slow client are checked again", () => {
   for (let turn = 0; turn < names.length; turn += 1) {
     client.catchUp();
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   const [last, ...refused] = client.take().reverse().slice(1);
   expect((last as string).slice(0, 3)).toBe("jjj");
@@ -384,13 +384,13 @@ test("no read is repeated for a deleted user", () => {
   const { client, admin, node, names } = slowReader();
   client.pipeline(...names.map((name) => ["GET", name]));
   node.answerAll();
-  node.pass();
+  node.iterate();
   const before = client.take().length;
   const executed = node.executed.length;
   expect(admin.ask("ACL", "DELUSER", "alice")).toBe(1);
   for (let turn = 0; turn < names.length; turn += 1) {
     client.catchUp();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toEqual(names.slice(before).map(() => NOT_IN));
   expect([client.closed, node.executed.length]).toEqual([true, executed]);

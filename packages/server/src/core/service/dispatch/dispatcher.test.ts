@@ -78,10 +78,10 @@ test("an expensive write waits until the one in flight has completed", () => {
   for (const client of ["first", "second"]) {
     dispatcher.executeWhenAdmitted({ ...write, complete: (reply) => replies.push(reply) }, client);
   }
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["set"]);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["set", "set"]);
   node.answer();
   expect(replies).toHaveLength(2);

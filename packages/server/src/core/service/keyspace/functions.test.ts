@@ -60,11 +60,11 @@ test("CLIENT PAUSE WRITE holds a change of functions, but not a read", () => {
   operator.ask("CLIENT", "PAUSE", "100000", "WRITE");
   expect(client.ask("FUNCTION", "LIST")).toEqual([]);
   client.send("FUNCTION", "LOAD", CODE);
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(client.take()).toEqual([]);
   operator.ask("CLIENT", "UNPAUSE");
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(client.take()).toEqual(["l"]);
 });

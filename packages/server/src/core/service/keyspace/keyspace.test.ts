@@ -148,7 +148,7 @@ test("concurrent KEYS commands are limited, and a disconnect frees a place", () 
   clients[0]?.connection.onClose();
   clients.at(-1)?.send("KEYS", "*");
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(clients.map((client) => client.take())).toEqual([[], [[]], [[]], [[]], [[]]]);
 });
 

@@ -35,10 +35,10 @@ test("a user may use the channels in the ACL rules, and only patterns that equal
 test("only clients whose subscriptions are no longer allowed are closed", () => {
   alice.ask("SUBSCRIBE", "news.a");
   admin.ask("ACL", "SETUSER", "alice", "resetchannels", "&news.*");
-  node.pass();
+  node.iterate();
   expect(alice.closed).toBe(false);
   admin.ask("ACL", "SETUSER", "alice", "resetchannels", "&jobs");
-  node.pass();
+  node.iterate();
   expect(alice.closed).toBe(true);
   expect(admin.ask("PUBLISH", "news.a", "secret")).toBe(0);
 });
@@ -46,6 +46,6 @@ test("only clients whose subscriptions are no longer allowed are closed", () => 
 test("a pattern stays only as long as it is a rule itself", () => {
   alice.ask("PSUBSCRIBE", "news.*");
   admin.ask("ACL", "SETUSER", "alice", "resetchannels", "&news.a*", "&*.b");
-  node.pass();
+  node.iterate();
   expect(alice.closed).toBe(true);
 });

@@ -28,7 +28,7 @@ const MIB = 1024 * 1024;
 const message = new Uint8Array(MIB);
 const publish = (channel: string): number => {
   const count = connections.pubsub.publish(false, utf8Bytes(channel), message);
-  node.pass();
+  node.iterate();
   return count;
 };
 /** A subscriber that does not read. */

@@ -25,7 +25,7 @@ function client(resp: 2 | 3 = 2, redirect = false): FakeClient {
 
 /** Returns what the client has received by the end of this event-loop iteration. */
 function heard(by: FakeClient): Shown[] {
-  node.pass();
+  node.iterate();
   return by.take();
 }
 
@@ -228,7 +228,7 @@ describe("inside MULTI", () => {
     expect(connections.pubsub.publish(false, utf8Bytes("c"), utf8Bytes("early"))).toBe(1);
     expect(heard(second)).toEqual([]);
     node.answerAll();
-    node.pass();
+    node.iterate();
     expect(second.take()).toEqual(["OK", "OK", "QUEUED", [["subscribe", "c", 1]], ["message", "c", "early"]]);
     // The command after EXEC arrived before the client subscribed, so it is checked when it runs.
     expect(it.take()).toEqual([
@@ -247,7 +247,7 @@ describe("inside MULTI", () => {
     it.pipeline(["MULTI"], ["SUBSCRIBE", "c"], ["PSUBSCRIBE", "*"], ["SSUBSCRIBE", "c"], ["SET", "k", "v"], ["EXEC"]);
     it.close();
     node.answerAll();
-    node.pass();
+    node.iterate();
     expect(connections.pubsub.channelCount + connections.pubsub.patternCount).toBe(0);
     expect(connections.pubsub.publish(false, utf8Bytes("c"), utf8Bytes("x"))).toBe(0);
   });
@@ -258,7 +258,7 @@ describe("inside MULTI", () => {
     it.pipeline(["CLIENT", "REPLY", "SKIP"], ["SET", "k", "v"], ["MULTI"], ["SUBSCRIBE", "c"], ["EXEC"]);
     connections.pubsub.publish(false, utf8Bytes("c"), utf8Bytes("early"));
     node.answerAll();
-    node.pass();
+    node.iterate();
     expect(it.take()).toEqual(["OK", "QUEUED", [["subscribe", "c", 1]], ["message", "c", "early"]]);
     const off = client();
     off.pipeline(["CLIENT", "REPLY", "OFF"], ["SUBSCRIBE", "c"], ["PING"]);

@@ -10,7 +10,7 @@ interface World {
   readonly connections: Connections;
   readonly client: FakeClient;
   /** Moves the clock. */
-  pass(afterMs: number): void;
+  iterate(afterMs: number): void;
   /** Calls, failures, rejections, total microseconds of each command. */
   counted(): Record<string, number[]>;
 }
@@ -23,9 +23,9 @@ function world({ redirect = false } = {}): World {
     node,
     connections,
     client: new FakeClient(connections, redirect),
-    pass: (afterMs) => {
+    iterate: (afterMs) => {
       nowMs += afterMs;
-      node.pass();
+      node.iterate();
     },
     counted: () => {
       const all: Record<string, number[]> = {};
@@ -38,37 +38,37 @@ function world({ redirect = false } = {}): World {
 }
 
 test("a command's duration ends with the iteration that replies to it", () => {
-  const { node, client, pass, counted } = world();
+  const { node, client, iterate, counted } = world();
   client.send("SET", "k", "v");
-  pass(2);
+  iterate(2);
   expect(counted()).toEqual({});
   node.answer();
-  pass(3);
+  iterate(3);
   expect(counted()).toEqual({ set: [1, 0, 0, 5_000] });
 });
 
 test("commands that arrive before the same iteration share an arrival time", () => {
-  const { node, client, pass, counted } = world();
+  const { node, client, iterate, counted } = world();
   client.pipeline(["SET", "a", "1"], ["SET", "b", "2"]);
   node.answerAll();
-  pass(1);
+  iterate(1);
   expect(counted()).toEqual({ set: [2, 0, 0, 2_000] });
-  pass(1_000);
+  iterate(1_000);
   client.send("GET", "a");
   node.answerAll();
-  pass(1);
+  iterate(1);
   expect(counted()["get"]).toEqual([1, 0, 0, 1_000]);
 });
 
 test("failed commands are counted separately from rejected ones", () => {
-  const { node, client, pass, counted, connections } = world();
+  const { node, client, iterate, counted, connections } = world();
   node.reply = (): Reply => ({ type: "error", kind: "WRONGTYPE", text: "no" });
   client.send("INCR", "k");
   node.answerAll();
   node.reply = (): Reply => ({ type: "error", kind: "CLUSTERDOWN", text: "no leader" });
   client.send("INCR", "k");
   node.answerAll();
-  pass(1);
+  iterate(1);
   client.take();
   client.ask("INCR");
   client.ask("INCR", "k", "more");
@@ -91,10 +91,10 @@ test("failed commands are counted separately from rejected ones", () => {
 });
 
 test("a transaction and its commands are counted, and a command that cannot be queued counts as rejected", () => {
-  const { node, client, pass, counted } = world();
+  const { node, client, iterate, counted } = world();
   for (const args of [["MULTI"], ["SET", "k", "v"], ["INCR", "k"], ["PING"], ["EXEC"]]) client.send(...args);
   node.answerAll();
-  pass(4);
+  iterate(4);
   expect(counted()).toEqual({
     exec: [1, 0, 0, 4_000],
     incr: [1, 1, 0, 4_000],
@@ -110,22 +110,22 @@ test("a transaction and its commands are counted, and a command that cannot be q
 });
 
 test("the commands of a disconnected client are still counted", () => {
-  const { node, client, pass, counted } = world();
+  const { node, client, iterate, counted } = world();
   client.send("SET", "k", "v");
   client.connection.onClose();
   node.answerAll();
-  pass(1);
+  iterate(1);
   expect(counted()).toEqual({ set: [1, 0, 0, 1_000] });
 });
 
 test("SLOWLOG takes a burst of slow commands and is then rate-limited, but all commands are counted", () => {
-  const { node, client, pass, counted } = world();
+  const { node, client, iterate, counted } = world();
   client.ask("CONFIG", "SET", "slowlog-max-len", "1000");
   const perPass = SLOW_REPORTS_MAX - 1;
   const slowLogAfterPass = () => {
     client.pipeline(...Array.from({ length: perPass }, (_, n) => ["SET", `k${n}`, "v"]));
     node.answerAll();
-    pass(50);
+    iterate(50);
     client.take();
     return client.ask("SLOWLOG", "LEN");
   };

@@ -16,7 +16,7 @@ function tracking(options = ""): World & { readonly feed: ChangeListener; change
   const feed = made.node.keyChanges.listener as ChangeListener;
   const change = (...keys: string[]): unknown[] => {
     feed.changed(keys.map((key) => [key, NO_WRITER]));
-    made.pass(0);
+    made.iterate(0);
     return made.client.take();
   };
   return { ...made, feed, change };
@@ -56,12 +56,12 @@ test("BCAST reports all keys with a prefix together, without a read", () => {
 });
 
 test("a change that overtakes the reply of a read is reported after that reply", () => {
-  const { client, node, change, pass } = tracking();
+  const { client, node, change, iterate } = tracking();
   node.manual = true;
   client.send("GET", "a");
   expect(change("a")).toEqual([]);
   node.answerAll();
-  pass(0);
+  iterate(0);
   expect(client.take()).toEqual([null, invalidation("a")]);
 });
 
@@ -69,12 +69,12 @@ describe.each(["NOLOOP", "BCAST NOLOOP"])("with %s", (options) => {
   /** The write stays in flight until `answer` is called. */
   function writing(line: string) {
     const made = tracking(options);
-    const { client, node, feed, pass } = made;
+    const { client, node, feed, iterate } = made;
     const execute = vi.spyOn(node, "execute").mockImplementation(() => {});
     client.send(...line.split(" "));
     const [request] = execute.mock.calls[0]!;
     const taken = (): unknown[] => {
-      pass(0);
+      iterate(0);
       return client.take();
     };
     const changeOwn = (...keys: string[]): unknown[] => {

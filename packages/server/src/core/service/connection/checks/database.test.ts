@@ -86,9 +86,9 @@ test("commands pipelined after an EXEC that contains SELECT use the new database
   client.pipeline(["MULTI"], ["SET", "k", "0"], ["SELECT", "1"], ["EXEC"], ["SET", "k", "1"]);
   expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["exec"]);
   node.answer();
-  node.pass();
+  node.iterate();
   node.answer();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "QUEUED", "QUEUED", ["OK", "OK"], "OK"]);
   expect(node.rows.size).toBe(2);
 });

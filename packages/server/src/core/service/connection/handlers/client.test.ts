@@ -97,11 +97,11 @@ test("the commands in flight of a killed connection still execute", () => {
   const other = another();
   other.ask("CLIENT", "KILL", "ID", "1");
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([]);
   other.send("GET", "k");
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(other.take()).toEqual(["v"]);
 });
 
@@ -112,15 +112,15 @@ test("CLIENT REPLY", () => {
   client.pipeline(["CLIENT", "REPLY", "SKIP"], ["CLIENT", "REPLY", "SKIP"], ["PING", "one"], ["PING", "two"]);
   expect(client.take()).toEqual(["two"]);
   client.pipeline(["CLIENT", "REPLY", "SKIP"], ["SET", "k", "v"], ["GET", "k"]);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["v"]);
   client.pipeline(["CLIENT", "REPLY", "OFF"], ["PING"], ["NOSUCH"], ["SET", "k", "w"], ["CLIENT", "REPLY", "SKIP"]);
-  node.pass();
+  node.iterate();
   client.send("PING");
   expect(client.take()).toEqual([]);
   expect(client.ask("CLIENT", "REPLY", "ON")).toBe("OK");
   client.send("GET", "k");
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["w"]);
   expect(client.ask("CLIENT", "REPLY", "foo")).toBe("-ERR syntax error");
   client.send("CLIENT", "REPLY", "OFF");
@@ -131,13 +131,13 @@ test("CLIENT PAUSE WRITE holds writes back, in order; reads before them go on", 
   const { node, client, another, after } = world();
   expect(another().ask("CLIENT", "PAUSE", "1000", "WRITE")).toBe("OK");
   client.send("GET", "k");
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([null]);
   client.pipeline(["GET", "k"], ["SET", "k", "v"], ["GET", "k"], ["PING"]);
   after(950);
   expect(client.take()).toEqual([null]);
   after(50);
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "v", "PONG"]);
 });
 
@@ -148,11 +148,11 @@ test("CLIENT PAUSE ALL holds everything back but CLIENT itself; UNPAUSE ends it"
   client.pipeline(["PING"], ["GET", "k"]);
   // A held command counts as pending, so a client that half-closes still gets its replies.
   client.connection.onEnd();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([]);
   expect(operator.ask("CLIENT", "UNPAUSE")).toBe("OK");
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(client.take()).toEqual(["PONG", null]);
   expect(client.closed).toBe(true);
 });
@@ -162,12 +162,12 @@ test("CLIENT PAUSE WRITE holds a transaction that writes, but not a read-only on
   const operator = another();
   operator.ask("CLIENT", "PAUSE", "100000", "WRITE");
   client.pipeline(["MULTI"], ["GET", "k"], ["EXEC"], ["MULTI"], ["SET", "k", "1"], ["EXEC"], ["PING"]);
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "QUEUED", [null], "OK", "QUEUED"]);
   operator.ask("CLIENT", "UNPAUSE");
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(client.take()).toEqual([["OK"], "PONG"]);
 });
 
@@ -180,16 +180,16 @@ test("overlapping pauses use the stricter mode and the later deadline; shutdown 
   after(2_000);
   expect(client.take()).toEqual([]);
   client.connection.beginShutdown();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["PONG"]);
 });
 
 test("CLIENT UNBLOCK unblocks a client without losing an element that was already popped", () => {
-  const { node, connections, client, another, pass } = world({ manual: true });
+  const { node, connections, client, another, iterate } = world({ manual: true });
   const other = another();
   const unblock = (...reason: string[]): unknown => other.ask("CLIENT", "UNBLOCK", "1", ...reason);
   const answered = (): unknown => {
-    pass(1);
+    iterate(1);
     return client.take();
   };
   expect(unblock()).toBe(0);
@@ -215,13 +215,13 @@ test("CLIENT UNBLOCK unblocks a client without losing an element that was alread
 });
 
 test("CLIENT UNBLOCK ends WAIT like a timeout", () => {
-  const { node, client, another, pass } = world();
+  const { node, client, another, iterate } = world();
   client.ask("SET", "k", "v");
   node.holding = () => ({ applied: 10, own: 10, matched: [10, 9] });
   client.send("WAIT", "2", "0");
   expect(client.take()).toEqual([]);
   expect(another().ask("CLIENT", "UNBLOCK", "1")).toBe(1);
-  pass(1);
+  iterate(1);
   expect(client.take()).toEqual([1]);
 });
 

@@ -28,7 +28,7 @@ function setUp() {
     const call = calls.shift();
     expect(call?.line).toBe(line);
     call?.done(result);
-    all.node.pass();
+    all.node.iterate();
   };
   return { ...all, other: all.another(), answer, jobs, state };
 }
@@ -83,7 +83,7 @@ test("SYNC serves one `redis-cli --rdb` at a time, and no replica", () => {
   client.send("SYNC");
   expect(other.ask("SYNC")).toMatch(/already sending/);
   jobs[0]?.done("no quorum");
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["-ERR the export failed: no quorum"]);
 
   let sent = "";

@@ -45,11 +45,11 @@ test("for a client that does not read, little more is requested than is buffered
   const client = new FakeClient(connections);
   client.slow = true;
   client.pipeline(...Array.from({ length: 100 }, () => ["GET", "large"]));
-  for (let pass = 0; pass < 10; pass += 1) node.pass();
+  for (let pass = 0; pass < 10; pass += 1) node.iterate();
   expect(node.executed.length).toBeLessThanOrEqual(2);
   for (let turn = 0; turn < 100; turn += 1) {
     client.catchUp();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toHaveLength(100);
   expect(node.executed).toHaveLength(100);
@@ -66,7 +66,7 @@ test("reads that are repeated after a retried read count as in flight", () => {
   node.waiting[0]?.retried?.();
   for (let turn = 0; turn < 12; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toHaveLength(10);
   client.pipeline(...Array.from({ length: 100 }, () => ["GET", "large"]));

@@ -269,7 +269,7 @@ export class FakeNode implements NodeApi {
     request.postpone(bytes);
   }
 
-  /** Runs the request that waits at `position`; its reply is written at the next `pass`. */
+  /** Runs the request that waits at `position`; its reply is written at the next `iterate`. */
   answer(position = 0): void {
     const [request] = this.waiting.splice(position, 1);
     if (request === undefined) throw new Error("no such request waits");
@@ -280,7 +280,7 @@ export class FakeNode implements NodeApi {
     while (this.waiting.length > 0) this.answer();
   }
 
-  pass(): void {
+  iterate(): void {
     this.admission.runIteration();
     for (const listener of this.#listeners) listener();
   }
@@ -389,7 +389,7 @@ export class FakeNode implements NodeApi {
   tick(nowMs: number): void {
     this.nowMs = nowMs;
     for (const listener of this.#onTick) listener(nowMs);
-    this.pass();
+    this.iterate();
   }
 
   #run(request: Request): void {
@@ -419,7 +419,7 @@ export class FakeNode implements NodeApi {
     this.#passAsked = true;
     queueMicrotask(() => {
       this.#passAsked = false;
-      this.pass();
+      this.iterate();
     });
   }
 }

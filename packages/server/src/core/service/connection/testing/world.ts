@@ -13,7 +13,7 @@ export interface World {
   /** Advances all clocks, and runs a tick. */
   after(ms: number): void;
   /** Advances all clocks, and runs an event-loop iteration. */
-  pass(afterMs: number): void;
+  iterate(afterMs: number): void;
 }
 
 export const WALL_MS = 1_700_000_000_000;
@@ -43,9 +43,9 @@ export function world(options: FakeNodeOptions = {}, serverInfo: Partial<ServerI
       nowMs += ms;
       node.tick(nowMs);
     },
-    pass(afterMs) {
+    iterate(afterMs) {
       nowMs += afterMs;
-      node.pass();
+      node.iterate();
     },
   };
 }
@@ -54,7 +54,7 @@ export function world(options: FakeNodeOptions = {}, serverInfo: Partial<ServerI
 export function readBefore(node: FakeNode, client: FakeClient): void {
   node.manual = false;
   for (let replies = 0; replies < 16; replies += 1) client.ask("GET", "none");
-  node.pass();
+  node.iterate();
   node.executed.length = 0;
   client.writes = 0;
   node.manual = true;

@@ -33,11 +33,11 @@ test("EXEC is answered if the node discards the transaction during the second re
   node.reply = () => array([0, 0, 7].map(integer));
   client.pipeline(["WATCH", "k"], ...TRANSACTION);
   node.answerAll();
-  node.pass();
-  node.pass();
+  node.iterate();
+  node.iterate();
   expect(node.executed).toEqual(["watch", "watch"]);
   (client.connection as unknown as Client).transaction?.evict();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take().at(-1)).toMatch(/^-EXECABORT/);
 });

@@ -24,14 +24,14 @@ test("a WATCH of another slot, pipelined after one that fails, waits for that re
   client.pipeline(["WATCH", "foo"], ["WATCH", "bar"], ["MULTI"], ["SET", "bar", "mine"], ["EXEC"]);
   expect(node.executed).toEqual(["watch"]);
   node.answer();
-  node.pass();
+  node.iterate();
   expect(node.executed).toEqual(["watch", "watch"]);
   node.answer();
   other.send("SET", "bar", "other");
   node.answer();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "OK", "OK", "QUEUED", null]);
 });
 
@@ -40,9 +40,9 @@ test("of two slots that are both watched the second is still escalated, also whe
   const client = another(true);
   client.pipeline(["WATCH", "foo"], ["WATCH", "bar"], ["UNWATCH"], ["WATCH", "bar"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", expect.stringMatching(/^-CROSSSLOT/), "OK", "OK"]);
 });
 
@@ -51,7 +51,7 @@ test("UNWATCH before the reply to a failing WATCH releases the memory only once"
   node.reply = () => errorReply("CLUSTERDOWN", "The shard has no leader");
   client.pipeline(["WATCH", "foo"], ["UNWATCH"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "OK"]);
   expect(connections.input.reservedBytes).toBe(0);
 });

@@ -81,9 +81,9 @@ test("transactions can be pipelined with commands before and after them", () => 
   );
   expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["set", "exec", "exec"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual([
     "OK",
     "OK",
@@ -102,13 +102,13 @@ test("a read-only transaction is sent as a read", () => {
   const { node, client } = world({ manual: true });
   client.pipeline(["MULTI"], ["GET", "k"], ["EXISTS", "k"], ["EXEC"], ["MULTI"], ["DEL", "k"], ["EXEC"]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   const [read, write] = [node.executed, node.waiting.map(({ spec }) => spec.flags)];
   expect(read).toEqual(["exec", "exec"]);
   // Deletes are allowed on a full disk.
   expect(write).toEqual([["write"]]);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "QUEUED", "QUEUED", [null, 0], "OK", "QUEUED", [0]]);
 });
 
@@ -150,9 +150,9 @@ test("an EXEC that is pipelined after its WATCH waits for it", () => {
   node.answer();
   new FakeClient(connections).send("SET", "k", "2");
   node.answer();
-  node.pass();
+  node.iterate();
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.take()).toEqual(["OK", "OK", "QUEUED", null, "PONG"]);
 });
 
@@ -279,7 +279,7 @@ test("a read-only transaction that is repeated publishes only once", () => {
   node.waiting[0]?.retried?.();
   for (let turn = 0; turn < 3; turn += 1) {
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toEqual([null, "OK", "QUEUED", "QUEUED", [null, 1]]);
   expect(node.executed).toEqual(["get", "exec", "exec"]);
@@ -325,12 +325,12 @@ test("large replies of read-only transactions are dropped and repeated like thos
   client.slow = true;
   client.pipeline(...Array.from({ length: count }, () => transaction).flat());
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(client.pendingBytes).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX + 1024);
   for (let turns = 0; turns < count && (node.waiting.length > 0 || client.pendingBytes > 0); turns += 1) {
     client.catchUp();
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   const replies = client.take();
   expect(replies).toHaveLength(count * 3);
@@ -348,7 +348,7 @@ test("a transaction that has published is not answered with an error that client
   client.slow = true;
   client.pipeline(...Array.from({ length: 4 }, () => ["GET", "k"]), ...published, ...onlyRead);
   node.answerAll();
-  node.pass();
+  node.iterate();
   expect(node.published).toHaveLength(1);
   client.take();
   // Both replies were too large to buffer, so the reads are repeated.
@@ -356,7 +356,7 @@ test("a transaction that has published is not answered with an error that client
   for (let turns = 0; turns < 4; turns += 1) {
     client.catchUp();
     node.answerAll();
-    node.pass();
+    node.iterate();
   }
   expect(client.take()).toEqual([
     expect.stringMatching(/^-INDETERMINATE/),
