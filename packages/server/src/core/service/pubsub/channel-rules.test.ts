@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { KEY_BYTES_MAX } from "../../base/index.ts";
 import { Connections } from "../connection/connections.ts";
 import { FakeClient, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
@@ -48,4 +49,12 @@ test("a pattern stays only as long as it is a rule itself", () => {
   admin.ask("ACL", "SETUSER", "alice", "resetchannels", "&news.a*", "&*.b");
   node.iterate();
   expect(alice.closed).toBe(true);
+});
+
+test.each(["SUBSCRIBE", "SSUBSCRIBE"])("%s to the longest allowed name survives a change of other users", (command) => {
+  const name = "news.".padEnd(KEY_BYTES_MAX, "x");
+  expect(alice.ask(command, name)).toEqual([">", command.toLowerCase(), name, 1]);
+  admin.ask("ACL", "SETUSER", "bob", "on");
+  node.iterate();
+  expect(alice.closed).toBe(false);
 });

@@ -1,4 +1,4 @@
-import { AUTH_FAILURES_MAX, latin1, latin1Bytes, utf8 } from "../../../base/index.ts";
+import { AUTH_FAILURES_MAX, keyOfMapKey, latin1, latin1Bytes, utf8 } from "../../../base/index.ts";
 import { denialOf, denialText, isAlwaysAllowed, type User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, type ErrorReply, errorReply, findSubcommand } from "../../../execution/commands/index.ts";
 import type { Subscriber } from "../../pubsub/index.ts";
@@ -81,11 +81,11 @@ export function recheckPermission(
 /** Whether the user's rules still allow all of the subscriptions. If not, the connection is closed, as in Redis. */
 export function allowsSubscriptions({ channels }: User, { names }: Subscriber): boolean {
   if (channels === undefined) return true;
-  const byName = (name: string): boolean => channels.some(({ glob }) => glob.matches(name));
+  const allowsChannel = (name: string): boolean => channels.some(({ glob }) => glob.matches(name));
+  const allowsPattern = (pattern: string): boolean => channels.some(({ text }) => text === pattern);
   return (
-    [...names.channel].every(byName) &&
-    [...names.shardChannel].every(byName) &&
-    [...names.pattern].every((pattern) => channels.some(({ text }) => text === pattern))
+    [...names.channel, ...names.shardChannel].map(keyOfMapKey).every(allowsChannel) &&
+    [...names.pattern].map(keyOfMapKey).every(allowsPattern)
   );
 }
 
