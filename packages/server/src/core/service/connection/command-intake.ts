@@ -46,11 +46,12 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
- * The maximum number of commands in flight on all connections together. The node can forward all of them at once (see
- * FORWARDS_INFLIGHT_MAX).
+ * The maximum number of commands in flight on all connections together. It is below FORWARDS_INFLIGHT_MAX, so the node
+ * can forward them all.
  *
- * A connection with n commands in flight may start another only if more than n of this limit are still unused. This
- * keeps a few busy clients from starving the others. A connection with nothing in flight may always start a command.
+ * The busiest connections are stopped first, so that they cannot starve the others. For example, when the total is 100
+ * below this limit, only connections with fewer than 100 commands in flight may start another. A connection with
+ * nothing in flight may always start a command.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 

@@ -4,8 +4,7 @@ import type { PushedMessage } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { RequestSender } from "./request-sender.ts";
-import type { ClientSocket, InFlightRequest } from "./requests/index.ts";
-import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
+import { type ClientSocket, CONNECTION_OUTPUT_BYTES_PAUSE, type InFlightRequest } from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
 
 /**

@@ -13,7 +13,8 @@
  * 5. At the end of the event-loop iteration, `Connection` writes all encoded replies to the socket.
  *
  * Two kinds of commands leave this path. A local command, such as PING, is answered by a handler on this node. A
- * command on the keys of several shards goes to the coordinator, which is the node that runs cross-shard requests.
+ * command on the keys of several shards is either split by shard, or goes to the coordinator, which is the node that
+ * runs cross-shard requests.
  *
  * The subfolders, from the lowest layer up:
  * - `requests`: the commands in flight, and the order of their replies
