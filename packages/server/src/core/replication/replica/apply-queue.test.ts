@@ -44,7 +44,8 @@ class World {
     };
     const machine = {
       keyspace: { expiringKeys: 0 },
-      takeKeys: (_: number, keys: readonly ScannedKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
+      provideKeyList: (_: number, keys: readonly ScannedKey[]) =>
+        void (this.keys = keys.map((one) => one.key).join(" ")),
       rowsToPrefetch: () => {
         this.looked += 1;
         return this.wanted;

@@ -38,7 +38,7 @@ class Leader {
       this.reads += 1;
       return this.hasMoved ? NEEDS_COORDINATOR : (run?.(this.rows, at, args) as Reply);
     };
-    return { watchKeys: () => undefined, reads: { run: read } } as unknown as StateMachine;
+    return { trackReadyKeys: () => undefined, reads: { run: read } } as unknown as StateMachine;
   });
 
   constructor() {

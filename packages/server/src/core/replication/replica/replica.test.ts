@@ -63,7 +63,7 @@ class World {
       group: groupId(1),
       replica: replicaId(1),
       setOwner: (owner: KeyspaceOwner) => (this.owner = owner),
-      applied: () => {},
+      setAppliedIndex: () => {},
     };
     this.replica = new Replica(this.#dependencies(), keyspace as unknown as Keyspace);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
@@ -83,7 +83,7 @@ class World {
       },
       keyspace: { lengthOf: () => 0 },
       leaderJobs: () => [],
-      watchKeys: () => undefined,
+      trackReadyKeys: () => undefined,
       missing: () => [],
       apply,
     } as unknown as StateMachine;
@@ -97,7 +97,7 @@ class World {
       env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {} },
       raft: raft as unknown as RaftCore,
       log: { pin: () => {}, release: () => {} },
-      store: { full: false, appliedFor: () => undefined },
+      store: { full: false, addApplyTime: () => undefined },
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: new WorkMeter(),
       slotLoad: new SlotLoad(),

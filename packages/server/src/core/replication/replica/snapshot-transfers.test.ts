@@ -29,7 +29,7 @@ class World {
   readonly provided: Index[] = [];
   /** The snapshots that are being opened. Each costs a flush. */
   readonly opening: ((reader: SnapshotReader) => void)[] = [];
-  readonly stages: { dropped: boolean; kept: boolean }[] = [];
+  readonly incoming: { dropped: boolean; kept: boolean }[] = [];
   /** The number of chunks that are kept from each interrupted transfer. */
   readonly kept: Map<string, number> = new Map();
   /** Chunks that are not durable yet. */
@@ -91,16 +91,16 @@ class World {
           this.opening.push(done);
         },
         keptChunks: (_: unknown, snapshot: string) => this.kept.get(snapshot),
-        receiveSnapshot: (_: unknown, snapshot: string, done: (stage: IncomingSnapshot) => void) => {
-          const stage = { dropped: false, kept: false };
-          this.stages.push(stage);
+        receiveSnapshot: (_: unknown, snapshot: string, done: (incoming: IncomingSnapshot) => void) => {
+          const incoming = { dropped: false, kept: false };
+          this.incoming.push(incoming);
           done({
             keyspace: { appliedIndex: index(50) },
             chunks: this.kept.get(snapshot) ?? 0,
-            keep: () => (stage.kept = true),
+            keep: () => (incoming.kept = true),
             add: (_: unknown, sound: (is: boolean) => void) => this.adding.push(sound),
             commit: (ready: () => void) => (this.committed = ready),
-            drop: () => (stage.dropped = true),
+            drop: () => (incoming.dropped = true),
           } as unknown as IncomingSnapshot);
         },
       },
@@ -384,11 +384,11 @@ describe("the entries after a snapshot", () => {
 });
 
 describe("receiving", () => {
-  test("a node that receives another snapshot refuses, and stages nothing", () => {
+  test("a node that receives another snapshot refuses, and incoming nothing", () => {
     world.busy = true;
     world.hear({ type: "ask", id: 7 });
     expect(world.sent).toEqual([{ type: "refused", id: 7 }]);
-    expect(world.stages).toEqual([]);
+    expect(world.incoming).toEqual([]);
   });
 
   test("a duplicate offer starts one transfer, and a new leader's offer replaces it", () => {
@@ -396,7 +396,7 @@ describe("receiving", () => {
     world.hear({ type: "ask", id: 7 });
     expect(world.sent).toEqual([{ type: "granted", id: 7, chunks: 0 }]);
     world.hear({ type: "ask", id: 8 }, US);
-    expect(world.stages.map(({ kept }) => kept)).toEqual([true, false]);
+    expect(world.incoming.map(({ kept }) => kept)).toEqual([true, false]);
     expect(world.sent.slice(1)).toEqual([
       { type: "refused", id: 7 },
       { type: "granted", id: 8, chunks: 0 },
@@ -406,9 +406,9 @@ describe("receiving", () => {
   test("a sender that gives up frees its receiver at once", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "cancelled", id: 6 });
-    expect(world.stages).toEqual([{ dropped: false, kept: false }]);
+    expect(world.incoming).toEqual([{ dropped: false, kept: false }]);
     world.hear({ type: "cancelled", id: 7 });
-    expect(world.stages).toEqual([{ dropped: false, kept: true }]);
+    expect(world.incoming).toEqual([{ dropped: false, kept: true }]);
     world.hear({ type: "ask", id: 8 });
     expect(world.count("granted")).toBe(2);
   });
@@ -444,7 +444,7 @@ describe("receiving", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) });
     world.tick(SNAPSHOT_STORE_WAIT_TICKS_MAX);
-    expect(world.stages).toEqual([{ dropped: false, kept: true }]);
+    expect(world.incoming).toEqual([{ dropped: false, kept: true }]);
   });
 
   test("once the Raft core has the snapshot, no message from the sender discards the rows", () => {
@@ -458,7 +458,7 @@ describe("receiving", () => {
     world.hear({ type: "end", id: 7, chunks: 0 });
     world.hear({ type: "install", id: 7, message: new Uint8Array(1) });
     for (const message of late) world.hear(message);
-    expect(world.stages).toEqual([{ dropped: false, kept: false }]);
+    expect(world.incoming).toEqual([{ dropped: false, kept: false }]);
     let installed = false;
     world.transfers.install(index(50), () => (installed = true));
     for (const message of late) world.hear(message);
