@@ -1,74 +1,11 @@
-import { assert, NO_PAGING, type Paging, type Slot } from "../../base/index.ts";
-import type { OverflowPages } from "./overflow.ts";
-import { bodyOf, childAt, type EntryShape, entriesOf, heightOf, overflowCountAt, overflowPageAt } from "./page.ts";
+import { assert, type Slot } from "../../base/index.ts";
+import { abortCommand } from "./abort.ts";
+import { bodyOf, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import { heightOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
-import { isPageMap, listsMaps, mappedPages } from "./page-map.ts";
-
-/** Page access for a command that is aborting. It is never charged, and so cannot change the command's result. */
-export interface PagesAhead {
-  /**
-   * Returns the page if it is in memory, and otherwise queues it for fetching. `bytes` is the size of an overflow page,
-   * or 0 for another page. Does nothing, and returns undefined, unless the command is going to restart.
-   */
-  peek(number: number, bytes: number): Uint8Array | undefined;
-}
-
-/** The access to a collection's pages that a cursor needs. */
-export interface Pages extends PagesAhead, OverflowPages {
-  missing(): never;
-}
-
-/** The store that holds the pages of all collections. */
-export interface PageStore {
-  readonly paging: Paging;
-  /** Charges the command for work. Returns false if it has exceeded its limits. */
-  charge(bytes: number): boolean;
-  /** Receives work that is not charged, so that the node notices a long command. */
-  readonly meter?: { add(bytes: number): void } | undefined;
-  /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
-  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
-  /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
-  /** Returns a collection id that has never been used. */
-  allocateValueId(): number;
-}
-
-/** The store for temporary collections, which are never saved. */
-export const NO_STORE: PageStore = {
-  paging: NO_PAGING,
-  charge: () => true,
-  page: () => undefined,
-  peekPage: () => undefined,
-  allocateValueId: () => 0,
-};
-
-/**
- * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
- * fetched.
- */
-export class CommandAborted extends Error {
-  override readonly name = "CommandAborted";
-}
-
-/**
- * A single instance is reused, because capturing a stack trace would cost more than the lookup and would not be useful.
- */
-const MISSING = new CommandAborted("a page is not in memory");
-
-/**
- * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
- */
-export interface UnlinkedPage {
-  readonly page: number;
-  /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
-  readonly mayHaveLinks: boolean;
-  /** True if leaves of the subtree may have overflow pages. */
-  readonly hasOverflowPages: boolean;
-}
-
-export function abortCommand(): never {
-  throw MISSING;
-}
+import type { PageStore } from "./page-store.ts";
+import type { EntryShape } from "./shape.ts";
+import type { UnlinkedPage } from "./unlinked-pages.ts";
 
 const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
@@ -232,23 +169,4 @@ export class BufferedPages {
       for (let left = overflowCountAt(page, i); left > 0; left -= 1) this.delete(overflowPageAt(page, i) + left - 1);
     }
   }
-}
-
-/** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
-export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
-  if (isPageMap(page))
-    return mappedPages(page).map((number) => ({
-      page: number,
-      mayHaveLinks: listsMaps(page),
-      hasOverflowPages: false,
-    }));
-  const height = heightOf(page);
-  const below: UnlinkedPage[] = [];
-  for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
-    for (let at = 0, count = overflowCountAt(page, i); at < count; at += 1)
-      below.push({ page: overflowPageAt(page, i) + at, mayHaveLinks: false, hasOverflowPages: false });
-    if (height > 0)
-      below.push({ page: childAt(page, i), mayHaveLinks: height > 1 || hasOverflowPages, hasOverflowPages });
-  }
-  return below;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Slot, slot } from "../../base/index.ts";
-import { NO_STORE } from "./buffered-pages.ts";
 import { BufferedCollection, CommandAborted } from "./index.ts";
+import { NO_STORE } from "./page-store.ts";
 
 test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
   const shapes = [{ keyBytes: 0, leafBytes: 256 }];

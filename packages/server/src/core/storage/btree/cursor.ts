@@ -1,28 +1,30 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
-import { CommandAborted, type Pages } from "./buffered-pages.ts";
-import { nameAt, valueAt } from "./overflow.ts";
+import { CommandAborted } from "./abort.ts";
 import {
-  bodyAt,
-  childAt,
   compareInline,
-  type EntryShape,
-  elementsBefore,
-  entriesOf,
-  HEADER_BYTES,
-  hasKeyAt,
-  heightOf,
   INLINE_NAME_BYTES_MAX,
   inlineNameBytes,
   inlineValue,
   overflowBytesOf,
   overflowPageAt,
+  valueLengthAt,
+  valueStart,
+} from "./entry-body.ts";
+import { nameAt, valueAt } from "./overflow.ts";
+import {
+  bodyAt,
+  childAt,
+  elementsBefore,
+  entriesOf,
+  HEADER_BYTES,
+  hasKeyAt,
+  heightOf,
   slotAt,
   slotBytesOf,
   subtreeCountAt,
-  valueLengthAt,
-  valueStart,
 } from "./page.ts";
 import { copyOf } from "./page-allocator.ts";
+import type { Pages } from "./page-store.ts";
 import {
   type ElementPart,
   eachAhead,
@@ -33,17 +35,7 @@ import {
   prefetchSiblings,
   type Scan,
 } from "./read-ahead.ts";
-
-/**
- * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
- */
-export interface Shape extends EntryShape {
-  /** The maximum size of a leaf. */
-  readonly leafBytes: number;
-}
-
-/** The maximum size of an inner page. */
-export const INNER_BYTES = 4096;
+import type { Shape } from "./shape.ts";
 
 /** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
 export abstract class Cursor<From extends Pages = Pages> {

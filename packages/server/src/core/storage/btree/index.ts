@@ -13,8 +13,12 @@
  * It does not: know about rows, commands, or the meaning of elements.
  */
 
+export { abortCommand, CommandAborted } from "./abort.ts";
+export { BufferedCollection } from "./buffered-collection.ts";
+export type { Cursor } from "./cursor.ts";
+export { ElementBatch } from "./element-batch.ts";
+export type { HeadEdit } from "./head-edit.ts";
 export {
-  BufferedCollection,
   CLAIM_PAGE,
   type EncodedChanges,
   hasClaimPage,
@@ -26,19 +30,9 @@ export {
   topPagesOf,
   withId,
   withNextPage,
-} from "./buffered-collection.ts";
-export {
-  abortCommand,
-  CommandAborted,
-  NO_STORE,
-  type PageStore,
-  pagesBelow,
-  type UnlinkedPage,
-} from "./buffered-pages.ts";
-export type { Cursor, Shape } from "./cursor.ts";
-export { ElementBatch } from "./element-batch.ts";
-export type { HeadEdit } from "./head-edit.ts";
-export { InPlaceCollection, InPlaceTree, type StoredPages } from "./in-place-collection.ts";
+} from "./head-row.ts";
+export { InPlaceCollection } from "./in-place-collection.ts";
+export { InPlaceTree } from "./in-place-tree.ts";
 export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
 export { childrenOf, type Element, elementAt, entryCountOf, overflowOf } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
@@ -46,8 +40,11 @@ export { forEachMerged } from "./merge-iterator.ts";
 export type { OverflowPages } from "./overflow.ts";
 export { heightOf } from "./page.ts";
 export type { PageEdit } from "./page-edit.ts";
+export { NO_STORE, type PageStore, type StoredPages } from "./page-store.ts";
 export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
+export type { Shape } from "./shape.ts";
 export { Tree } from "./tree.ts";
+export { pagesBelow, type UnlinkedPage } from "./unlinked-pages.ts";
 export {
   FIRST_COORDINATOR_VALUE_ID,
   FIRST_UNSHARED_PAGE,

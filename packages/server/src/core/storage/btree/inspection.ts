@@ -1,16 +1,6 @@
 import { compareBytes } from "../../base/index.ts";
-import {
-  bodyAt,
-  childAt,
-  entriesOf,
-  heightOf,
-  inlineName,
-  nameLengthAt,
-  overflowCountAt,
-  overflowPageAt,
-  slotAt,
-  subtreeCountAt,
-} from "./page.ts";
+import { inlineName, nameLengthAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import { bodyAt, childAt, entriesOf, heightOf, slotAt, subtreeCountAt } from "./page.ts";
 
 /** An entry's key and the inline part of its suffix. */
 export interface EntrySortKey {

@@ -1,15 +1,7 @@
-import type { Shape } from "./cursor.ts";
-import { bodyAt, entriesOf, inlineNameBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
+import { inlineNameBytes, overflowPageAt } from "./entry-body.ts";
+import { bodyAt, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-
-/** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
-export const UNDERFULL_DIVISOR = 4;
-/** Two pages are merged only if the result fits in this fraction of the maximum size. */
-const MERGED_FILL_MAX = 0.8;
-
-/** True if siblings of these sizes should be merged into one page of at most `limit` bytes. */
-export const shouldMerge = (first: number, second: number, limit: number): boolean =>
-  Math.min(first, second) <= limit / UNDERFULL_DIVISOR && first + second <= limit * MERGED_FILL_MAX;
+import { needsOverflowPage, type Shape, UNDERFULL_DIVISOR } from "./shape.ts";
 
 /**
  * This function and the following two build an in-place edit for a change to one element that affects only its leaf.

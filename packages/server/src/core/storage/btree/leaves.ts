@@ -1,5 +1,6 @@
+import { overflowBytesAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { nameAt, type OverflowPages, valueAt } from "./overflow.ts";
-import { childAt, entriesOf, keyBytesOf, overflowBytesAt, overflowCountAt, overflowPageAt, slotAt } from "./page.ts";
+import { childAt, entriesOf, keyBytesOf, slotAt } from "./page.ts";
 
 /* Access to single pages, for programs that walk a stored tree themselves because they load its pages in bulk. */
 

@@ -1,17 +1,14 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
 import {
-  bodyAt,
-  heightOf,
   inlineName,
   inlineValue,
-  keyBytesOf,
   nameLengthAt,
   overflowBytesAt,
   overflowPageAt,
   overflowPageBytesAt,
-  slotAt,
   valueLengthAt,
-} from "./page.ts";
+} from "./entry-body.ts";
+import { bodyAt, heightOf, keyBytesOf, slotAt } from "./page.ts";
 
 /*
  * Reads of an entry's suffix and value, which may continue in overflow pages. Those hold the rest of the suffix, followed

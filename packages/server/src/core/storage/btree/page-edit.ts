@@ -1,7 +1,8 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
-import { addSubtreeCount, CHILD_BYTES, entryBytesAt, type NewEntry, subtreeCountAt, valueLengthAt } from "./page.ts";
+import { valueLengthAt } from "./entry-body.ts";
+import { addSubtreeCount, CHILD_BYTES, entryBytesAt, type NewEntry, subtreeCountAt } from "./page.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
-import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-splice.ts";
+import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-in-place.ts";
 
 /** The fixed cost of an edit, for locating the entry and moving bytes. */
 const EDIT_BYTES = 16;

@@ -1,5 +1,5 @@
 import { ByteWriter, EMPTY_BYTES, u32At } from "../../base/index.ts";
-import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./buffered-collection.ts";
+import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./head-row.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { byteWithBit, emptyPageMap, hasBit, mappedPages, offsetOfBit } from "./page-map.ts";

@@ -1,15 +1,7 @@
 import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
-import type { Pages, PagesAhead } from "./buffered-pages.ts";
-import {
-  childAt,
-  entriesOf,
-  hasOverflowName,
-  heightOf,
-  overflowBytesAt,
-  overflowPageAt,
-  overflowPageBytesAt,
-  subtreeCountAt,
-} from "./page.ts";
+import { hasOverflowName, overflowBytesAt, overflowPageAt, overflowPageBytesAt } from "./entry-body.ts";
+import { childAt, entriesOf, heightOf, subtreeCountAt } from "./page.ts";
+import type { Pages, PagesAhead } from "./page-store.ts";
 
 /** The part of its elements that a command reads. */
 export type ElementPart = "suffix" | "value";

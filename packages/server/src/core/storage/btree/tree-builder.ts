@@ -1,8 +1,9 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
 import type { BufferedPages } from "./buffered-pages.ts";
-import { INNER_BYTES, type Shape } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
-import { bodyBytes, type EntryShape, needsOverflowPage, pageOfEntries } from "./page.ts";
+import { bodyBytes } from "./entry-body.ts";
+import { pageOfEntries } from "./page-copy.ts";
+import { type EntryShape, INNER_BYTES, needsOverflowPage, type Shape } from "./shape.ts";
 
 /** The fill factor of new pages, which leaves space for later inserts. */
 const FILL_FACTOR = 0.8;

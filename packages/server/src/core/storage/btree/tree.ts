@@ -1,6 +1,6 @@
 import { assert, EMPTY_BYTES } from "../../base/index.ts";
-import { INNER_BYTES } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
+import { inlineBody } from "./entry-body.ts";
 import { planInsert, planReplace } from "./leaf-edits.ts";
 import { separatorAt } from "./overflow.ts";
 import {
@@ -9,15 +9,14 @@ import {
   emptyPage,
   entriesOf,
   heightOf,
-  inlineBody,
   type NewEntry,
   setSubtreeCount,
-  slicePage,
   slotAt,
-  splice,
 } from "./page.ts";
+import { slicePage, splice } from "./page-copy.ts";
 import { PageEdit } from "./page-edit.ts";
 import { TreeWithRemoval } from "./removal.ts";
+import { INNER_BYTES } from "./shape.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
 /**

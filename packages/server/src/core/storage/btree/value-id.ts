@@ -1,4 +1,4 @@
-import { HAS_CLAIM_PAGE, HAS_PAGES, HAS_UNSHARED_ID, idOf } from "./buffered-collection.ts";
+import { HAS_CLAIM_PAGE, HAS_PAGES, HAS_UNSHARED_ID, idOf } from "./head-row.ts";
 import { elementCountOf, heightOf, keyBytesOf } from "./page.ts";
 
 /*
