@@ -5,64 +5,67 @@ import {
   FIRST_PAGE,
   HAS_EXPIRIES,
   HAS_OVERFLOW_PAGES,
-  HAS_PAGES,
-  ID_BYTES,
+  HAS_VALUE_ID,
+  ID_AND_NEXT_PAGE_BYTES,
   rootNumber,
 } from "./head-row.ts";
-import { entriesOf } from "./page.ts";
+import { entryCountOf } from "./page.ts";
 import type { PageStore } from "./page-store.ts";
 import type { Shape } from "./shape.ts";
 import { Tree } from "./tree.ts";
 
 const out = new ByteWriter(4096);
 
-/** A collection that a command is modifying. Changes take effect only when the caller stores the result of `save`. */
+/**
+ * The trees of one collection, opened for arbitrary changes by one command: the slow path. The changes stay in memory,
+ * and take effect only when the caller stores the result of `encodeChanges`.
+ */
 export class BufferedCollection {
-  /** The collection's id, or 0 if it has no pages. */
+  /** The value id, or 0 if the collection has never had pages. */
   readonly id: number;
   readonly pages: BufferedPages;
-  /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
+  /** The earliest expiry time of a hash's fields, or 0 if no field has a TTL. */
   nextExpiryMs = 0;
-  /** The type-specific data. */
+  /** The type-specific data at the end of the head row. */
   typeData: Uint8Array = EMPTY_BYTES;
   readonly #store: PageStore;
   readonly #shapes: readonly Shape[];
   readonly #payload: Uint8Array;
-  /** The offset of each tree in the head row, followed by the end offset of the last one. */
-  readonly #starts: number[] = [0, 0, 0];
+  /** The offset of each tree's root in the head row, followed by the end offset of the last root. */
+  readonly #rootOffsets: number[] = [0, 0, 0];
   readonly #storedTreeCount: number;
   /** The trees that have been opened. */
   readonly #trees: (Tree | undefined)[] = [undefined, undefined];
 
-  /** `payload` is the head row, or undefined for a new collection. */
+  /** `payload` is that of the head row (`head-row.ts`), or undefined for a new collection. */
   constructor(shapes: readonly Shape[], payload: Uint8Array | undefined, store: PageStore, slot: Slot) {
     this.#shapes = shapes;
     this.#store = store;
     this.#payload = payload ?? EMPTY_BYTES;
     const flags = payload === undefined ? 0 : (payload[0] as number);
-    const hasPages = (flags & HAS_PAGES) !== 0;
+    const hasValueId = (flags & HAS_VALUE_ID) !== 0;
     let at = 1;
     this.id = 0;
-    let next = FIRST_PAGE;
-    if (hasPages) {
+    let nextPage = FIRST_PAGE;
+    if (hasValueId) {
       this.id = u64At(this.#payload, 1);
-      next = u32At(this.#payload, 9);
-      at += ID_BYTES;
+      nextPage = u32At(this.#payload, 9);
+      at += ID_AND_NEXT_PAGE_BYTES;
     }
     if ((flags & HAS_EXPIRIES) !== 0) {
       this.nextExpiryMs = u64At(this.#payload, at);
       at += 8;
     }
-    this.pages = new BufferedPages(store, slot, this.id, next, (flags & HAS_OVERFLOW_PAGES) !== 0);
+    this.pages = new BufferedPages(store, slot, this.id, nextPage, (flags & HAS_OVERFLOW_PAGES) !== 0);
     this.#storedTreeCount = payload === undefined ? 0 : (payload[at] as number);
     assert(this.#storedTreeCount <= shapes.length, "a value has as many trees as its type");
     if (payload === undefined) return;
     at += 1;
     for (let i = 0; i < this.#storedTreeCount; i += 1) {
-      this.#starts[i] = at;
+      this.#rootOffsets[i] = at;
       at += 2 + (u16At(payload, at) || 4);
     }
-    this.#starts[this.#storedTreeCount] = at;
+    this.#rootOffsets[this.#storedTreeCount] = at;
     if (at < payload.length) this.typeData = payload.subarray(at);
   }
 
@@ -83,7 +86,7 @@ export class BufferedCollection {
     const shape = this.#shapes[number] as Shape;
     const payload = this.#payload;
     if (number >= this.#storedTreeCount) return new Tree(this.pages, shape, rootNumber(number), undefined, 0);
-    const at = this.#starts[number] as number;
+    const at = this.#rootOffsets[number] as number;
     const length = u16At(payload, at);
     if (length === 0)
       return new Tree(
@@ -94,7 +97,7 @@ export class BufferedCollection {
         u32At(payload, at + 2),
       );
     const root = payload.subarray(at + 2, at + 2 + length);
-    return new Tree(this.pages, shape, rootNumber(number), root, entriesOf(root));
+    return new Tree(this.pages, shape, rootNumber(number), root, entryCountOf(root));
   }
 
   /** Returns the number of elements in a tree, without reading a page. */
@@ -102,29 +105,29 @@ export class BufferedCollection {
     const tree = this.#trees[number];
     if (tree !== undefined) return tree.count;
     if (number >= this.#storedTreeCount) return 0;
-    const at = this.#starts[number] as number;
+    const at = this.#rootOffsets[number] as number;
     return u16At(this.#payload, at) === 0 ? u32At(this.#payload, at + 2) : this.tree(number).count;
   }
 
-  #wasPage(number: number): boolean {
-    return number < this.#storedTreeCount && u16At(this.#payload, this.#starts[number] as number) === 0;
+  #hadRootPage(number: number): boolean {
+    return number < this.#storedTreeCount && u16At(this.#payload, this.#rootOffsets[number] as number) === 0;
   }
 
-  /** Encodes the collection's new state. */
+  /** Encodes the new head row, and returns it with the changes to the pages. */
   encodeChanges(): EncodedChanges {
     const { pages } = this;
     for (let i = 0; i < this.#shapes.length; i += 1) {
       const tree = this.#trees[i];
-      if (tree === undefined || !tree.rootChanged) continue;
+      if (tree === undefined || !tree.isRootChanged) continue;
       if (!tree.isLeaf) pages.put(rootNumber(i), tree.root);
-      else if (this.#wasPage(i)) pages.delete(rootNumber(i));
+      else if (this.#hadRootPage(i)) pages.delete(rootNumber(i));
     }
     const id = this.id === 0 && pages.changes.size > 0 ? this.#store.allocateValueId() : this.id;
     let trees = this.#shapes.length;
     while (trees > 1 && this.countOf(trees - 1) === 0) trees -= 1;
     out.reset();
     out.u8(
-      (id === 0 ? 0 : HAS_PAGES) |
+      (id === 0 ? 0 : HAS_VALUE_ID) |
         (pages.hasOverflowPages ? HAS_OVERFLOW_PAGES : 0) |
         (this.nextExpiryMs === 0 ? 0 : HAS_EXPIRIES),
     );
@@ -134,18 +137,18 @@ export class BufferedCollection {
     }
     if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
     out.u8(trees);
-    for (let i = 0; i < trees; i += 1) this.#writeTree(i);
+    for (let i = 0; i < trees; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
-    // Copy a payload that fills `out` exactly: a view of an entire buffer would be assumed to own it, and be kept
-    // without a copy.
+    // `out` is reused. Callers copy a view that covers a part of a buffer, but keep a view of a whole buffer without a
+    // copy (`canRetainWithoutCopy`), so such a view must not be returned.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }
 
-  #writeTree(number: number): void {
+  #writeRoot(number: number): void {
     const tree = this.#trees[number];
     if (tree === undefined && number < this.#storedTreeCount) {
-      out.bytes(this.#payload.subarray(this.#starts[number], this.#starts[number + 1]));
+      out.bytes(this.#payload.subarray(this.#rootOffsets[number], this.#rootOffsets[number + 1]));
       return;
     }
     const { isLeaf, root, count } = tree ?? this.tree(number);

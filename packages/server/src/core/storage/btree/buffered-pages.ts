@@ -1,35 +1,38 @@
 import { assert, type Slot } from "../../base/index.ts";
 import { abortCommand } from "./abort.ts";
-import { bodyOf, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import { encodeBody, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { heightOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import type { PageStore } from "./page-store.ts";
-import type { EntryShape } from "./shape.ts";
+import type { Shape } from "./shape.ts";
 import type { UnlinkedPage } from "./unlinked-pages.ts";
 
 const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
 
 /**
- * A command's view of a collection's pages: its own changes, overlaid on the store. Nothing takes effect until the
- * caller stores `changes` and `edits`.
+ * A collection's pages as a command on the slow path sees them: the pages in the store, overlaid with the command's own
+ * changes. The store changes only when the caller stores `changes`, `edits` and `unlinked`.
+ *
+ * A change is held in one of two forms. The first small change to a stored page is only recorded in `edits`, which
+ * saves a copy of the page. A page that is read again after that, or is new, or needs a larger change, is buffered:
+ * `changes` holds its whole new contents.
  */
 export class BufferedPages {
   readonly #store: PageStore;
   readonly #slot: Slot;
-  /** The collection's id. */
+  /** The collection's value id. */
   readonly #id: number;
   /** The number of the next new page. */
   nextNumber: number;
   /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
   hasOverflowPages: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
+  /** The roots of the subtrees that the command has removed. */
   unlinked: readonly UnlinkedPage[] = NO_PAGES;
-  /**
-   * Pending edits of pages that are not in `changes`. Reading such a page again yields a copy with the edits applied.
-   */
+  /** Pending edits of pages that are not buffered. */
   edits: PageEdit[] = [];
-  /** True if a pending edit adds an entry to an inner page. */
+  /** True if a pending edit adds an entry to an inner page, so that searches cannot ignore such edits. */
   hasNewEntries = false;
 
   constructor(store: PageStore, slot: Slot, id: number, nextNumber: number, hasOverflowPages: boolean) {
@@ -40,7 +43,7 @@ export class BufferedPages {
     this.hasOverflowPages = hasOverflowPages;
   }
 
-  /** New and rewritten pages. Null marks a deleted page. */
+  /** The buffered pages. Null marks a deleted page. */
   get changes(): ReadonlyMap<number, Uint8Array | null> {
     return this.#changes ?? NO_CHANGES;
   }
@@ -49,30 +52,32 @@ export class BufferedPages {
    * True if the page is in memory. Otherwise the page is queued, so that several missing pages are fetched together.
    */
   has(number: number): boolean {
-    return this.isBuffered(number) || this.#stored(number) !== undefined;
+    return this.isBuffered(number) || this.#readStored(number) !== undefined;
   }
 
-  /** See `PagesAhead.peek`. Pending edits are not applied. */
+  /** See `PagePrefetcher.peek`. Pending edits are not applied. */
   peek(number: number, bytes: number): Uint8Array | undefined {
     if (this.isBuffered(number)) return this.changes.get(number) ?? undefined;
     return this.#store.peekPage(this.#slot, this.#id, number, bytes);
   }
 
-  #stored(number: number): Uint8Array | undefined {
+  #readStored(number: number): Uint8Array | undefined {
     return this.#store.page(this.#slot, this.#id, number);
   }
 
+  /** Returns the current contents of a page. Aborts the command if the page is not in memory. */
   read(number: number): Uint8Array {
-    const page = this.#read(number);
+    const page = this.#readUnedited(number);
     return this.edits.length === 0 ? page : this.#applyEdits(number, page);
   }
 
-  /** Like `read`, for searches by key: the element counts of an inner page may be out of date. */
+  /** Works like `read`, but does not apply the edits of an inner page. A search by key does not use its counts. */
   readForSearch(number: number): Uint8Array {
-    const page = this.#read(number);
+    const page = this.#readUnedited(number);
     return heightOf(page) > 0 || this.edits.length === 0 ? page : this.#applyEdits(number, page);
   }
 
+  /** If the page has pending edits, replaces them with a buffered copy of the page that contains them. */
   #applyEdits(number: number, page: Uint8Array): Uint8Array {
     const edited = this.editedCopy(number, page);
     if (edited === undefined) return page;
@@ -80,14 +85,14 @@ export class BufferedPages {
     return edited;
   }
 
-  #read(number: number): Uint8Array {
+  #readUnedited(number: number): Uint8Array {
     const changed = this.#changes?.get(number);
     if (changed !== undefined) {
       assert(changed !== null, "no tree references a deleted page");
       this.#store.meter?.add(changed.length);
       return changed;
     }
-    return this.#stored(number) ?? this.missing();
+    return this.#readStored(number) ?? abortCommand();
   }
 
   /** Returns a copy of the page with its pending edits applied, or undefined if it has none. */
@@ -97,15 +102,12 @@ export class BufferedPages {
     return changed;
   }
 
-  missing(): never {
-    return abortCommand();
-  }
-
-  /** True if this command wrote the page, so that nothing else references it. */
+  /** True if `changes` has the page. Nothing outside this command refers to such a page. */
   isBuffered(number: number): boolean {
     return this.#changes !== undefined && this.#changes.has(number);
   }
 
+  /** Adds a new page and returns its number. */
   add(page: Uint8Array): number {
     const number = this.nextNumber;
     this.nextNumber += 1;
@@ -121,25 +123,25 @@ export class BufferedPages {
     return this.#store.paging.rowBytesMax;
   }
 
-  addOverflowPage(rest: Uint8Array): number {
+  addOverflowPage(page: Uint8Array): number {
     this.hasOverflowPages = true;
-    return this.add(rest);
+    return this.add(page);
   }
 
-  /** Encodes an entry's body for a page of at most `limit` bytes, and adds an overflow page if the entry needs one. */
-  bodyOf(shape: EntryShape, name: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
-    return bodyOf(shape, name, value, limit, this);
+  /** Encodes an entry's body for a page of at most `limit` bytes, and adds overflow pages if the entry needs them. */
+  encodeBody(shape: Shape, name: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
+    return encodeBody(shape, name, value, limit, this);
   }
 
   put(number: number, page: Uint8Array): void {
-    this.#change(number, page);
+    this.#buffer(number, page);
   }
 
   delete(number: number): void {
-    this.#change(number, null);
+    this.#buffer(number, null);
   }
 
-  #change(number: number, page: Uint8Array | null): void {
+  #buffer(number: number, page: Uint8Array | null): void {
     this.#store.meter?.add(page?.length ?? 0);
     if (this.edits.length > 0) this.forgetEdits(number);
     if (this.#changes === undefined) this.#changes = new Map();
@@ -162,7 +164,7 @@ export class BufferedPages {
     });
   }
 
-  /** Deletes the overflow pages of a range of entries that are being removed. */
+  /** Deletes the overflow pages of the page's entries in the range [first, end), which are being removed. */
   deleteOverflowPages(page: Uint8Array, first: number, end: number): void {
     if (!this.hasOverflowPages) return;
     for (let i = first; i < end; i += 1) {

@@ -3,26 +3,31 @@ import { Cursor } from "./cursor.ts";
 import { addSubtreeCount, emptyPage, heightOf } from "./page.ts";
 import { allocatePage } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
-import { INNER_BYTES, type Shape } from "./shape.ts";
+import { INNER_PAGE_BYTES, type Shape } from "./shape.ts";
 
 /**
- * Beyond this number of pending edits, pages are copied instead, because searching the edits for each page is
- * quadratic.
+ * Beyond this number of pending edits, a page is copied instead of getting another one. Every read of a page searches
+ * the list of edits, so a long list would make the command quadratic.
  */
 const EDITS_MAX = 8;
 
+/**
+ * The base of `Tree`: a cursor that sees the command's own changes, with the methods that record such changes.
+ * `BufferedPages` holds them for all pages except the root. The root is held here, because a root that is a leaf is
+ * stored in the head row and not as a page.
+ */
 export abstract class BufferedTree extends Cursor<BufferedPages> {
-  /** True if this command created the current root page, and so may modify it in place. */
-  #ownsRoot = false;
+  /** True if `root` is the command's own copy, which may be changed in place. */
+  #isRootBuffered = false;
   /** After `editLeavesInPlace`: the leaves that were copied for editing, each with a buffer that it can grow into. */
-  #drafts: Map<number, { page: Uint8Array; readonly buffer: Uint8Array }> | undefined = undefined;
+  #leafBuffers: Map<number, { page: Uint8Array; readonly buffer: Uint8Array }> | undefined = undefined;
 
   constructor(pages: BufferedPages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
     super(pages, shape, rootNumber, root ?? emptyPage(0, shape.keyBytes), count);
   }
 
-  get rootChanged(): boolean {
-    return this.#ownsRoot;
+  get isRootChanged(): boolean {
+    return this.#isRootBuffered;
   }
 
   /** True if the tree consists of a single leaf. */
@@ -30,35 +35,38 @@ export abstract class BufferedTree extends Cursor<BufferedPages> {
     return heightOf(this.root) === 0;
   }
 
+  /** Replaces a page with new contents, which become the command's own. */
   protected put(number: number, page: Uint8Array): void {
     if (number === this.rootNumber) {
       this.root = page;
-      this.#ownsRoot = true;
+      this.#isRootBuffered = true;
       if (this.pages.edits.length > 0) this.pages.forgetEdits(number);
     } else this.pages.put(number, page);
   }
 
-  protected limit(page: Uint8Array): number {
-    return heightOf(page) === 0 ? this.shape.leafBytes : INNER_BYTES;
+  protected bytesMaxOf(page: Uint8Array): number {
+    return heightOf(page) === 0 ? this.shape.leafBytes : INNER_PAGE_BYTES;
   }
 
   protected isBuffered(number: number): boolean {
-    return number === this.rootNumber ? this.#ownsRoot : this.pages.isBuffered(number);
+    return number === this.rootNumber ? this.#isRootBuffered : this.pages.isBuffered(number);
   }
 
-  protected changeSubtreeCount(number: number, page: Uint8Array, entry: number, delta: number): void {
+  /** Adds `delta` to the element count of an inner page's entry. */
+  protected addToChildCount(number: number, page: Uint8Array, entry: number, delta: number): void {
     if (this.isBuffered(number)) return addSubtreeCount(this.pageOf(number), entry, delta);
     for (const { number: other, counts } of this.pages.edits) {
       if (other !== number || counts === undefined) continue;
       counts.push(entry, delta);
       return;
     }
-    this.edit(PageEdit.ofCount(number, page, entry, delta));
+    this.#recordEdit(PageEdit.ofCount(number, page, entry, delta));
   }
 
-  protected edit(edit: PageEdit): void {
+  #recordEdit(edit: PageEdit): void {
     const { edits } = this.pages;
     edits.push(edit);
+    // Reading the page replaces its edits with a buffered copy.
     if (edits.length > EDITS_MAX) this.pageOf(edit.number);
   }
 
@@ -69,10 +77,10 @@ export abstract class BufferedTree extends Cursor<BufferedPages> {
     return this.root;
   }
 
-  /** Like `edit`, for an edit that adds an entry to an inner page. Later searches must see that entry. */
-  protected editEntries(edit: PageEdit): void {
+  /** Records an edit that adds an entry to an inner page. Later searches must see that entry. */
+  protected recordInnerInsertion(edit: PageEdit): void {
     this.pages.hasNewEntries = true;
-    this.edit(edit);
+    this.#recordEdit(edit);
   }
 
   protected override pageForSearch(number: number): Uint8Array {
@@ -81,46 +89,49 @@ export abstract class BufferedTree extends Cursor<BufferedPages> {
   }
 
   protected override pageAt(depth: number): Uint8Array {
-    if (this.pages.edits.length > 0) this.path[depth] = this.pageOf(this.numbers[depth] as number);
+    if (this.pages.edits.length > 0) this.path[depth] = this.pageOf(this.pathNumbers[depth] as number);
     return this.path[depth] as Uint8Array;
   }
 
+  /** Applies an edit to a leaf that is already buffered, and only records it for a leaf in the store. */
   protected editLeaf(edit: PageEdit): void {
     const { number } = edit;
-    if (number === this.rootNumber || this.pages.isBuffered(number)) return this.put(number, this.#edited(edit));
+    if (number === this.rootNumber || this.pages.isBuffered(number))
+      return this.put(number, this.#applyToBufferedLeaf(edit));
     edit.copyContents();
-    this.edit(edit);
+    this.#recordEdit(edit);
   }
 
   /**
-   * From now on a leaf is copied once, instead of for each change. The caller must not use a view of a key or value
-   * after the next change, and must not pass one to a change.
+   * Speeds up a command that changes many elements: from now on, each leaf is copied once instead of once per change. A
+   * change then overwrites the leaf's bytes. The caller must therefore not keep a view of a key, name or value across a
+   * change, and must not pass such a view to a change.
    */
   editLeavesInPlace(): void {
-    this.#drafts ??= new Map();
+    this.#leafBuffers ??= new Map();
   }
 
-  #edited(edit: PageEdit): Uint8Array {
+  #applyToBufferedLeaf(edit: PageEdit): Uint8Array {
     const { number, page, lengthAfter } = edit;
-    if (this.#drafts === undefined) return edit.applyToCopy(page);
-    let draft = this.#drafts.get(number);
-    if (draft?.page !== page || lengthAfter > draft.buffer.length) {
+    if (this.#leafBuffers === undefined) return edit.applyToCopy(page);
+    let copy = this.#leafBuffers.get(number);
+    if (copy?.page !== page || lengthAfter > copy.buffer.length) {
       const buffer = allocatePage(Math.max(page.length, lengthAfter, this.shape.leafBytes));
       buffer.set(page);
-      draft = { page: buffer, buffer };
-      this.#drafts.set(number, draft);
+      copy = { page: buffer, buffer };
+      this.#leafBuffers.set(number, copy);
     }
-    edit.applyInPlace(draft.buffer);
-    if (draft.page.length !== lengthAfter) draft.page = draft.buffer.subarray(0, lengthAfter);
-    return draft.page;
+    edit.applyInPlace(copy.buffer);
+    if (copy.page.length !== lengthAfter) copy.page = copy.buffer.subarray(0, lengthAfter);
+    return copy.page;
   }
 
-  /** Adds `delta` to the element count of the path's entry at this depth. */
-  protected recount(depth: number, delta: number): void {
-    this.changeSubtreeCount(
-      this.numbers[depth] as number,
+  /** Adds `delta` to the element count of the entry that the cursor's path goes through at this depth. */
+  protected addToPathCount(depth: number, delta: number): void {
+    this.addToChildCount(
+      this.pathNumbers[depth] as number,
       this.path[depth] as Uint8Array,
-      this.at[depth] as number,
+      this.pathEntries[depth] as number,
       delta,
     );
   }

@@ -1,7 +1,6 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
-import { CommandAborted } from "./abort.ts";
+import { abortCommand, CommandAborted } from "./abort.ts";
 import {
-  compareInline,
   INLINE_NAME_BYTES_MAX,
   inlineNameBytes,
   inlineValue,
@@ -10,17 +9,16 @@ import {
   valueLengthAt,
   valueStart,
 } from "./entry-body.ts";
-import { nameAt, valueAt } from "./overflow.ts";
+import { compareNameAt, hasNameAt, nameAt, valueAt } from "./overflow.ts";
 import {
-  bodyAt,
   childAt,
   elementsBefore,
-  entriesOf,
-  HEADER_BYTES,
+  entryCountOf,
+  entryHeaderAt,
+  entryHeaderBytesOf,
   hasKeyAt,
   heightOf,
-  slotAt,
-  slotBytesOf,
+  PAGE_HEADER_BYTES,
   subtreeCountAt,
 } from "./page.ts";
 import { copyOf } from "./page-allocator.ts";
@@ -33,45 +31,55 @@ import {
   prefetchOverflowAhead,
   prefetchRank,
   prefetchSiblings,
-  type Scan,
+  type ScanPosition,
 } from "./read-ahead.ts";
 import type { Shape } from "./shape.ts";
 
-/** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
-export abstract class Cursor<From extends Pages = Pages> {
-  protected readonly pages: From;
+/**
+ * A cursor over a B+tree, like LevelDB's iterator. `seek` positions it by key and name, and `seekAt` by rank, which is
+ * an element's index in the tree's order. A change to the tree invalidates the position.
+ *
+ * A method that needs a page that is not in memory aborts the command, which runs again when the page has been fetched.
+ * To keep the number of runs low, the cursor first queues the pages that the command is likely to need next
+ * (`read-ahead.ts`).
+ */
+export abstract class Cursor<Source extends Pages = Pages> {
+  protected readonly pages: Source;
   protected readonly shape: Shape;
-  /**
-   * The root's page number never changes. While the root is a leaf, it is stored inline in the collection's head row.
-   */
+  /** The root's page number, which never changes. A root that is a leaf is stored in the head row instead. */
   protected readonly rootNumber: number;
   root: Uint8Array;
+  /** The number of elements in the tree. */
   count: number;
   /** The path from the root to the cursor's position: the page number, the page and the entry index at each depth. */
-  protected readonly numbers: number[] = [0, 0, 0, 0];
+  protected readonly pathNumbers: number[] = [0, 0, 0, 0];
   protected readonly path: Uint8Array[] = [EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES];
-  protected readonly at: number[] = [0, 0, 0, 0];
+  protected readonly pathEntries: number[] = [0, 0, 0, 0];
+  /** The depth of the path's leaf. The root is at depth 0. */
   protected depth = 0;
   /** True if the last `seek` found an exact match. */
   isExactMatch = false;
-  /** Set by `locate`. */
+  /** The location of the current element, which `locate` sets. */
   page: Uint8Array = EMPTY_BYTES;
   keyFrom = 0;
   nameFrom = 0;
   valueFrom = 0;
   valueEnd = 0;
-  /** The number of leaves that `next`, `previous` and `follow` have visited. It determines how far to read ahead. */
+  /** The number of leaves that `next`, `previous` and `advanceTo` have visited. It determines how far to read ahead. */
   #visitedLeaves = 0;
-  /** True while `follow` seeks to another leaf, which enables read-ahead. */
+  /** True while `advanceTo` seeks another leaf. A missing page then starts read-ahead. */
   #readsAhead = false;
-  /** See `Scan.moves`. */
+  /** See `ScanPosition.moves`. */
   #moves = 0;
-  /** Set once an overflow page has been missed. Later seeks only prefetch, and also queue their overflow pages. */
+  /**
+   * Set once an overflow page was not in memory. The command is then aborting, and seeks further elements only to
+   * prefetch their pages. Those seeks also queue the overflow pages that hold this part of the element.
+   */
   #missedPart: ElementPart | undefined = undefined;
-  /** Set once a page merge has missed a page. Later seeks only prefetch, and also queue their leaf's siblings. */
+  /** Like `#missedPart`, after a merge needed a page that was not in memory. Seeks then queue their leaf's siblings. */
   protected hasMissedSibling = false;
 
-  constructor(pages: From, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
+  constructor(pages: Source, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
     this.pages = pages;
     this.shape = shape;
     this.rootNumber = rootNumber;
@@ -91,32 +99,32 @@ export abstract class Cursor<From extends Pages = Pages> {
     return number === this.rootNumber ? this.root : this.pages.read(number);
   }
 
-  /** Like `pageOf`, for searches by key, which do not need current element counts. */
+  /** Works like `pageOf`, but the element counts may be out of date, because a search by key does not use them. */
   protected pageForSearch(number: number): Uint8Array {
     return this.pageOf(number);
   }
 
-  /** Returns the page at this depth of the path, with any later changes to its element counts. */
+  /** Returns the page at this depth of the path, including changes to its element counts since the last seek. */
   protected pageAt(depth: number): Uint8Array {
     return this.path[depth] as Uint8Array;
   }
 
-  /** Compares an entry with a key and suffix. Returns a negative number, 0 or a positive number. */
+  /** Compares an entry with a key and name. Returns a negative number, 0 or a positive number. */
   protected compare(page: Uint8Array, entry: number, key: Uint8Array, name: Uint8Array): number {
-    const slot = slotAt(page, entry);
+    const header = entryHeaderAt(page, entry);
     for (let i = 0; i < this.shape.keyBytes; i += 1) {
-      const difference = (page[slot + i] as number) - (key[i] as number);
+      const difference = (page[header + i] as number) - (key[i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareName(page, entry, name);
+    return compareNameAt(page, entry, name, this.pages);
   }
 
   /** Compares the current element's key with `key`. */
   compareKey(key: Uint8Array): number {
     const page = this.path[this.depth] as Uint8Array;
-    const slot = slotAt(page, this.at[this.depth] as number);
+    const header = entryHeaderAt(page, this.pathEntries[this.depth] as number);
     for (let i = 0; i < key.length; i += 1) {
-      const difference = (page[slot + i] as number) - (key[i] as number);
+      const difference = (page[header + i] as number) - (key[i] as number);
       if (difference !== 0) return difference;
     }
     return 0;
@@ -125,38 +133,36 @@ export abstract class Cursor<From extends Pages = Pages> {
   /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
   compareWith(other: Cursor): number {
     try {
-      return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
+      return this.#compareWith(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number, other);
     } catch (error) {
-      throw this.#afterOverflowMiss(error, "suffix");
+      throw this.#readAheadAfterMiss(error, "name");
     }
   }
 
   #compareWith(page: Uint8Array, entry: number, other: Cursor): number {
     const otherPage = other.path[other.depth] as Uint8Array;
-    const slot = slotAt(page, entry);
-    const otherSlot = slotAt(otherPage, other.at[other.depth] as number);
+    const header = entryHeaderAt(page, entry);
+    const otherHeader = entryHeaderAt(otherPage, other.pathEntries[other.depth] as number);
     for (let i = 0; i < this.shape.keyBytes; i += 1) {
-      const difference = (page[slot + i] as number) - (otherPage[otherSlot + i] as number);
+      const difference = (page[header + i] as number) - (otherPage[otherHeader + i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareName(page, entry, other.name);
+    return compareNameAt(page, entry, other.name, this.pages);
   }
 
-  /**
-   * Binary search: returns the first entry that is not less than the key and suffix. Sets `found` if the entry is equal.
-   */
+  /** Finds by binary search the page's first entry that is not less than the key and name. Sets `isExactMatch`. */
   protected lowerBound(page: Uint8Array, key: Uint8Array, name: Uint8Array): number {
     const { keyBytes } = this.shape;
-    const slotBytes = slotBytesOf(page);
+    const headerBytes = entryHeaderBytesOf(page);
     let low = 0;
-    let high = entriesOf(page);
+    let high = entryCountOf(page);
     this.isExactMatch = false;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const slot = HEADER_BYTES + middle * slotBytes;
+      const header = PAGE_HEADER_BYTES + middle * headerBytes;
       let order = 0;
-      for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[slot + i] as number) - (key[i] as number);
-      if (order === 0) order = this.#compareName(page, middle, name);
+      for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[header + i] as number) - (key[i] as number);
+      if (order === 0) order = compareNameAt(page, middle, name, this.pages);
       if (order === 0) {
         this.isExactMatch = true;
         return middle;
@@ -167,25 +173,14 @@ export abstract class Cursor<From extends Pages = Pages> {
     return low;
   }
 
-  #compareName(page: Uint8Array, entry: number, name: Uint8Array): number {
-    const order = compareInline(page, bodyAt(page, entry), name);
-    if (order !== undefined) return order;
-    const whole = nameAt(page, entry, this.pages);
-    const common = Math.min(whole.length, name.length);
-    for (let i = 0; i < common; i += 1) {
-      const difference = (whole[i] as number) - (name[i] as number);
-      if (difference !== 0) return difference;
-    }
-    return whole.length - name.length;
-  }
-
-  /** Moves to the first element that is not less than the key and suffix. Returns true if the element is equal. */
+  /** Moves to the first element that is not less than the key and name. Returns true if the element is equal. */
   seek(key: Uint8Array, name: Uint8Array): boolean {
     let number = this.rootNumber;
     for (let depth = 0; ; depth += 1) {
       const page = this.pageForSearch(number);
       let entry = this.lowerBound(page, key, name);
       const isLeaf = heightOf(page) === 0;
+      // An inner entry is the lower bound of its subtree, so the element is below the last entry that is not greater.
       if (!isLeaf && !this.isExactMatch && entry > 0) entry -= 1;
       this.#setPath(depth, number, page, entry);
       if (isLeaf) return this.#finishSeek(this.isExactMatch);
@@ -204,14 +199,16 @@ export abstract class Cursor<From extends Pages = Pages> {
       return this.#advanceTo(other);
     } catch (error) {
       if (error instanceof CommandAborted)
-        eachAhead(other.#scan(), (leaf, entry) => this.prefetchPath(leaf.subarray(slotAt(leaf, entry)), EMPTY_BYTES));
+        eachAhead(other.#scanPosition(), (leaf, entry) =>
+          this.prefetchPath(leaf.subarray(entryHeaderAt(leaf, entry)), EMPTY_BYTES),
+        );
       throw error;
     }
   }
 
   #advanceTo(other: Cursor): boolean {
     const leaf = this.path[this.depth];
-    const entries = leaf === undefined ? 0 : entriesOf(leaf);
+    const entries = leaf === undefined ? 0 : entryCountOf(leaf);
     if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
       this.#visitedLeaves += 1;
       this.#readsAhead = true;
@@ -219,58 +216,46 @@ export abstract class Cursor<From extends Pages = Pages> {
       this.#readsAhead = false;
       return this.isExactMatch;
     }
-    let entry = this.at[this.depth] as number;
+    let entry = this.pathEntries[this.depth] as number;
     let order = this.#compareWith(leaf, entry, other);
     for (; order < 0; order = this.#compareWith(leaf, entry, other)) entry += 1;
-    this.at[this.depth] = entry;
+    this.pathEntries[this.depth] = entry;
     return order === 0;
   }
 
-  /**
-   * Moves to the element with this suffix, whatever its key, in a tree of a single page. Returns false if there is none.
-   */
+  /** In a tree of one leaf, moves to the element with this name, whatever its key. Returns false if there is none. */
   seekName(name: Uint8Array): boolean {
     const { root } = this;
-    const entries = entriesOf(root);
+    const entries = entryCountOf(root);
     let entry = 0;
-    while (entry < entries && !this.#hasName(root, entry, name)) entry += 1;
+    while (entry < entries && !hasNameAt(root, entry, name, this.pages)) entry += 1;
     this.#setPath(0, this.rootNumber, root, entry);
     return this.#finishSeek(entry < entries);
   }
 
-  /** Compares from the last byte, because elements often share a prefix. */
-  #hasName(page: Uint8Array, entry: number, name: Uint8Array): boolean {
-    const body = bodyAt(page, entry);
-    const length = inlineNameBytes(page, body);
-    if (length < 0) return this.#compareName(page, entry, name) === 0;
-    if (length !== name.length) return false;
-    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== name[i]) return false;
-    return true;
-  }
-
-  /** Moves to the element at `index`. Returns false if the position is past the last element. */
+  /** Moves to the element with this rank. Returns false if the position is past the last element. */
   seekAt(index: number): boolean {
-    let left = index;
+    let rank = index;
     let number = this.rootNumber;
     let elementCount = this.count;
     for (let depth = 0; ; depth += 1) {
       const page = this.pageOf(number);
       if (heightOf(page) === 0) {
-        this.#setPath(depth, number, page, left);
-        return this.#finishSeek(left < entriesOf(page));
+        this.#setPath(depth, number, page, rank);
+        return this.#finishSeek(rank < entryCountOf(page));
       }
       // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
-      if (left < elementCount / 2) {
-        for (let below = subtreeCountAt(page, 0); left >= below; below = subtreeCountAt(page, entry)) {
-          left -= below;
+      if (rank < elementCount / 2) {
+        for (let childCount = subtreeCountAt(page, 0); rank >= childCount; childCount = subtreeCountAt(page, entry)) {
+          rank -= childCount;
           entry += 1;
         }
       } else {
-        entry = entriesOf(page) - 1;
-        let first = elementCount - subtreeCountAt(page, entry);
-        for (; first > left; first -= subtreeCountAt(page, entry)) entry -= 1;
-        left -= first;
+        entry = entryCountOf(page) - 1;
+        let firstRank = elementCount - subtreeCountAt(page, entry);
+        for (; firstRank > rank; firstRank -= subtreeCountAt(page, entry)) entry -= 1;
+        rank -= firstRank;
       }
       elementCount = subtreeCountAt(page, entry);
       this.#setPath(depth, number, page, entry);
@@ -278,28 +263,26 @@ export abstract class Cursor<From extends Pages = Pages> {
     }
   }
 
-  /** Ends a seek, and returns `exists`. */
+  /** Ends a seek, and returns `exists`. If the command is aborting, this queues the pages around the element. */
   #finishSeek(exists: boolean): boolean {
     this.#moves = 0;
     if (this.hasMissedSibling && this.depth > 0)
-      prefetchSiblings(this.pages, this.path[this.depth - 1] as Uint8Array, this.at[this.depth - 1] as number);
+      prefetchSiblings(this.pages, this.path[this.depth - 1] as Uint8Array, this.pathEntries[this.depth - 1] as number);
     if (this.#missedPart !== undefined && exists)
       prefetchOverflow(
         this.pages,
         this.path[this.depth] as Uint8Array,
-        this.at[this.depth] as number,
+        this.pathEntries[this.depth] as number,
         this.#missedPart,
       );
     return exists;
   }
 
-  /**
-   * For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move.
-   */
+  /** For a command that is aborting: queues the first missing page that `seek` would need. The cursor stays. */
   prefetchPath(key: Uint8Array, name: Uint8Array): void {
-    // A comparison with a suffix of this length never reads an overflow page.
+    // A comparison with a name of this length never reads an overflow page.
     const start = name.subarray(0, INLINE_NAME_BYTES_MAX);
-    for (let page: Uint8Array | undefined = this.root; page !== undefined && entriesOf(page) > 0; ) {
+    for (let page: Uint8Array | undefined = this.root; page !== undefined && entryCountOf(page) > 0; ) {
       const entry = this.lowerBound(page, key, start);
       if (heightOf(page) > 0) {
         const child: number = this.isExactMatch || entry === 0 ? entry : entry - 1;
@@ -307,7 +290,7 @@ export abstract class Cursor<From extends Pages = Pages> {
         page = this.pages.peek(childAt(page, child), 0);
         continue;
       }
-      if (entry < entriesOf(page) && hasKeyAt(page, entry, key)) prefetchOverflow(this.pages, page, entry, "suffix");
+      if (entry < entryCountOf(page) && hasKeyAt(page, entry, key)) prefetchOverflow(this.pages, page, entry, "name");
       return;
     }
   }
@@ -317,68 +300,68 @@ export abstract class Cursor<From extends Pages = Pages> {
     prefetchRank(this.pages, this.root, index, this.#missedPart);
   }
 
-  /** Reads ahead if the error is a miss of the current element's overflow page. Returns the error. */
-  #afterOverflowMiss(error: unknown, part: ElementPart): unknown {
+  /** If the error means that the current element's overflow page is missing, this reads ahead. Returns the error. */
+  #readAheadAfterMiss(error: unknown, part: ElementPart): unknown {
     if (!(error instanceof CommandAborted)) return error;
     this.#missedPart = part;
-    prefetchOverflowAhead(this.#scan(), part);
+    prefetchOverflowAhead(this.#scanPosition(), part);
     return error;
   }
 
-  #scan(): Scan {
-    return { pages: this.pages, path: this.path, at: this.at, depth: this.depth, moves: this.#moves };
+  #scanPosition(): ScanPosition {
+    return { pages: this.pages, path: this.path, at: this.pathEntries, depth: this.depth, moves: this.#moves };
   }
 
   #setPath(depth: number, number: number, page: Uint8Array, entry: number): void {
-    this.numbers[depth] = number;
+    this.pathNumbers[depth] = number;
     this.path[depth] = page;
-    this.at[depth] = entry;
+    this.pathEntries[depth] = entry;
     this.depth = depth;
   }
 
-  /** Returns the index of the current position. */
+  /** Returns the rank of the current position. */
   rank(): number {
-    let sum = this.at[this.depth] as number;
+    let sum = this.pathEntries[this.depth] as number;
     for (let depth = 0; depth < this.depth; depth += 1)
-      sum += elementsBefore(this.pageAt(depth), this.at[depth] as number);
+      sum += elementsBefore(this.pageAt(depth), this.pathEntries[depth] as number);
     return sum;
   }
 
-  /** Moves to the last element that is not greater than the key and suffix. Returns false if there is none. */
+  /** Moves to the last element that is not greater than the key and name. Returns false if there is none. */
   seekLast(key: Uint8Array, name: Uint8Array): boolean {
     return this.seek(key, name) || this.previous();
   }
 
   /**
-   * If the cursor is past the end of a leaf, moves to the next leaf. Returns true if the cursor is then on an element.
+   * `seek` can stop after the last entry of a leaf. This then moves to the next leaf. Returns false if there is none.
    */
   moveToElement(): boolean {
     const page = this.path[this.depth] as Uint8Array;
-    return (this.at[this.depth] as number) < entriesOf(page) || this.#moveToLeaf(1);
+    return (this.pathEntries[this.depth] as number) < entryCountOf(page) || this.#moveToLeaf(1);
   }
 
   /** Moves to the next element. Returns false if there is none. */
   next(): boolean {
     this.#moves += 1;
-    const entry = (this.at[this.depth] as number) + 1;
-    this.at[this.depth] = entry;
-    return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#moveToLeaf(1);
+    const entry = (this.pathEntries[this.depth] as number) + 1;
+    this.pathEntries[this.depth] = entry;
+    return entry < entryCountOf(this.path[this.depth] as Uint8Array) || this.#moveToLeaf(1);
   }
 
   /** Advances by the given number of elements. Returns false if that is past the end. */
   skip(elementCount: number): boolean {
-    const entry = (this.at[this.depth] as number) + elementCount;
-    if (entry >= entriesOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + elementCount);
-    this.at[this.depth] = entry;
+    const entry = (this.pathEntries[this.depth] as number) + elementCount;
+    if (entry >= entryCountOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + elementCount);
+    this.pathEntries[this.depth] = entry;
     return true;
   }
 
   /** Moves to the previous element. Returns false if there is none. */
   previous(): boolean {
     this.#moves -= 1;
-    const entry = (this.at[this.depth] as number) - 1;
+    const entry = (this.pathEntries[this.depth] as number) - 1;
     if (entry < 0) return this.#moveToLeaf(-1);
-    this.at[this.depth] = entry;
+    this.pathEntries[this.depth] = entry;
     return true;
   }
 
@@ -386,16 +369,16 @@ export abstract class Cursor<From extends Pages = Pages> {
   #moveToLeaf(step: 1 | -1): boolean {
     let depth = this.depth - 1;
     for (; depth >= 0; depth -= 1) {
-      const entry = (this.at[depth] as number) + step;
-      if (entry >= 0 && entry < entriesOf(this.path[depth] as Uint8Array)) break;
+      const entry = (this.pathEntries[depth] as number) + step;
+      if (entry >= 0 && entry < entryCountOf(this.path[depth] as Uint8Array)) break;
     }
     if (depth < 0) return false;
-    this.at[depth] = (this.at[depth] as number) + step;
+    this.pathEntries[depth] = (this.pathEntries[depth] as number) + step;
     for (const leaf = this.depth; depth < leaf; depth += 1) {
-      const number = childAt(this.path[depth] as Uint8Array, this.at[depth] as number);
+      const number = childAt(this.path[depth] as Uint8Array, this.pathEntries[depth] as number);
       if (!this.#isCached(number)) this.#readAheadAndAbort(depth, step);
       const page = this.pageOf(number);
-      this.#setPath(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
+      this.#setPath(depth + 1, number, page, step > 0 ? 0 : entryCountOf(page) - 1);
     }
     this.#visitedLeaves += 1;
     return true;
@@ -406,79 +389,80 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   #readAheadAndAbort(depth: number, step: 1 | -1): never {
-    prefetchLeaves(this.pages, { ...this.#scan(), depth }, step, this.#visitedLeaves);
-    return this.pages.missing();
+    prefetchLeaves(this.pages, { ...this.#scanPosition(), depth }, step, this.#visitedLeaves);
+    return abortCommand();
   }
 
   /** The current leaf's element count, its size, and the total size of its overflow pages. */
   get leaf(): { readonly elementCount: number; readonly bytes: number; readonly overflowBytes: number } {
     const page = this.path[this.depth] as Uint8Array;
-    return { elementCount: entriesOf(page), bytes: page.length, overflowBytes: overflowBytesOf(page) };
+    return { elementCount: entryCountOf(page), bytes: page.length, overflowBytes: overflowBytesOf(page) };
   }
 
   // --- the current element
 
   /**
-   * Sets `page`, `keyFrom`, `nameFrom`, `valueFrom` and `end` to the location of the current element, so that the
-   * caller can copy it without allocating views. Returns false if the element has an overflow page; only `page` and
-   * `keyFrom` are then set.
+   * Sets `page`, `keyFrom`, `nameFrom`, `valueFrom` and `valueEnd` to the location of the current element, so that the
+   * caller can copy it without allocating views. If the element has overflow pages, this sets only `page` and
+   * `keyFrom`, and returns false.
    */
   locate(): boolean {
     const page = this.path[this.depth] as Uint8Array;
-    const entry = this.at[this.depth] as number;
+    const entry = this.pathEntries[this.depth] as number;
     this.page = page;
-    // Inlines `slotAt` and `bodyAt`, which would read the page header repeatedly for each element of a reply.
+    // This runs for each element of a reply, so it avoids `entryHeaderAt` and `bodyAt`, which reread the page header.
     const { keyBytes } = this.shape;
-    const slotBytes = keyBytes + 2;
-    const slot = HEADER_BYTES + entry * slotBytes;
-    const bodies = HEADER_BYTES + entriesOf(page) * slotBytes;
-    this.keyFrom = slot;
-    const body = bodies + u16At(page, slot + keyBytes);
+    const headerBytes = keyBytes + 2;
+    const header = PAGE_HEADER_BYTES + entry * headerBytes;
+    const bodies = PAGE_HEADER_BYTES + entryCountOf(page) * headerBytes;
+    this.keyFrom = header;
+    const body = bodies + u16At(page, header + keyBytes);
     const nameBytes = inlineNameBytes(page, body);
     if (nameBytes < 0) return false;
     this.nameFrom = body + 2;
     this.valueFrom = body + 2 + nameBytes;
-    this.valueEnd = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
+    this.valueEnd =
+      header + headerBytes === bodies ? page.length : bodies + u16At(page, header + headerBytes + keyBytes);
     return true;
   }
 
   /** A view of the current element's key. */
   get key(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
-    const slot = slotAt(page, this.at[this.depth] as number);
-    return page.subarray(slot, slot + this.shape.keyBytes);
+    const header = entryHeaderAt(page, this.pathEntries[this.depth] as number);
+    return page.subarray(header, header + this.shape.keyBytes);
   }
 
   get name(): Uint8Array {
     try {
-      return nameAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+      return nameAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number, this.pages);
     } catch (error) {
-      throw this.#afterOverflowMiss(error, "suffix");
+      throw this.#readAheadAfterMiss(error, "name");
     }
   }
 
   get value(): Uint8Array {
     try {
-      return valueAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+      return valueAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number, this.pages);
     } catch (error) {
-      throw this.#afterOverflowMiss(error, "value");
+      throw this.#readAheadAfterMiss(error, "value");
     }
   }
 
   /** The value, in bytes that stay valid when the page is edited in place. */
   get stableValue(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
-    const entry = this.at[this.depth] as number;
+    const entry = this.pathEntries[this.depth] as number;
     return overflowPageAt(page, entry) === 0 ? copyOf(inlineValue(page, entry)) : this.value;
   }
 
-  /** At least the first bytes of the value (`Shape.firstBytes`). Never reads an overflow page. */
+  /** The value, or at least its first `Shape.inlineValueBytes` bytes. This never reads an overflow page. */
   get valueStart(): Uint8Array {
-    return valueStart(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
+    return valueStart(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number);
   }
 
   /** The length of the value. Never reads an overflow page. */
   get valueLength(): number {
-    return valueLengthAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
+    return valueLengthAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number);
   }
 }

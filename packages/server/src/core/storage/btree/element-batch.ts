@@ -2,7 +2,7 @@
 const SMALL_RUN = 24;
 /** One bucket for elements that have no more bytes, and one for each byte value. */
 const BUCKETS = 257;
-/** The initial estimate of an element's suffix length. */
+/** The initial estimate of an element's name length. */
 const NAME_BYTES = 24;
 
 /**
@@ -14,7 +14,7 @@ export class ElementBatch {
   /** The fixed length of every element's value. */
   readonly valueBytes: number;
   count = 0;
-  /** The key and suffix of each element, concatenated. */
+  /** The key and name of each element, concatenated. */
   #bytes: Uint8Array;
   /** The offset of each element in `#bytes`, followed by the end offset of the last one. */
   #starts: Uint32Array;
@@ -79,7 +79,7 @@ export class ElementBatch {
     for (let i = 0; i < this.valueBytes; i += 1) to[at + i] = this.#values[start + i] as number;
   }
 
-  /** Returns the length of the common prefix of two elements, over key and suffix. */
+  /** Returns the length of the common prefix of two elements, over key and name. */
   commonBytes(one: number, other: number): number {
     const bytes = this.#bytes;
     const [from, otherFrom] = [this.#starts[one] as number, this.#starts[other] as number];
@@ -96,7 +96,7 @@ export class ElementBatch {
     return order;
   }
 
-  /** Returns the element indexes in tree order, which is bytewise by key and suffix. Uses MSD radix sort. */
+  /** Returns the element indexes in tree order, which is bytewise by key and name. Uses MSD radix sort. */
   sorted(): Uint32Array {
     const order = this.insertionOrder();
     const spare = new Uint32Array(this.count);
@@ -107,11 +107,11 @@ export class ElementBatch {
       const to = runs.pop() as number;
       const from = runs.pop() as number;
       if (to - from <= SMALL_RUN) {
-        this.#sortFew(order, from, to, known);
+        this.#insertionSort(order, from, to, known);
         continue;
       }
-      const at = this.#differAt(order, from, to, known);
-      this.#divide(order, spare, from, to, at, ends);
+      const at = this.#commonPrefixOf(order, from, to, known);
+      this.#countingSort(order, spare, from, to, at, ends);
       // Skip bucket 0: elements that have no more bytes are equal.
       for (let bucket = 1; bucket < BUCKETS; bucket += 1) {
         const first = ends[bucket - 1] as number;
@@ -123,7 +123,7 @@ export class ElementBatch {
   }
 
   /** Sorts a run by the byte at offset `at` (counting sort). Stores the end of each bucket in `ends`. */
-  #divide(order: Uint32Array, spare: Uint32Array, from: number, to: number, at: number, ends: Uint32Array): void {
+  #countingSort(order: Uint32Array, spare: Uint32Array, from: number, to: number, at: number, ends: Uint32Array): void {
     ends.fill(0);
     for (let i = from; i < to; i += 1) {
       const bucket = this.#byteAt(order[i] as number, at);
@@ -151,7 +151,7 @@ export class ElementBatch {
   }
 
   /** Returns the length of the common prefix of a run, whose first `known` bytes are known to be equal. */
-  #differAt(order: Uint32Array, from: number, to: number, known: number): number {
+  #commonPrefixOf(order: Uint32Array, from: number, to: number, known: number): number {
     const first = order[from] as number;
     let common = this.keyBytes + this.nameBytesOf(first);
     for (let i = from + 1; i < to && common > known; i += 1) {
@@ -163,7 +163,7 @@ export class ElementBatch {
     return common;
   }
 
-  #sortFew(order: Uint32Array, from: number, to: number, known: number): void {
+  #insertionSort(order: Uint32Array, from: number, to: number, known: number): void {
     for (let i = from + 1; i < to; i += 1) {
       const index = order[i] as number;
       let at = i;

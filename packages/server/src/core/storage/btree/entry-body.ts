@@ -1,22 +1,46 @@
+/**
+ * The body of a page's entry, which holds the entry's name and value. It has one of two layouts.
+ *
+ * A small entry has an inline body. The value ends where the next body begins:
+ *
+ *   u16 length of the name | name | value
+ *
+ * A large entry (see `needsOverflow`) has an overflow body, and continues in overflow pages:
+ *
+ *   u16   bits 0 to 7: the length of the inline part of the name
+ *         bits 8 to 14: log2 of the size of an overflow page, or 0 if there is only one overflow page
+ *         bit 15: always 1, which distinguishes the two layouts
+ *   u32   the length of the whole name
+ *   u32   the length of the whole value
+ *   u32   the number of the first overflow page; further ones have consecutive numbers
+ *   bytes the inline part of the name: its first 64 bytes, or all of a shorter name
+ *   bytes the inline part of the value: its first `Shape.inlineValueBytes` bytes
+ *
+ * The overflow pages hold the rest of the name, followed by the whole value. `overflow.ts` reads them.
+ *
+ * A parameter named `entry` is an entry's index in the page, and one named `body` is the offset of its body.
+ */
+
 import { coverageProbe, u16At, u32At } from "../../base/index.ts";
-import { bodyAt, entriesOf, putU16, putU32 } from "./page.ts";
+import { bodyAt, entryCountOf, putU16, putU32 } from "./page.ts";
 import { allocatePage } from "./page-allocator.ts";
-import { type EntryShape, needsOverflowPage } from "./shape.ts";
+import { needsOverflow, type Shape } from "./shape.ts";
 
-const LONG = 0x8000;
-
-/** Selects the inline suffix length from the first u16 of a body with the LONG flag. */
-const INLINE = 0xff;
-
-const LONG_HEADER_BYTES = 14;
-
-/** The length of the inline prefix of a long suffix. It is nearly always enough to decide a comparison. */
+/** This bit of a body's first u16 is set in an overflow body. No name in an inline body is long enough to set it. */
+const OVERFLOW_FLAG = 0x8000;
+const INLINE_LENGTH_MASK = 0xff;
+/** The offsets of the other fields in an overflow body. */
+const NAME_LENGTH_AT = 2;
+const VALUE_LENGTH_AT = 6;
+const FIRST_PAGE_AT = 10;
+const INLINE_NAME_AT = 14;
+/** An overflow body keeps this much of the name, which is nearly always enough to decide a comparison. */
 export const INLINE_NAME_BYTES_MAX = 64;
 
-/** The length of an entry's body in a page of at most `limit` bytes. */
-export const bodyBytes = (shape: EntryShape, nameBytes: number, valueBytes: number, limit: number): number =>
-  needsOverflowPage(shape, nameBytes, valueBytes, limit)
-    ? LONG_HEADER_BYTES + Math.min(nameBytes, INLINE_NAME_BYTES_MAX) + Math.min(valueBytes, shape.inlineValueBytes ?? 0)
+/** Returns the length that an entry's body has in a page of at most `limit` bytes. */
+export const bodyBytes = (shape: Shape, nameBytes: number, valueBytes: number, limit: number): number =>
+  needsOverflow(shape, nameBytes, valueBytes, limit)
+    ? INLINE_NAME_AT + Math.min(nameBytes, INLINE_NAME_BYTES_MAX) + Math.min(valueBytes, shape.inlineValueBytes ?? 0)
     : 2 + nameBytes + valueBytes;
 
 export function inlineBody(name: Uint8Array, value: Uint8Array): Uint8Array {
@@ -36,39 +60,39 @@ export interface OverflowWriter {
 }
 
 /**
- * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `writer` stores its overflow
- * pages. The first bytes of the value are then stored both in the body and in the overflow pages.
+ * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too large for an inline body, `writer`
+ * stores its overflow pages.
  */
-export function bodyOf(
-  shape: EntryShape,
+export function encodeBody(
+  shape: Shape,
   name: Uint8Array,
   value: Uint8Array,
   limit: number,
   writer: OverflowWriter,
 ): Uint8Array {
-  if (!needsOverflowPage(shape, name.length, value.length, limit)) return inlineBody(name, value);
-  const here = Math.min(name.length, INLINE_NAME_BYTES_MAX);
-  const first = value.subarray(0, shape.inlineValueBytes ?? 0);
-  const body = new Uint8Array(LONG_HEADER_BYTES + here + first.length);
-  putU16(body, 0, here | LONG);
-  putU32(body, 2, name.length);
-  putU32(body, 6, value.length);
-  body.set(name.subarray(0, here), LONG_HEADER_BYTES);
-  body.set(first, LONG_HEADER_BYTES + here);
-  const bytes = name.length - here + value.length;
-  const pageBytes = Math.min(bytes, writer.overflowPageBytes);
-  if (pageBytes < bytes) {
+  if (!needsOverflow(shape, name.length, value.length, limit)) return inlineBody(name, value);
+  const inlineBytes = Math.min(name.length, INLINE_NAME_BYTES_MAX);
+  const valuePrefix = value.subarray(0, shape.inlineValueBytes ?? 0);
+  const body = new Uint8Array(INLINE_NAME_AT + inlineBytes + valuePrefix.length);
+  putU16(body, 0, inlineBytes | OVERFLOW_FLAG);
+  putU32(body, NAME_LENGTH_AT, name.length);
+  putU32(body, VALUE_LENGTH_AT, value.length);
+  body.set(name.subarray(0, inlineBytes), INLINE_NAME_AT);
+  body.set(valuePrefix, INLINE_NAME_AT + inlineBytes);
+  const overflowBytes = name.length - inlineBytes + value.length;
+  const pageBytes = Math.min(overflowBytes, writer.overflowPageBytes);
+  if (pageBytes < overflowBytes) {
     coverageProbe("btree: element gets several overflow pages");
-    putU16(body, 0, here | LONG | (Math.log2(pageBytes) << 8));
+    putU16(body, 0, inlineBytes | OVERFLOW_FLAG | (Math.log2(pageBytes) << 8));
   }
-  for (let from = 0; from < bytes; from += pageBytes) {
-    const overflow = new Uint8Array(Math.min(pageBytes, bytes - from));
-    const ofName = name.subarray(here + from, here + from + overflow.length);
-    const valueFrom = Math.max(0, here + from - name.length);
-    overflow.set(ofName);
-    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofName.length), ofName.length);
+  for (let from = 0; from < overflowBytes; from += pageBytes) {
+    const overflow = new Uint8Array(Math.min(pageBytes, overflowBytes - from));
+    const namePart = name.subarray(inlineBytes + from, inlineBytes + from + overflow.length);
+    const valueFrom = Math.max(0, inlineBytes + from - name.length);
+    overflow.set(namePart);
+    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - namePart.length), namePart.length);
     const number = writer.addOverflowPage(overflow);
-    if (from === 0) putU32(body, 10, number);
+    if (from === 0) putU32(body, FIRST_PAGE_AT, number);
   }
   return body;
 }
@@ -76,13 +100,13 @@ export function bodyOf(
 /** Returns the number of the entry's first overflow page, or 0 if it has none. */
 export function overflowPageAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
-  return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
+  return (u16At(page, body) & OVERFLOW_FLAG) === 0 ? 0 : u32At(page, body + FIRST_PAGE_AT);
 }
 
 /** Returns the total size of the overflow pages of the page's entries. */
 export function overflowBytesOf(page: Uint8Array): number {
   let bytes = 0;
-  for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) bytes += overflowBytesAt(page, entry);
+  for (let entry = 0, entries = entryCountOf(page); entry < entries; entry += 1) bytes += overflowBytesAt(page, entry);
   return bytes;
 }
 
@@ -94,10 +118,11 @@ export function overflowBytesAt(page: Uint8Array, entry: number): number {
 }
 
 /**
- * If the entry has several overflow pages, returns their size. Only the last one may be smaller. Otherwise returns 0.
+ * Returns the size of each overflow page, of which only the last may be smaller. Returns 0 unless the entry has several
+ * overflow pages.
  */
 export function overflowPageBytesAt(page: Uint8Array, entry: number): number {
-  const shift = (u16At(page, bodyAt(page, entry)) & ~LONG) >>> 8;
+  const shift = (u16At(page, bodyAt(page, entry)) & ~OVERFLOW_FLAG) >>> 8;
   return shift === 0 ? 0 : 2 ** shift;
 }
 
@@ -108,64 +133,68 @@ export function overflowCountAt(page: Uint8Array, entry: number): number {
   return pageBytes === 0 ? 1 : Math.ceil(overflowBytesAt(page, entry) / pageBytes);
 }
 
-/** True if a part of the entry's suffix is in its overflow page. */
+/** True if a part of the entry's name is in its overflow pages. */
 export const hasOverflowName = (page: Uint8Array, entry: number): boolean =>
   overflowPageAt(page, entry) !== 0 && nameLengthAt(page, bodyAt(page, entry)) > INLINE_NAME_BYTES_MAX;
 
-/** Returns the length of the suffix, including any part in the overflow page. */
+/** Returns the length of the whole name, including any part in overflow pages. */
 export function nameLengthAt(page: Uint8Array, body: number): number {
-  const length = u16At(page, body);
-  return (length & LONG) === 0 ? length : u32At(page, body + 2);
+  const firstField = u16At(page, body);
+  return (firstField & OVERFLOW_FLAG) === 0 ? firstField : u32At(page, body + NAME_LENGTH_AT);
 }
 
-/** Returns the inline part of the suffix. */
+/** Returns the inline part of the name. */
 export function inlineName(page: Uint8Array, body: number): Uint8Array {
-  const length = u16At(page, body);
-  if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
-  return page.subarray(body + LONG_HEADER_BYTES, body + LONG_HEADER_BYTES + (length & INLINE));
+  const firstField = u16At(page, body);
+  if ((firstField & OVERFLOW_FLAG) === 0) return page.subarray(body + 2, body + 2 + firstField);
+  return page.subarray(body + INLINE_NAME_AT, body + INLINE_NAME_AT + (firstField & INLINE_LENGTH_MASK));
 }
 
-/** Returns the length of the suffix, or -1 if the entry has an overflow page. */
+/** Returns the length of the name in an inline body, or -1 for an overflow body. */
 export function inlineNameBytes(page: Uint8Array, body: number): number {
-  const length = u16At(page, body);
-  return (length & LONG) === 0 ? length : -1;
+  const firstField = u16At(page, body);
+  return (firstField & OVERFLOW_FLAG) === 0 ? firstField : -1;
 }
 
-/** Returns the length of the value, even if the value is in an overflow page. */
+/** Returns the length of the whole value, even if the value is in overflow pages. */
 export function valueLengthAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
-  const length = u16At(page, body);
-  return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32At(page, body + 6);
+  const firstField = u16At(page, body);
+  return (firstField & OVERFLOW_FLAG) === 0
+    ? bodyAt(page, entry + 1) - body - 2 - firstField
+    : u32At(page, body + VALUE_LENGTH_AT);
 }
 
-/** Returns the inline part of the value: all of it, or its first bytes (`EntryShape.firstBytes`). */
+/** Returns the inline part of the value: all of it in an inline body, and its first bytes in an overflow body. */
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
-  const length = u16At(page, body);
-  const name = (length & LONG) === 0 ? 2 + length : LONG_HEADER_BYTES + (length & INLINE);
-  return page.subarray(body + name, bodyAt(page, entry + 1));
+  const firstField = u16At(page, body);
+  const valueOffset =
+    (firstField & OVERFLOW_FLAG) === 0 ? 2 + firstField : INLINE_NAME_AT + (firstField & INLINE_LENGTH_MASK);
+  return page.subarray(body + valueOffset, bodyAt(page, entry + 1));
 }
 
-/** Returns the value of an entry that has no overflow page. */
+/** Returns the value of an entry with an inline body. */
 export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
 }
 
 /**
- * Compares the inline part of an entry's suffix with `suffix`, and returns a negative number, 0 or a positive number.
- * Returns undefined if the result depends on the overflow page.
+ * Compares an entry's name with `name` without reading overflow pages. Returns a negative number, 0 or a positive
+ * number, or undefined if the inline part does not decide the order.
  */
-export function compareInline(page: Uint8Array, body: number, name: Uint8Array): number | undefined {
-  const length = u16At(page, body);
-  const needsOverflowPage = (length & LONG) !== 0;
-  const here = needsOverflowPage ? length & INLINE : length;
-  const at = body + (needsOverflowPage ? LONG_HEADER_BYTES : 2);
-  const common = here < name.length ? here : name.length;
+export function compareInlineName(page: Uint8Array, body: number, name: Uint8Array): number | undefined {
+  const firstField = u16At(page, body);
+  const hasOverflow = (firstField & OVERFLOW_FLAG) !== 0;
+  const inlineBytes = hasOverflow ? firstField & INLINE_LENGTH_MASK : firstField;
+  const at = body + (hasOverflow ? INLINE_NAME_AT : 2);
+  const common = inlineBytes < name.length ? inlineBytes : name.length;
   for (let i = 0; i < common; i += 1) {
     const difference = (page[at + i] as number) - (name[i] as number);
     if (difference !== 0) return difference;
   }
-  if (here >= name.length) return needsOverflowPage ? u32At(page, body + 2) - name.length : here - name.length;
-  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - name.length;
+  if (inlineBytes >= name.length)
+    return hasOverflow ? u32At(page, body + NAME_LENGTH_AT) - name.length : inlineBytes - name.length;
+  return hasOverflow && u32At(page, body + NAME_LENGTH_AT) > inlineBytes ? undefined : inlineBytes - name.length;
 }

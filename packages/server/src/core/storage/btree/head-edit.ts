@@ -1,19 +1,23 @@
 import { EMPTY_BYTES, u32At } from "../../base/index.ts";
-import { putU16 } from "./page.ts";
+import { putU16, putU32 } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
 /**
- * A small in-place change to a collection's head row (docs/formats/values.md). One instance is reused for all changes.
+ * A small in-place change to a collection's head row (`head-row.ts`). Each `InPlaceCollection` reuses one instance for
+ * all commands.
  */
 export class HeadEdit {
   /** The length of the row's payload before and after the change. */
   lengthBefore = 0;
   lengthAfter = 0;
-  /** The offset of each changed tree in the payload. */
-  readonly #starts: number[] = [];
+  /**
+   * One item in each of these arrays describes the change to one tree: the offset of its root in the payload, and
+   * either the edit of a root leaf or the change to the element count.
+   */
+  readonly #rootOffsets: number[] = [];
   readonly #edits: (PageEdit | undefined)[] = [];
   readonly #deltas: number[] = [];
-  #count = 0;
+  #changeCount = 0;
   /** The offset and the new bytes of a change to the type-specific data. */
   #typeDataAt = 0;
   #typeData: Uint8Array = EMPTY_BYTES;
@@ -21,7 +25,7 @@ export class HeadEdit {
   reset(length: number): void {
     this.lengthBefore = length;
     this.lengthAfter = length;
-    this.#count = 0;
+    this.#changeCount = 0;
     this.#typeData = EMPTY_BYTES;
   }
 
@@ -32,27 +36,27 @@ export class HeadEdit {
   }
 
   /** Adds `delta` to the element count of a tree whose root is a separate page. */
-  addToCount(start: number, delta: number): void {
-    this.#put(start, undefined, delta);
+  addToCount(rootOffset: number, delta: number): void {
+    this.#record(rootOffset, undefined, delta);
   }
 
   /** Edits a root leaf that is stored inline in the head row. */
-  editRoot(start: number, edit: PageEdit): void {
-    this.#put(start, edit, 0);
+  editRoot(rootOffset: number, edit: PageEdit): void {
+    this.#record(rootOffset, edit, 0);
     this.lengthAfter += edit.lengthAfter - edit.lengthBefore;
   }
 
-  #put(start: number, edit: PageEdit | undefined, delta: number): void {
-    this.#starts[this.#count] = start;
-    this.#edits[this.#count] = edit;
-    this.#deltas[this.#count] = delta;
-    this.#count += 1;
+  #record(rootOffset: number, edit: PageEdit | undefined, delta: number): void {
+    this.#rootOffsets[this.#changeCount] = rootOffset;
+    this.#edits[this.#changeCount] = edit;
+    this.#deltas[this.#changeCount] = delta;
+    this.#changeCount += 1;
   }
 
   /** The number of bytes written, which is charged to the command. */
   get chargedBytes(): number {
     let bytes = this.#typeData.length;
-    for (let i = 0; i < this.#count; i += 1) bytes += this.#edits[i]?.chargedBytes ?? 4;
+    for (let i = 0; i < this.#changeCount; i += 1) bytes += this.#edits[i]?.chargedBytes ?? 4;
     return bytes;
   }
 
@@ -61,32 +65,33 @@ export class HeadEdit {
     let length = this.lengthBefore;
     if (this.#typeData.length > 0) buffer.set(this.#typeData, this.#typeDataAt);
     // Go from last to first, so that the offsets of earlier trees stay valid.
-    for (let i = this.#count - 1; i >= 0; i -= 1) {
-      const start = this.#starts[i] as number;
+    for (let i = this.#changeCount - 1; i >= 0; i -= 1) {
+      const rootOffset = this.#rootOffsets[i] as number;
       const edit = this.#edits[i];
-      if (edit === undefined) putCount(buffer, start + 2, this.#deltas[i] as number);
+      if (edit === undefined) addToCountAt(buffer, rootOffset + 2, this.#deltas[i] as number);
       else {
-        editInlineRoot(buffer, start, edit, length);
+        editInlineRoot(buffer, rootOffset, edit, length);
         length += edit.lengthAfter - edit.lengthBefore;
       }
     }
   }
 }
 
-function putCount(buffer: Uint8Array, at: number, delta: number): void {
-  const count = u32At(buffer, at) + delta;
-  putU16(buffer, at, count);
-  putU16(buffer, at + 2, count >>> 16);
+function addToCountAt(buffer: Uint8Array, at: number, delta: number): void {
+  putU32(buffer, at, u32At(buffer, at) + delta);
 }
 
-/** Edits the inline root whose length field is at `start`, in a payload of `length` bytes. */
-function editInlineRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: number): void {
+/**
+ * Edits the root leaf whose length field is at `rootOffset`, in a payload of `length` bytes. The bytes after the leaf
+ * are shifted: before the edit if the leaf grows, and after it if the leaf shrinks.
+ */
+function editInlineRoot(buffer: Uint8Array, rootOffset: number, edit: PageEdit, length: number): void {
   const { lengthBefore, lengthAfter } = edit;
-  const from = start + 2;
-  const following = from + lengthBefore;
-  const hasMore = following < length && lengthBefore !== lengthAfter;
-  if (hasMore && lengthAfter > lengthBefore) buffer.copyWithin(from + lengthAfter, following, length);
+  const from = rootOffset + 2;
+  const rootEnd = from + lengthBefore;
+  const mustShift = rootEnd < length && lengthBefore !== lengthAfter;
+  if (mustShift && lengthAfter > lengthBefore) buffer.copyWithin(from + lengthAfter, rootEnd, length);
   edit.applyInPlace(buffer, from);
-  if (hasMore && lengthAfter < lengthBefore) buffer.copyWithin(from + lengthAfter, following, length);
-  putU16(buffer, start, lengthAfter);
+  if (mustShift && lengthAfter < lengthBefore) buffer.copyWithin(from + lengthAfter, rootEnd, length);
+  putU16(buffer, rootOffset, lengthAfter);
 }

@@ -3,11 +3,11 @@ import { latin1, slot } from "../../base/index.ts";
 import {
   BufferedCollection,
   CommandAborted,
+  type EditablePageStore,
   InPlaceCollection,
   type InPlaceTree,
   NO_STORE,
   type PageEdit,
-  type StoredPages,
   type Tree,
 } from "./index.ts";
 
@@ -19,7 +19,7 @@ const SHAPES = [
   { keyBytes: 0, leafBytes: 256 },
 ];
 
-const NO_PAGES: StoredPages = { ...NO_STORE, editPage: () => undefined };
+const NO_PAGES: EditablePageStore = { ...NO_STORE, editPage: () => undefined };
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >>> 8, number);
 
@@ -123,7 +123,7 @@ class Kept {
   /** Uses an in-place edit where possible. */
   remove(at: number): void {
     const stored = this.#stored;
-    const pages: StoredPages = {
+    const pages: EditablePageStore = {
       ...NO_STORE,
       page: (_, __, number) => this.page(number),
       editPage: (_, __, edit) => this.edit(edit),

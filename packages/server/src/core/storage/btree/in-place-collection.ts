@@ -1,21 +1,25 @@
 import { assert, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../../base/index.ts";
 import { abortCommand } from "./abort.ts";
 import { HeadEdit } from "./head-edit.ts";
-import { HAS_EXPIRIES, HAS_PAGES, ID_BYTES } from "./head-row.ts";
+import { HAS_EXPIRIES, HAS_VALUE_ID, ID_AND_NEXT_PAGE_BYTES } from "./head-row.ts";
 import { InPlaceTree } from "./in-place-tree.ts";
-import { entriesOf } from "./page.ts";
+import { entryCountOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import type { Pages, StoredPages } from "./page-store.ts";
+import type { EditablePageStore, Pages } from "./page-store.ts";
 import type { Shape } from "./shape.ts";
 
 /**
- * A collection opened for reads and small in-place edits. One instance is reused for all collections of a type, so that
- * such commands need not allocate one. Larger changes use `BufferedCollection`.
+ * The trees of one collection, opened for reads and for small in-place edits: the fast path. One instance is reused for
+ * all collections of a type, so that a command does not have to allocate one. Larger changes use `BufferedCollection`.
+ *
+ * To change an element, seek it in one of `trees`, get an edit from one of that tree's `plan` methods, and pass the
+ * edit to `recordEdit`. Then call `applyPageEdits`, and apply `headEdit` to the head row.
  */
 export class InPlaceCollection implements Pages {
   readonly trees: readonly InPlaceTree[];
+  /** The payload of the head row (`head-row.ts`). */
   head: Uint8Array = EMPTY_BYTES;
-  /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
+  /** The earliest expiry time of a hash's fields, or 0 if no field has a TTL. */
   nextExpiryMs = 0;
   /** The offset of the type-specific data in `head`. */
   typeDataAt = 0;
@@ -23,66 +27,67 @@ export class InPlaceCollection implements Pages {
   readonly headEdit: HeadEdit = new HeadEdit();
   /** The pending changes to pages. */
   readonly #edits: PageEdit[] = [];
-  /** The offset of each tree in `head`. */
-  readonly #starts: number[] = [0, 0];
+  /** The offset of each tree's root in `head`. */
+  readonly #rootOffsets: number[] = [0, 0];
   #id = 0;
   #slot: Slot | undefined;
-  #pages: StoredPages | undefined;
+  #pages: EditablePageStore | undefined;
 
   constructor(shapes: readonly Shape[]) {
     this.trees = shapes.map((shape, number) => new InPlaceTree(this, shape, number));
   }
 
-  open(head: Uint8Array, pages: StoredPages, slot: Slot): void {
+  /** Decodes a head row. This reads no page. */
+  open(head: Uint8Array, pages: EditablePageStore, slot: Slot): void {
     const flags = head[0] as number;
-    const hasPages = (flags & HAS_PAGES) !== 0;
+    const hasValueId = (flags & HAS_VALUE_ID) !== 0;
     this.head = head;
     this.#pages = pages;
     this.#slot = slot;
-    this.#id = hasPages ? u64At(head, 1) : 0;
-    let at = hasPages ? 1 + ID_BYTES : 1;
+    this.#id = hasValueId ? u64At(head, 1) : 0;
+    let at = hasValueId ? 1 + ID_AND_NEXT_PAGE_BYTES : 1;
     this.nextExpiryMs = 0;
     if ((flags & HAS_EXPIRIES) !== 0) {
       this.nextExpiryMs = u64At(head, at);
       at += 8;
     }
     const { trees } = this;
-    const stored = head[at] as number;
-    assert(stored <= trees.length, "a value has as many trees as its type");
+    const storedTreeCount = head[at] as number;
+    assert(storedTreeCount <= trees.length, "a value has as many trees as its type");
     at += 1;
     for (let i = 0; i < trees.length; i += 1) {
       const tree = trees[i] as InPlaceTree;
-      if (i >= stored) {
+      if (i >= storedTreeCount) {
         tree.openEmpty();
         continue;
       }
       const length = u16At(head, at);
-      this.#starts[i] = at;
+      this.#rootOffsets[i] = at;
       at += 2;
       if (length === 0) tree.open(undefined, u32At(head, at));
       else {
         const root = head.subarray(at, at + length);
-        tree.open(root, entriesOf(root));
+        tree.open(root, entryCountOf(root));
       }
       at += length === 0 ? 4 : length;
     }
     this.typeDataAt = at;
   }
 
-  /** Starts a change by discarding all pending edits. */
+  /** Discards all pending edits. Call it before the first `recordEdit` of a command. */
   resetEdits(): void {
     this.headEdit.reset(this.head.length);
-    // Setting the array's length would call from compiled code into V8's runtime.
+    // This is faster than setting the length to 0, which makes compiled code call into V8's runtime.
     while (this.#edits.length > 0) this.#edits.pop();
   }
 
   /** Records an edit at the cursor of tree `number`. `delta` is the change in that tree's element count. */
   recordEdit(number: number, edit: PageEdit, delta: number): void {
     const tree = this.trees[number] as InPlaceTree;
-    const start = this.#starts[number] as number;
-    if (tree.isLeaf) return this.headEdit.editRoot(start, edit);
+    const rootOffset = this.#rootOffsets[number] as number;
+    if (tree.isLeaf) return this.headEdit.editRoot(rootOffset, edit);
     tree.collectEdits(edit, delta, this.#edits);
-    if (delta !== 0) this.headEdit.addToCount(start, delta);
+    if (delta !== 0) this.headEdit.addToCount(rootOffset, delta);
   }
 
   /** The number of bytes that the pending edits write, which is charged to the command. */
@@ -94,10 +99,12 @@ export class InPlaceCollection implements Pages {
 
   /** Applies the pending page edits. The caller must apply `headEdit`. */
   applyPageEdits(): void {
-    const pages = this.#pages as StoredPages;
+    const pages = this.#pages as EditablePageStore;
     for (let i = 0; i < this.#edits.length; i += 1)
       pages.editPage(this.#slot as Slot, this.#id, this.#edits[i] as PageEdit);
   }
+
+  // --- `Pages`, through which the trees read their pages
 
   has(number: number): boolean {
     return this.#pages?.page(this.#slot as Slot, this.#id, number) !== undefined;
@@ -113,9 +120,5 @@ export class InPlaceCollection implements Pages {
 
   chargeCopy(bytes: number): void {
     if (this.#pages?.charge(bytes) === false) abortCommand();
-  }
-
-  missing(): never {
-    return abortCommand();
   }
 }

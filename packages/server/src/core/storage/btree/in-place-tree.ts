@@ -2,17 +2,17 @@ import { EMPTY_BYTES } from "../../base/index.ts";
 import { Cursor } from "./cursor.ts";
 import { rootNumber } from "./head-row.ts";
 import { planInsert, planRemove, planReplace } from "./leaf-edits.ts";
-import { childAt, emptyPage, entriesOf } from "./page.ts";
+import { childAt, emptyPage, entryCountOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import type { Pages } from "./page-store.ts";
-import { INNER_BYTES, type Shape, shouldMerge, UNDERFULL_DIVISOR } from "./shape.ts";
+import { INNER_PAGE_BYTES, type Shape, shouldMerge, UNDERFULL_DIVISOR } from "./shape.ts";
 
 /**
- * A tree for reads and small in-place edits. A root page is read lazily, because many commands need only the element
- * count.
+ * One tree of an `InPlaceCollection`: a cursor that can also plan small edits. A root that is a separate page is read
+ * only when it is needed, because many commands need only the element count.
  */
 export class InPlaceTree extends Cursor {
-  #isUnread = false;
+  #isRootUnread = false;
   readonly #empty: Uint8Array;
 
   constructor(pages: Pages, shape: Shape, number: number) {
@@ -21,10 +21,10 @@ export class InPlaceTree extends Cursor {
     this.#empty = empty;
   }
 
-  /** `root` is undefined if the root is a separate page. */
+  /** `root` is the leaf in the head row, or undefined if the root is a separate page. */
   open(root: Uint8Array | undefined, count: number): void {
     this.reset(root ?? EMPTY_BYTES, count);
-    this.#isUnread = root === undefined;
+    this.#isRootUnread = root === undefined;
   }
 
   openEmpty(): void {
@@ -33,102 +33,116 @@ export class InPlaceTree extends Cursor {
 
   /** True if the tree consists of a single leaf. */
   get isLeaf(): boolean {
-    return !this.#isUnread && (this.root[0] as number) === 0;
+    return !this.#isRootUnread && (this.root[0] as number) === 0;
   }
 
-  // --- edits at the cursor (see `leaf-edits.ts`), which take effect only with `InPlaceCollection.applyPageEdits`
+  // The `plan` methods build an edit at the cursor and change nothing. They return undefined if the change needs the
+  // slow path (see `leaf-edits.ts`).
 
+  /** Plans to replace the value of the current element. */
   planReplace(value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
     return planReplace(
       this.shape,
-      this.numbers[depth] as number,
+      this.pathNumbers[depth] as number,
       this.path[depth] as Uint8Array,
-      this.at[depth] as number,
+      this.pathEntries[depth] as number,
       value,
     );
   }
 
-  /** Builds an edit that inserts before the current position. */
+  /** Plans to insert an element before the current position. */
   planInsert(key: Uint8Array, name: Uint8Array, value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
-    return planInsert(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, name, value);
+    return planInsert(
+      this.shape,
+      this.pathNumbers[depth] as number,
+      page,
+      this.pathEntries[depth] as number,
+      key,
+      name,
+      value,
+    );
   }
 
-  /** Builds an edit that removes the current element. Also returns undefined for the last element of a leaf. */
+  /** Plans to remove the current element. The only element of a leaf cannot be removed in place. */
   planRemove(): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
-    const number = this.numbers[depth] as number;
-    const entry = this.at[depth] as number;
+    const number = this.pathNumbers[depth] as number;
+    const entry = this.pathEntries[depth] as number;
     const edit = planRemove(this.shape, number, page, entry, depth === 0);
     if (edit !== undefined || depth === 0) return edit;
-    // Popping from a list keeps making its end leaf underfull next to a full one. No merge follows, so an edit is
-    // enough.
-    const small = planRemove(this.shape, number, page, entry, true);
-    return small !== undefined && this.#avoidsMerge(small.lengthAfter) ? small : undefined;
+    // The leaf may become underfull if that leads to no merge. This is common in a list: pops shrink the leaf at its
+    // end, while the next leaf is full.
+    const underfull = planRemove(this.shape, number, page, entry, true);
+    return underfull !== undefined && this.#avoidsMerge(underfull.lengthAfter) ? underfull : undefined;
   }
 
-  /** True if shrinking the leaf to `bytes` causes no merge. Checks the same siblings as the general removal code. */
+  /**
+   * True if the slow path would merge no pages after shrinking the leaf to `bytes`. It checks the same siblings as
+   * `removal.ts`.
+   */
   #avoidsMerge(bytes: number): boolean {
-    const above = this.depth - 1;
-    for (let depth = above; depth > 0; depth -= 1)
-      if ((this.path[depth] as Uint8Array).length < INNER_BYTES / UNDERFULL_DIVISOR) return false;
-    const parent = this.path[above] as Uint8Array;
-    const entry = this.at[above] as number;
+    const parentDepth = this.depth - 1;
+    for (let depth = parentDepth; depth > 0; depth -= 1)
+      if ((this.path[depth] as Uint8Array).length < INNER_PAGE_BYTES / UNDERFULL_DIVISOR) return false;
+    const parent = this.path[parentDepth] as Uint8Array;
+    const entry = this.pathEntries[parentDepth] as number;
     const lengthOf = (at: number): number => (at === entry ? bytes : this.pageOf(childAt(parent, at)).length);
-    const last = Math.min(entry + 2, entriesOf(parent) - 1);
+    const last = Math.min(entry + 2, entryCountOf(parent) - 1);
     for (let at = Math.max(0, entry - 1); at < last; at += 1)
       if (shouldMerge(lengthOf(at), lengthOf(at + 1), this.shape.leafBytes)) return false;
     return true;
   }
 
   /**
-   * Builds an edit that gives the current element a new key and moves it before entry `to` of its leaf. The element
-   * must be removable in place and have no value.
+   * Plans to give the current element a new key, and to move it before entry `to` of its leaf. The element must have no
+   * value, and `planRemove` must have succeeded for it.
    */
   planMove(to: number, key: Uint8Array, name: Uint8Array): PageEdit {
     return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, name);
   }
 
   /**
-   * Appends to `to` the leaf edit and the count edits of the pages above it. `delta` is the change in the element
-   * count.
+   * Appends an edit of the current leaf to `to`. If the edit changes the number of elements by `delta`, this also
+   * appends the edits that correct the counts in the inner pages above the leaf.
    */
   collectEdits(edit: PageEdit, delta: number, to: PageEdit[]): void {
     to.push(edit);
     if (delta === 0) return;
-    for (let above = this.depth - 1; above >= 0; above -= 1) {
-      const number = this.numbers[above] as number;
-      const entry = this.at[above] as number;
-      const counts = countsOf(number, to);
-      if (counts === undefined) to.push(PageEdit.ofCount(number, this.path[above] as Uint8Array, entry, delta));
+    for (let parentDepth = this.depth - 1; parentDepth >= 0; parentDepth -= 1) {
+      const number = this.pathNumbers[parentDepth] as number;
+      const entry = this.pathEntries[parentDepth] as number;
+      const counts = pendingCountsOf(number, to);
+      if (counts === undefined) to.push(PageEdit.ofCount(number, this.path[parentDepth] as Uint8Array, entry, delta));
       else counts.push(entry, delta);
     }
   }
 
   /** The page number of the current leaf. */
   get leafNumber(): number {
-    return this.numbers[this.depth] as number;
+    return this.pathNumbers[this.depth] as number;
   }
 
+  /** The index of the current element in its leaf. */
   get entry(): number {
-    return this.at[this.depth] as number;
+    return this.pathEntries[this.depth] as number;
   }
 
   protected override pageOf(number: number): Uint8Array {
     if (number !== this.rootNumber) return this.pages.read(number);
-    if (this.#isUnread) {
+    if (this.#isRootUnread) {
       this.root = this.pages.read(number);
-      this.#isUnread = false;
+      this.#isRootUnread = false;
     }
     return this.root;
   }
 }
 
 /** Returns the count changes of the pending edit of an inner page, if the page has one. */
-function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefined {
+function pendingCountsOf(page: number, edits: readonly PageEdit[]): number[] | undefined {
   for (let i = 0; i < edits.length; i += 1) {
     const { number, counts } = edits[i] as PageEdit;
     if (number === page) return counts;

@@ -1,16 +1,34 @@
 /**
- * The counted B+tree of small pages from which hashes, lists, sets, sorted sets and streams are built, and
- * the pages of large strings.
+ * The storage of large values in pages: the counted B+tree from which all collections (hashes, lists, sets, sorted sets
+ * and streams) are built, and the pages of large strings.
  *
- * Invariants
- * - A page that a reply may reference is copied on write. Other pages are edited in place, by `PageEdit`.
- * - Page contents, splits and merges are part of the replicated semantics: all replicas must agree on the pages that a
- *   command touches.
- * - No operation's cost depends on data that it does not touch. Removed subtrees are unlinked without being read, and
- *   garbage-collected later.
- * - Nothing changes before `BufferedCollection.save` or `InPlaceCollection.applyPageEdits`. Both produce the same bytes.
+ * An element of a tree consists of a fixed-size key, a name and a value, and elements are ordered by key and then by
+ * name. Here "key" always means this sort key, and never a Redis key:
  *
- * It does not: know about rows, commands, or the meaning of elements.
+ *   collection   key                      name     value
+ *   hash         hash code of the field   field    the field's TTL and value
+ *   set          hash code of the member  member   none
+ *   sorted set   score                    member   none
+ *   list         none                     none     the list element, which is ordered only by its position
+ *   stream       entry ID                 none     the entry's fields and values
+ *
+ * The row under a collection's Redis key is its head row (`head-row.ts`). A tree that fits into one leaf is stored in
+ * the head row. A larger tree has pages (`page.ts`), and each page is a row of its own.
+ *
+ * There are two ways to open a collection, and for the same change both produce the same bytes:
+ * - `InPlaceCollection`, the fast path, reads a collection and makes changes that need no page split or merge.
+ * - `BufferedCollection`, the slow path, makes any change, and keeps the changed pages in memory until it is done.
+ *
+ * Invariants:
+ * - The store does not change until the caller applies the pending edits (fast path) or stores the result of
+ *   `encodeChanges` (slow path). Until then, a command can abort if it needs a page that is not in memory.
+ * - A page that a reply may refer to is copied on write. Other pages are edited in place, by `PageEdit`.
+ * - All replicas must agree on the pages that a command touches, so the contents of pages and the rules for splitting
+ *   and merging them are part of the format level.
+ * - The cost of an operation does not depend on data that it does not touch. A removed subtree is unlinked without
+ *   being read, and is garbage-collected later.
+ *
+ * This folder knows nothing about the row cache, commands, or the meaning of elements.
  */
 
 export { abortCommand, CommandAborted } from "./abort.ts";
@@ -34,13 +52,13 @@ export {
 export { InPlaceCollection } from "./in-place-collection.ts";
 export { InPlaceTree } from "./in-place-tree.ts";
 export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
-export { childrenOf, type Element, elementAt, entryCountOf, overflowOf } from "./leaves.ts";
+export { childrenOf, type Element, elementAt, overflowOf } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
 export { forEachMerged } from "./merge-iterator.ts";
 export type { OverflowPages } from "./overflow.ts";
-export { heightOf } from "./page.ts";
+export { entryCountOf, heightOf } from "./page.ts";
 export type { PageEdit } from "./page-edit.ts";
-export { NO_STORE, type PageStore, type StoredPages } from "./page-store.ts";
+export { type EditablePageStore, NO_STORE, type PageStore } from "./page-store.ts";
 export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
 export type { Shape } from "./shape.ts";
 export { Tree } from "./tree.ts";

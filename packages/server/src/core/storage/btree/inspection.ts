@@ -1,12 +1,12 @@
 import { compareBytes } from "../../base/index.ts";
 import { inlineName, nameLengthAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
-import { bodyAt, childAt, entriesOf, heightOf, slotAt, subtreeCountAt } from "./page.ts";
+import { bodyAt, childAt, entryCountOf, entryHeaderAt, heightOf, subtreeCountAt } from "./page.ts";
 
-/** An entry's key and the inline part of its suffix. */
+/** An entry's key and the inline part of its name. */
 export interface EntrySortKey {
   readonly key: Uint8Array;
   readonly name: Uint8Array;
-  /** True if the suffix continues in an overflow page. */
+  /** True if the name continues in an overflow page. */
   readonly isTruncated: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface PageContent {
 
 export function inspectPage(page: Uint8Array): PageContent {
   const height = heightOf(page);
-  const entries = entriesOf(page);
+  const entries = entryCountOf(page);
   const keyBytes = page[1] as number;
   const numbers = Array.from({ length: entries }, (_, entry) => entry);
   return {
@@ -39,9 +39,9 @@ export function inspectPage(page: Uint8Array): PageContent {
     sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);
       const name = inlineName(page, body);
-      const slot = slotAt(page, at);
+      const header = entryHeaderAt(page, at);
       return {
-        key: page.subarray(slot, slot + keyBytes),
+        key: page.subarray(header, header + keyBytes),
         name,
         isTruncated: name.length < nameLengthAt(page, body),
       };
@@ -50,7 +50,7 @@ export function inspectPage(page: Uint8Array): PageContent {
 }
 
 /**
- * True if `one` may follow `before` in a page. List entries have no key or suffix. Long suffixes are compared by their
+ * True if `one` may follow `before` in a page. List entries have no key or name. Long names are compared by their
  * inline prefix.
  */
 export function mayFollow(one: EntrySortKey, before: EntrySortKey): boolean {

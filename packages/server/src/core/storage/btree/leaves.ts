@@ -1,8 +1,10 @@
+/**
+ * Access to single pages, for tools such as `sherd export`, which load a tree's pages in bulk and walk it themselves.
+ */
+
 import { overflowBytesAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { nameAt, type OverflowPages, valueAt } from "./overflow.ts";
-import { childAt, entriesOf, keyBytesOf, slotAt } from "./page.ts";
-
-/* Access to single pages, for programs that walk a stored tree themselves because they load its pages in bulk. */
+import { childAt, entryCountOf, entryHeaderAt, keyBytesOf } from "./page.ts";
 
 export interface Element {
   readonly key: Uint8Array;
@@ -10,11 +12,9 @@ export interface Element {
   readonly value: Uint8Array;
 }
 
-export const entryCountOf = (page: Uint8Array): number => entriesOf(page);
-
 /** The page numbers of an inner page's children, in the tree's order. */
 export const childrenOf = (page: Uint8Array): number[] =>
-  Array.from({ length: entriesOf(page) }, (_, entry) => childAt(page, entry));
+  Array.from({ length: entryCountOf(page) }, (_, entry) => childAt(page, entry));
 
 /** The overflow pages of an entry, and their total size. Undefined if it has none. */
 export function overflowOf(page: Uint8Array, entry: number): { pages: number[]; bytes: number } | undefined {
@@ -24,9 +24,9 @@ export function overflowOf(page: Uint8Array, entry: number): { pages: number[]; 
   return { pages, bytes: overflowBytesAt(page, entry) };
 }
 
-/** An entry of a leaf. `overflow` must have its overflow pages. */
+/** Returns the element at an entry of a leaf. If it has overflow pages, `overflow` must be able to return them. */
 export function elementAt(leaf: Uint8Array, entry: number, overflow: OverflowPages): Element {
-  const slot = slotAt(leaf, entry);
-  const key = leaf.subarray(slot, slot + keyBytesOf(leaf));
+  const header = entryHeaderAt(leaf, entry);
+  const key = leaf.subarray(header, header + keyBytesOf(leaf));
   return { key, name: nameAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
 }

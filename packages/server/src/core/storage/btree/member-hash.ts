@@ -4,9 +4,9 @@ const T0 = 0x6c79_6765;
 const T1 = 0x7465_6462;
 
 /**
- * Writes the first 48 bits of the 64-bit HalfSipHash-1-3 of a field or member. The hash orders hashes and sets, and
- * serves as the cursor of HSCAN. It is keyed because a client could otherwise choose colliding fields, which HSCAN must
- * return all at once.
+ * Writes the hash code of a field or member to `to`: the first 48 bits of its 64-bit HalfSipHash-1-3. The hash code is
+ * the element's key in the tree, and serves as the cursor of HSCAN and SSCAN. The function has secret seeds, because a
+ * client could otherwise choose fields that collide, and HSCAN must return all such fields at once.
  */
 export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [number, number]): void {
   const seed0 = seeds[0];

@@ -4,32 +4,39 @@ import { addSubtreeCount, CHILD_BYTES, entryBytesAt, type NewEntry, subtreeCount
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-in-place.ts";
 
-/** The fixed cost of an edit, for locating the entry and moving bytes. */
-const EDIT_BYTES = 16;
+/** The work that each edit is charged for finding the entry and shifting bytes, in addition to its new bytes. */
+const EDIT_WORK_BYTES = 16;
 
 /** The operation on a leaf's entry, `inner` for any change to an inner page, or `bytes` for a page of a string. */
 type Kind = "insert" | "remove" | "move" | "value" | "inner" | "bytes";
 
 /**
- * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
- * of a leaf and the counts above it. The edit does not copy the entry's contents (key, suffix and value) either: the
- * caller must leave them unchanged until the edit is applied, or call `keep`.
+ * A description of a small change, which can later be applied to a page in place. This saves copying the page for most
+ * commands, which change only one entry of a leaf and the counts above it.
+ *
+ * The edit refers to the new key, name and value without copying them. The caller must leave those bytes unchanged
+ * until the edit is applied, or call `copyContents`.
  */
 export class PageEdit {
+  /** The page's number. */
   readonly number: number;
   /** The page as the command read it. */
   readonly page: Uint8Array;
   /** The length of the page before and after the edit. */
   readonly lengthBefore: number;
   readonly lengthAfter: number;
-  /** The number of bytes written, which is charged to the command. */
+  /** The work that the command is charged for the edit. */
   readonly chargedBytes: number;
   /**
-   * For an inner page: pairs of an entry index, as of before the edit, and the change to that entry's element count.
+   * For an inner page: the changes to its element counts, as pairs of an entry index and the number to add. The indexes
+   * are those before `child` is inserted.
    */
   counts: number[] | undefined = undefined;
   readonly #kind: Kind;
-  /** The entry that is changed or removed, or before which the new entry is inserted. */
+  /**
+   * The index of the entry that is changed or removed, or before which the new entry is inserted. For a page of a
+   * string, it is a byte offset.
+   */
   readonly at: number;
   /** For a move: the index at which the entry is reinserted. */
   #to = 0;
@@ -46,7 +53,7 @@ export class PageEdit {
     this.page = page;
     this.lengthBefore = page.length;
     this.lengthAfter = page.length + growth;
-    this.chargedBytes = EDIT_BYTES + written;
+    this.chargedBytes = EDIT_WORK_BYTES + written;
     this.#kind = kind;
     this.at = at;
   }
@@ -73,7 +80,7 @@ export class PageEdit {
     return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
   }
 
-  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this suffix and no value. */
+  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this name and no value. */
   static ofMove(
     number: number,
     page: Uint8Array,
@@ -119,7 +126,7 @@ export class PageEdit {
     return edit;
   }
 
-  /** Copies the key, suffix and value, so that the caller may reuse its buffers before the edit is applied. */
+  /** Copies the key, name and value, so that the caller may reuse its buffers before the edit is applied. */
   copyContents(): void {
     if (this.key.length > 0) this.key = copyOf(this.key);
     if (this.name.length > 0) this.name = copyOf(this.name);

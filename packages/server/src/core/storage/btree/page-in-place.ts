@@ -1,12 +1,12 @@
-import { u16At } from "../../base/index.ts";
-import { CHILD_BYTES, HEADER_BYTES, type NewEntry, putU16, putU32, shiftBodyOffsets } from "./page.ts";
-
 /**
- * The functions in this file change one entry of a page in place. The page occupies `length` bytes from offset `start`
- * of the buffer, which must be large enough for the result.
+ * Functions that change one entry of a page in place, for `PageEdit`. The page occupies `length` bytes of `buffer` from
+ * offset `start` on, and the buffer must be large enough for the result.
  */
 
-const slotBytesIn = (buffer: Uint8Array, start: number): number =>
+import { u16At } from "../../base/index.ts";
+import { CHILD_BYTES, type NewEntry, PAGE_HEADER_BYTES, putU16, putU32, shiftBodyOffsets } from "./page.ts";
+
+const entryHeaderBytesIn = (buffer: Uint8Array, start: number): number =>
   (buffer[start + 1] as number) + (buffer[start] === 0 ? 2 : 2 + CHILD_BYTES);
 
 /** Inserts an entry without an overflow page into a leaf, before entry `at`. */
@@ -33,12 +33,15 @@ export function insertChildIn(
   { key, body, child, subtreeCount }: NewEntry,
 ): void {
   buffer.set(body, openGap(buffer, 0, length, at, key, body.length));
-  const childAt = HEADER_BYTES + at * slotBytesIn(buffer, 0) + key.length + 2;
+  const childAt = PAGE_HEADER_BYTES + at * entryHeaderBytesIn(buffer, 0) + key.length + 2;
   putU32(buffer, childAt, child);
   putU32(buffer, childAt + 4, subtreeCount);
 }
 
-/** Opens gaps for a new entry's slot and body, and writes the slot's key. Returns the offset of the body. */
+/**
+ * Makes room for a new entry's header and body, and writes the header's key and body offset. Returns the position of
+ * the body in the buffer.
+ */
 function openGap(
   buffer: Uint8Array,
   start: number,
@@ -48,53 +51,53 @@ function openGap(
   bodyBytes: number,
 ): number {
   const keyBytes = key.length;
-  const slotBytes = slotBytesIn(buffer, start);
+  const headerBytes = entryHeaderBytesIn(buffer, start);
   const entries = u16At(buffer, start + 2);
-  const slot = start + HEADER_BYTES + at * slotBytes;
-  const bodies = start + HEADER_BYTES + entries * slotBytes;
+  const header = start + PAGE_HEADER_BYTES + at * headerBytes;
+  const bodies = start + PAGE_HEADER_BYTES + entries * headerBytes;
   const end = start + length;
-  const body = at === entries ? end : bodies + u16At(buffer, slot + keyBytes);
-  if (body < end) buffer.copyWithin(body + slotBytes + bodyBytes, body, end);
-  if (slot < body) buffer.copyWithin(slot + slotBytes, slot, body);
+  const body = at === entries ? end : bodies + u16At(buffer, header + keyBytes);
+  if (body < end) buffer.copyWithin(body + headerBytes + bodyBytes, body, end);
+  if (header < body) buffer.copyWithin(header + headerBytes, header, body);
   putU16(buffer, start + 2, entries + 1);
-  for (let i = 0; i < keyBytes; i += 1) buffer[slot + i] = key[i] as number;
-  putU16(buffer, slot + keyBytes, body - bodies);
-  shiftBodyOffsets(buffer, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
-  return body + slotBytes;
+  for (let i = 0; i < keyBytes; i += 1) buffer[header + i] = key[i] as number;
+  putU16(buffer, header + keyBytes, body - bodies);
+  shiftBodyOffsets(buffer, header + headerBytes + keyBytes, bodies + headerBytes, headerBytes, bodyBytes);
+  return body + headerBytes;
 }
 
 /** Removes an entry and returns the page's new length. */
 export function removeIn(buffer: Uint8Array, start: number, length: number, at: number): number {
   const keyBytes = buffer[start + 1] as number;
-  const slotBytes = slotBytesIn(buffer, start);
+  const headerBytes = entryHeaderBytesIn(buffer, start);
   const entries = u16At(buffer, start + 2);
-  const slot = start + HEADER_BYTES + at * slotBytes;
-  const bodies = start + HEADER_BYTES + entries * slotBytes;
+  const header = start + PAGE_HEADER_BYTES + at * headerBytes;
+  const bodies = start + PAGE_HEADER_BYTES + entries * headerBytes;
   const end = start + length;
-  const body = bodies + u16At(buffer, slot + keyBytes);
-  const following = at + 1 === entries ? end : bodies + u16At(buffer, slot + slotBytes + keyBytes);
-  buffer.copyWithin(slot, slot + slotBytes, body);
-  if (following < end) buffer.copyWithin(body - slotBytes, following, end);
+  const body = bodies + u16At(buffer, header + keyBytes);
+  const following = at + 1 === entries ? end : bodies + u16At(buffer, header + headerBytes + keyBytes);
+  buffer.copyWithin(header, header + headerBytes, body);
+  if (following < end) buffer.copyWithin(body - headerBytes, following, end);
   putU16(buffer, start + 2, entries - 1);
-  shiftBodyOffsets(buffer, slot + keyBytes, bodies - slotBytes, slotBytes, body - following);
-  return length - slotBytes - (following - body);
+  shiftBodyOffsets(buffer, header + keyBytes, bodies - headerBytes, headerBytes, body - following);
+  return length - headerBytes - (following - body);
 }
 
 /** Replaces the value of a leaf's entry, which must not have an overflow page. */
 export function replaceValueIn(buffer: Uint8Array, start: number, length: number, at: number, value: Uint8Array): void {
   const keyBytes = buffer[start + 1] as number;
-  const slotBytes = keyBytes + 2;
+  const headerBytes = keyBytes + 2;
   const entries = u16At(buffer, start + 2);
-  const bodies = start + HEADER_BYTES + entries * slotBytes;
-  const position = start + HEADER_BYTES + at * slotBytes + keyBytes;
+  const bodies = start + PAGE_HEADER_BYTES + entries * headerBytes;
+  const offsetField = start + PAGE_HEADER_BYTES + at * headerBytes + keyBytes;
   const end = start + length;
-  const body = bodies + u16At(buffer, position);
+  const body = bodies + u16At(buffer, offsetField);
   const from = body + 2 + u16At(buffer, body);
-  const to = at + 1 === entries ? end : bodies + u16At(buffer, position + slotBytes);
+  const to = at + 1 === entries ? end : bodies + u16At(buffer, offsetField + headerBytes);
   const by = value.length - (to - from);
   if (by !== 0) {
     if (to < end) buffer.copyWithin(to + by, to, end);
-    shiftBodyOffsets(buffer, position + slotBytes, bodies, slotBytes, by);
+    shiftBodyOffsets(buffer, offsetField + headerBytes, bodies, headerBytes, by);
   }
   buffer.set(value, from);
 }

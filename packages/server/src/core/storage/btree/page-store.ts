@@ -1,23 +1,35 @@
+/**
+ * The interfaces through which a tree reaches its pages. A page is identified by the slot of its collection's Redis
+ * key, the collection's value id, and a page number.
+ *
+ * Nothing here waits for the disk. A page that is not in memory is queued for fetching, and the command then aborts.
+ */
+
 import { NO_PAGING, type Paging, type Slot } from "../../base/index.ts";
 import type { OverflowPages } from "./overflow.ts";
-import { PageEdit } from "./page-edit.ts";
+import type { PageEdit } from "./page-edit.ts";
 
-/** The store that holds the pages of all collections. */
-export interface PageStore {
-  readonly paging: Paging;
-  /** Charges the command for work. Returns false if it has exceeded its limits. */
+/** The pages of all collections of a shard, as one command sees them. */
+interface PageReader {
+  /** Counts work, in bytes, against the command's limits. Returns false if the command has exceeded them. */
   charge(bytes: number): boolean;
-  /** Receives work that is not charged, so that the node notices a long command. */
-  readonly meter?: { add(bytes: number): void } | undefined;
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
-  /** See `PagesAhead.peek`. */
+  /** See `PagePrefetcher.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
-  /** Returns a collection id that has never been used. */
+}
+
+/** What `BufferedCollection` needs from the store. */
+export interface PageStore extends PageReader {
+  /** The sizes above which values are split into pages at the command's format level. */
+  readonly paging: Paging;
+  /** Counts work that has no effect on the command's limits, so that the node still notices a long command. */
+  readonly meter?: { add(bytes: number): void } | undefined;
+  /** Returns a value id that has never been used. */
   allocateValueId(): number;
 }
 
-/** The store for temporary collections, which are never saved. */
+/** The store for temporary collections, which have all their pages in memory and are never saved. */
 export const NO_STORE: PageStore = {
   paging: NO_PAGING,
   charge: () => true,
@@ -26,28 +38,23 @@ export const NO_STORE: PageStore = {
   allocateValueId: () => 0,
 };
 
-/** The store that holds the pages of all collections. */
-export interface StoredPages {
-  /** Charges the command for work. Returns false if it has exceeded its limits. */
-  charge(bytes: number): boolean;
-  /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
-  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
-  /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
-  /** Applies an edit to a page that `page` has returned. */
+/** What `InPlaceCollection` needs from the store. */
+export interface EditablePageStore extends PageReader {
+  /** Applies a small change to a page that `page` has returned. */
   editPage(slot: Slot, valueId: number, edit: PageEdit): void;
 }
 
-/** Page access for a command that is aborting. It is never charged, and so cannot change the command's result. */
-export interface PagesAhead {
+/**
+ * Lets a command that is about to abort request further pages, so that its next run finds them in memory. The command
+ * is not charged for this, so prefetching cannot change its result.
+ */
+export interface PagePrefetcher {
   /**
    * Returns the page if it is in memory, and otherwise queues it for fetching. `bytes` is the size of an overflow page,
-   * or 0 for another page. Does nothing, and returns undefined, unless the command is going to restart.
+   * or 0 for any other page. If the command is not going to run again, this does nothing and returns undefined.
    */
   peek(number: number, bytes: number): Uint8Array | undefined;
 }
 
-/** The access to a collection's pages that a cursor needs. */
-export interface Pages extends PagesAhead, OverflowPages {
-  missing(): never;
-}
+/** The pages of one collection, as a cursor sees them. */
+export type Pages = PagePrefetcher & OverflowPages;

@@ -1,23 +1,26 @@
+/**
+ * A large string is stored like a sparse file with two layers of indirect blocks (docs/formats/values.md). The number
+ * of a data page follows from its offset. Page maps say which data pages exist, and a root map in the head row says
+ * which page maps exist. Bytes that no page holds are zeros.
+ *
+ * The head row has the same layout as that of a collection (`head-row.ts`), so the code that copies or frees a
+ * collection's pages works on strings too. The root map takes the place of a root leaf, and the type-specific data is:
+ *
+ *   u32 length of the string | u8 log2 of the page size
+ */
+
 import { ByteWriter, EMPTY_BYTES, u32At } from "../../base/index.ts";
-import { type EncodedChanges, HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf } from "./head-row.ts";
+import { type EncodedChanges, HAS_UNSHARED_ID, HAS_VALUE_ID, ID_AND_NEXT_PAGE_BYTES, idOf } from "./head-row.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { byteWithBit, emptyPageMap, hasBit, mappedPages, offsetOfBit } from "./page-map.ts";
 
-/*
- * A large string is stored like a sparse file with two levels of indirect blocks (docs/formats/values.md). The number
- * of a data page follows from its offset. Page maps say which data pages exist, and a root map in the head row says
- * which maps exist. Bytes that no page holds are zeros.
- *
- * The head row has the layout of a collection's, with the root map in the place of an inline root, followed by
- * u32 length | u8 log2 of the page size. Code that copies or frees a collection's pages therefore works on strings too.
- */
 const FIRST_MAP_PAGE = 16;
 const FIRST_DATA_PAGE: number = 2 ** 20;
 const MAP_SHIFT = 12;
 const MAP_MASK: number = 2 ** MAP_SHIFT - 1;
 /** The root map follows the flags, the id, the number of trees and its own length. */
-const ROOT_AT: number = 1 + ID_BYTES + 1 + 2;
+const ROOT_AT: number = 1 + ID_AND_NEXT_PAGE_BYTES + 1 + 2;
 const TYPE_DATA_BYTES = 5;
 
 const EMPTY_ROOT = emptyPageMap(1, FIRST_MAP_PAGE);
@@ -51,8 +54,9 @@ interface OpenPage {
 }
 
 /**
- * A string in pages, opened by one command. Changes take effect only when the caller stores the result of `save`. If a
- * method reports that pages are missing, it has queued all of them that it can name, and the command must abort.
+ * A string in pages, opened by one command. Changes take effect only when the caller stores the result of
+ * `encodeChanges`. If a method reports that pages are missing, it has queued those whose numbers it knows, and the
+ * command must abort.
  */
 export class PagedString {
   length: number;
@@ -117,7 +121,7 @@ export class PagedString {
 
   /**
    * Overwrites a range and extends the string if needed. Returns false if pages are missing, which cannot happen in a
-   * new string. The caller must leave `bytes` unchanged until the result of `save` is stored.
+   * new string. The caller must leave `bytes` unchanged until the result of `encodeChanges` is stored.
    */
   write(offset: number, bytes: Uint8Array): boolean {
     let isComplete = true;
@@ -152,7 +156,7 @@ export class PagedString {
     }
     const id = this.#id === 0 ? this.#store.allocateValueId() : this.#id;
     out.reset();
-    out.u8(HAS_PAGES | HAS_UNSHARED_ID);
+    out.u8(HAS_VALUE_ID | HAS_UNSHARED_ID);
     out.u64(id);
     // A string allocates no page numbers, and has one root.
     out.u32(0);

@@ -1,14 +1,20 @@
+/**
+ * Read-ahead for a command that is about to abort because a page is not in memory. Every abort makes the command start
+ * again, so fetching one page per run would take quadratic time. These functions queue the pages that the command is
+ * likely to need next, and all of them are fetched before its next run.
+ */
+
 import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
 import { hasOverflowName, overflowBytesAt, overflowPageAt, overflowPageBytesAt } from "./entry-body.ts";
-import { childAt, entriesOf, heightOf, subtreeCountAt } from "./page.ts";
-import type { Pages, PagesAhead } from "./page-store.ts";
+import { childAt, entryCountOf, heightOf, subtreeCountAt } from "./page.ts";
+import type { PagePrefetcher, Pages } from "./page-store.ts";
 
-/** The part of its elements that a command reads. */
-export type ElementPart = "suffix" | "value";
+/** The part of each element that a command reads. */
+export type ElementPart = "name" | "value";
 
-/** A cursor's position in a scan. */
-export interface Scan {
-  readonly pages: PagesAhead;
+/** A cursor's path from the root (the page and the entry index at each depth), and how far the cursor has scanned. */
+export interface ScanPosition {
+  readonly pages: PagePrefetcher;
   readonly path: readonly Uint8Array[];
   readonly at: readonly number[];
   readonly depth: number;
@@ -16,7 +22,7 @@ export interface Scan {
   readonly moves: number;
 }
 
-/** A scan reads ahead by this multiple of what it has passed, so the number of its restarts is logarithmic. */
+/** A scan reads ahead three times as far as it has come, so the command runs only a logarithmic number of times. */
 const AHEAD_FACTOR = 3;
 const LEAVES_AHEAD_MIN = 4;
 const ELEMENTS_AHEAD_MIN = 16;
@@ -29,7 +35,7 @@ const neededBytes = (leaf: Uint8Array, entry: number, part: ElementPart): number
   part === "value" || hasOverflowName(leaf, entry) ? overflowBytesAt(leaf, entry) : 0;
 
 /** Queues the overflow page of one element, if a read of this part needs it. */
-export function prefetchOverflow(pages: PagesAhead, leaf: Uint8Array, entry: number, part: ElementPart): void {
+export function prefetchOverflow(pages: PagePrefetcher, leaf: Uint8Array, entry: number, part: ElementPart): void {
   const bytes = neededBytes(leaf, entry, part);
   if (bytes === 0) return;
   const pageBytes = overflowPageBytesAt(leaf, entry) || bytes;
@@ -37,18 +43,18 @@ export function prefetchOverflow(pages: PagesAhead, leaf: Uint8Array, entry: num
 }
 
 /**
- * Handles a missing leaf during a scan: queues as many following leaves as the scan has visited, under any parent.
- * Restarting the command for each leaf, or for each parent, would take quadratic time.
+ * Handles a missing leaf during a scan: queues as many of the following leaves as the scan has already visited, even if
+ * they have other parents.
  */
-export function prefetchLeaves(pages: Pages, { path, at, depth }: Scan, step: 1 | -1, visited: number): void {
-  let left = Math.max(LEAVES_AHEAD_MIN, visited);
+export function prefetchLeaves(pages: Pages, { path, at, depth }: ScanPosition, step: 1 | -1, visited: number): void {
+  let remaining = Math.max(LEAVES_AHEAD_MIN, visited);
   const descend = (page: Uint8Array, from: number): void => {
-    for (let entry = from; left > 0 && entry >= 0 && entry < entriesOf(page); entry += step) {
+    for (let entry = from; remaining > 0 && entry >= 0 && entry < entryCountOf(page); entry += step) {
       const number = childAt(page, entry);
-      if (!pages.has(number) || heightOf(page) === 1) left -= 1;
+      if (!pages.has(number) || heightOf(page) === 1) remaining -= 1;
       else {
         const child = pages.read(number);
-        descend(child, step > 0 ? 0 : entriesOf(child) - 1);
+        descend(child, step > 0 ? 0 : entryCountOf(child) - 1);
       }
     }
   };
@@ -56,57 +62,68 @@ export function prefetchLeaves(pages: Pages, { path, at, depth }: Scan, step: 1 
 }
 
 /** Queues the overflow pages of the elements that a scan will reach next. */
-export function prefetchOverflowAhead(scan: Scan, part: ElementPart): void {
+export function prefetchOverflowAhead(scan: ScanPosition, part: ElementPart): void {
   if (scan.moves === 0) return;
   let passed = neededBytes(scan.path[scan.depth] as Uint8Array, scan.at[scan.depth] as number, part);
-  eachBeside(scan, -Math.sign(scan.moves), Math.abs(scan.moves), (leaf, entry) => {
+  eachFollowing(scan, -Math.sign(scan.moves), Math.abs(scan.moves), (leaf, entry) => {
     passed += neededBytes(leaf, entry, part);
   });
-  // Prefetched pages stay pinned. A scan that skips most values, as with MATCH, must not pin all of them.
-  let left = Math.min(Math.max(BYTES_AHEAD_MIN, AHEAD_FACTOR * passed), COMMAND_VALUES_BYTES_MAX - passed);
+  // Prefetched pages cannot be evicted before the command runs again. A scan that skips most values, as with MATCH,
+  // must not fill the cache with them, so the limit follows the bytes that the scan has passed.
+  let remaining = Math.min(Math.max(BYTES_AHEAD_MIN, AHEAD_FACTOR * passed), COMMAND_VALUES_BYTES_MAX - passed);
   eachAhead(scan, (leaf, entry) => {
-    left -= neededBytes(leaf, entry, part);
-    if (left >= 0) prefetchOverflow(scan.pages, leaf, entry, part);
+    remaining -= neededBytes(leaf, entry, part);
+    if (remaining >= 0) prefetchOverflow(scan.pages, leaf, entry, part);
   });
 }
 
 /** Visits the elements that a scan will reach next, and queues those of their leaves that are not in memory. */
-export function eachAhead(scan: Scan, visit: Visit): void {
+export function eachAhead(scan: ScanPosition, visit: Visit): void {
   const count = Math.max(ELEMENTS_AHEAD_MIN, AHEAD_FACTOR * Math.abs(scan.moves));
-  eachBeside(scan, scan.moves < 0 ? -1 : 1, count, visit);
+  eachFollowing(scan, scan.moves < 0 ? -1 : 1, count, visit);
 }
 
 /** Queues the first missing page on the way to the element at `index`. `part` says what is read of that element. */
-export function prefetchRank(pages: PagesAhead, root: Uint8Array, index: number, part: ElementPart | undefined): void {
-  let left = index;
+export function prefetchRank(
+  pages: PagePrefetcher,
+  root: Uint8Array,
+  index: number,
+  part: ElementPart | undefined,
+): void {
+  let remaining = index;
   let page: Uint8Array | undefined = root;
   while (page !== undefined && heightOf(page) > 0) {
     let entry = 0;
-    for (; entry + 1 < entriesOf(page) && left >= subtreeCountAt(page, entry); entry += 1)
-      left -= subtreeCountAt(page, entry);
+    for (; entry + 1 < entryCountOf(page) && remaining >= subtreeCountAt(page, entry); entry += 1)
+      remaining -= subtreeCountAt(page, entry);
     page = pages.peek(childAt(page, entry), 0);
   }
-  if (page !== undefined && part !== undefined && left < entriesOf(page)) prefetchOverflow(pages, page, left, part);
+  if (page !== undefined && part !== undefined && remaining < entryCountOf(page))
+    prefetchOverflow(pages, page, remaining, part);
 }
 
 /** Queues the siblings that are read to decide about a merge when the child of `entry` has become underfull. */
-export function prefetchSiblings(pages: PagesAhead, parent: Uint8Array, entry: number): void {
-  const last = Math.min(entry + 2, entriesOf(parent) - 1);
+export function prefetchSiblings(pages: PagePrefetcher, parent: Uint8Array, entry: number): void {
+  const last = Math.min(entry + 2, entryCountOf(parent) - 1);
   for (let at = Math.max(0, entry - 2); at <= last; at += 1) pages.peek(childAt(parent, at), 0);
 }
 
-function eachBeside({ pages, path, at, depth }: Scan, step: number, count: number, visit: Visit): void {
-  let left = count;
+/**
+ * Visits up to `count` elements after the position, or before it if `step` is -1. A page that is not in memory is
+ * queued, and its elements are skipped.
+ */
+function eachFollowing({ pages, path, at, depth }: ScanPosition, step: number, count: number, visit: Visit): void {
+  let remaining = count;
   const descend = (page: Uint8Array, from: number): void => {
-    for (let entry = from; left > 0 && entry >= 0 && entry < entriesOf(page); entry += step) {
+    for (let entry = from; remaining > 0 && entry >= 0 && entry < entryCountOf(page); entry += step) {
       if (heightOf(page) === 0) {
         visit(page, entry);
-        left -= 1;
+        remaining -= 1;
         continue;
       }
       const child = pages.peek(childAt(page, entry), 0);
-      if (child === undefined) left -= subtreeCountAt(page, entry);
-      else descend(child, step > 0 ? 0 : entriesOf(child) - 1);
+      if (child === undefined) remaining -= subtreeCountAt(page, entry);
+      else descend(child, step > 0 ? 0 : entryCountOf(child) - 1);
     }
   };
   for (let above = depth; above >= 0; above -= 1) descend(path[above] as Uint8Array, (at[above] as number) + step);

@@ -1,34 +1,29 @@
-/** The layout of a tree's entries. */
-export interface EntryShape {
-  /** The length of the fixed-size key by which elements are ordered first. If 0, elements are ordered by position. */
-  readonly keyBytes: number;
-  /** The number of leading bytes of each value that are readable without its overflow page. Defaults to 0. */
-  readonly inlineValueBytes?: number;
-}
-
 /**
- * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
+ * The sizes of a tree's keys and pages, and the thresholds for overflow pages and merges. They are part of the format
+ * level, because replicas must agree on which pages a command touches.
  */
-export interface Shape extends EntryShape {
+
+/** The sizes that differ from one kind of tree to another. */
+export interface Shape {
+  /** The length of each element's key. It is 0 in a tree that is ordered only by name, or only by position. */
+  readonly keyBytes: number;
+  /** How many leading bytes of a value stay in the leaf if the value moves to overflow pages. The default is 0. */
+  readonly inlineValueBytes?: number;
   /** The maximum size of a leaf. */
   readonly leafBytes: number;
 }
 
 /** The maximum size of an inner page. */
-export const INNER_BYTES = 4096;
+export const INNER_PAGE_BYTES = 4096;
 
-/** An entry gets an overflow page if it is larger than 1 / OVERFLOW_DIVISOR of the maximum page size. */
+/** An entry gets overflow pages if it is larger than a quarter of the maximum page size. */
 const OVERFLOW_DIVISOR = 4;
 
-/** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
-export const needsOverflowPage = (
-  { keyBytes }: EntryShape,
-  nameBytes: number,
-  valueBytes: number,
-  limit: number,
-): boolean => keyBytes + nameBytes + valueBytes > limit / OVERFLOW_DIVISOR;
+/** True if an entry needs overflow pages when it is stored in a page of at most `limit` bytes. */
+export const needsOverflow = ({ keyBytes }: Shape, nameBytes: number, valueBytes: number, limit: number): boolean =>
+  keyBytes + nameBytes + valueBytes > limit / OVERFLOW_DIVISOR;
 
-/** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
+/** A page is underfull, and may be merged with a sibling, if it is below a quarter of its maximum size. */
 export const UNDERFULL_DIVISOR = 4;
 
 /** Two pages are merged only if the result fits in this fraction of the maximum size. */

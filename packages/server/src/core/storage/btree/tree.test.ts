@@ -143,7 +143,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
   const leafBytes = [256, 512, 1024][seed % 3] as number;
   const stored = new Stored([{ keyBytes: 1, leafBytes }]);
   const model = new Map<string, string>();
-  // With long suffixes and few distinct keys, suffixes decide the order, also in separators.
+  // With long names and few distinct keys, names decide the order, also in separators.
   const prefix = seed % 2 === 0 ? "p".repeat(300) : "";
   const memberFrom = (): string => String.fromCharCode(int(4)) + prefix + "m".repeat(int(3)) + int(400);
   for (let step = 0; step < 1_200; step += 1) {
@@ -179,7 +179,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
 /** The values in a batch all have the same length. */
 const VALUE_LENGTH = 5;
 
-/** Builds elements from text: a one-byte key, followed by the suffix. */
+/** Builds elements from text: a one-byte key, followed by the name. */
 function listedFrom(members: readonly string[], values?: ReadonlyMap<string, string>): ElementBatch {
   const list = new ElementBatch(1, 8, VALUE_LENGTH);
   for (const member of members)

@@ -1,13 +1,14 @@
 import { overflowCountAt, overflowPageAt } from "./entry-body.ts";
-import { childAt, entriesOf, heightOf } from "./page.ts";
+import { childAt, entryCountOf, heightOf } from "./page.ts";
 import { isPageMap, listsMaps, mappedPages } from "./page-map.ts";
 
 /**
- * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
+ * The root of a subtree that has been removed from its tree. The subtree's pages are garbage-collected in the
+ * background, because they can be found only by reading their parents.
  */
 export interface UnlinkedPage {
   readonly page: number;
-  /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
+  /** True if the page may have children or overflow pages, so that it must be read before it is deleted. */
   readonly mayHaveLinks: boolean;
   /** True if leaves of the subtree may have overflow pages. */
   readonly hasOverflowPages: boolean;
@@ -23,7 +24,7 @@ export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): Unlinke
     }));
   const height = heightOf(page);
   const below: UnlinkedPage[] = [];
-  for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
+  for (let i = 0, entries = entryCountOf(page); i < entries; i += 1) {
     for (let at = 0, count = overflowCountAt(page, i); at < count; at += 1)
       below.push({ page: overflowPageAt(page, i) + at, mayHaveLinks: false, hasOverflowPages: false });
     if (height > 0)
