@@ -15,21 +15,22 @@ import {
 import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
 import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
-import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { err, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { BITFIELD } from "./events/key-rules.ts";
 import { parseAnyInteger, parseShortInteger, toNumberIfSafe } from "./integer-text.ts";
 import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
+import { checksWithLimit, growsTooLong, isString, putWritablePayload, writablePayload } from "./string-row.ts";
 import {
-  checksWithLimit,
-  growsTooLong,
-  isString,
-  putWritablePayload,
-  WRONG_TYPE,
-  writablePayload,
-} from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "./types.ts";
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  NIL,
+  ONE_KEY,
+  type Reply,
+} from "./types.ts";
 
 const INVALID_TYPE = err(
   "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -170,7 +171,7 @@ function executeInPages(
   return items.length === operations.length ? items : undefined;
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
   if (row === undefined) return ABORTED;

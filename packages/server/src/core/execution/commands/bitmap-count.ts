@@ -3,17 +3,23 @@ import type { PagedString } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { parseBit } from "./bitmap.ts";
 import { defineCommands } from "./define.ts";
-import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { err, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { onesIn, onesInAll } from "./popcount.ts";
 import { integer } from "./replies.ts";
 import { openPaged, stringLength } from "./string-pages.ts";
 import { isInverted, rangeWithin } from "./string-range.ts";
-import { isString, WRONG_TYPE } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
-
-type Answer = Reply | typeof ABORTED;
+import { isString } from "./string-row.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "./types.ts";
 
 const BIT_ARGUMENT = err("The bit argument must be 1 or 0.");
 const NO_WORDS = new Int32Array(0);
@@ -143,7 +149,7 @@ function bitsWithin(length: number, range: Range): { from: number; to: number } 
   return within && { from: within.from * unitBits, to: (within.to + 1) * unitBits - 1 };
 }
 
-function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const row = context.get(slot, args[0] as Uint8Array);
   if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
@@ -165,7 +171,7 @@ function checkCount(args: readonly Uint8Array[]): Reply | undefined {
   return "type" in range ? range : undefined;
 }
 
-function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const row = context.get(slot, args[0] as Uint8Array);
   if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;

@@ -11,16 +11,23 @@ import type { Extent } from "../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
 import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
-import { err, SYNTAX_ERROR } from "./errors.ts";
+import { err, SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { emits, stores } from "./events/rules.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
-import { checksWithLimit, isString, putString, putWritablePayload, WRONG_TYPE, writablePayload } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
-
-type Answer = Reply | typeof ABORTED;
+import { checksWithLimit, isString, putString, putWritablePayload, writablePayload } from "./string-row.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "./types.ts";
 
 export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
@@ -50,7 +57,7 @@ export function parseBit(text: Uint8Array): 0 | 1 | undefined {
   return value === 0n ? 0 : value === 1n ? 1 : undefined;
 }
 
-function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
   if (row === undefined) return ABORTED;
@@ -81,7 +88,7 @@ function setBitInPage(
   row: Row | null,
   offset: number,
   isSet: boolean,
-): Answer {
+): HandlerResult {
   const at = offset >>> 3;
   const string = openToChange(context, slot, key, row);
   const byte = string.read(at, at + 1);
@@ -94,7 +101,7 @@ function setBitInPage(
   return wasSet ? ONE : ZERO;
 }
 
-function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
   if (row === undefined) return ABORTED;
@@ -262,7 +269,7 @@ function checkOperation(args: readonly Uint8Array[], level: number): Reply | und
   return name === "not" && sources !== 1 ? NOT_OF_ONE : undefined;
 }
 
-function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const combination = combinationOf(args[0] as Uint8Array, context.level);
   if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;

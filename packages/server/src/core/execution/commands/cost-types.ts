@@ -1,3 +1,5 @@
+import type { KeyPositions } from "./key-specs.ts";
+
 /** A key whose value is read by consecutive commands of a transaction. */
 export interface ValueRead {
   readonly key: Uint8Array;
@@ -28,4 +30,20 @@ export interface TransactionCosts {
   }[];
   /** True if a command may copy or move a value to another key. */
   readonly moves: boolean;
+}
+
+/** What a command is expected to cost, in bytes read or copied. See `costs.ts`. */
+export interface CostEstimate {
+  /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
+  readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions) | undefined;
+  /**
+   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a
+   * read costs the sum of the lengths, and a write twice that.
+   */
+  readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
+  /**
+   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
+   * SETRANGE can create a value of the maximum size.
+   */
+  readonly growth?: ((args: readonly Uint8Array[]) => number) | undefined;
 }

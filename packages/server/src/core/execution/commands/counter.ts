@@ -2,15 +2,13 @@ import { latin1Bytes, type Slot } from "../../base/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
 import { addDecimals, decimalText, parseDecimal, rangeAt, TEXT_BYTES_MAX, ZERO } from "./decimal.ts";
 import { defineCommands } from "./define.ts";
-import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { err, NOT_AN_INTEGER, WRONG_TYPE } from "./errors.ts";
 import { emits } from "./events/rules.ts";
 import { INT64_MIN, isInt64, parseAnyInteger, parseInt64, parseShortInteger, toNumberIfSafe } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
-import { isString, putString, WRONG_TYPE } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "./types.ts";
-
-type Answer = Reply | typeof ABORTED;
+import { isString, putString } from "./string-row.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, ONE_KEY } from "./types.ts";
 
 const WOULD_OVERFLOW = err("increment or decrement would overflow");
 const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
@@ -31,7 +29,7 @@ function numberText(
 }
 
 /** Adds to a counter and keeps its TTL. A missing key counts as 0. */
-function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
+function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): HandlerResult {
   const key = keyBytes;
   const row = context.get(slot, key);
   if (row === undefined) return ABORTED;
@@ -54,7 +52,7 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
   return { type: "integer", value: toNumberIfSafe(sum) };
 }
 
-function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
   if (row === undefined) return ABORTED;

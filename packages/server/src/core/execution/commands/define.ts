@@ -1,6 +1,6 @@
 /** Turns the declaration of a command into its `CommandSpec`. docs/inside/adding.md explains how to add a command. */
 
-import { abortable, toCheck } from "./collections/collection.ts";
+import { abortable } from "./abort.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { MISSES } from "./events/rules.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
@@ -35,13 +35,7 @@ export type ShardCommand = ClientCommand &
     | "events"
     | "isReplySelfContained"
     | "runsInSlices"
-  > & {
-    readonly level: FixedLevel;
-    /**
-     * An alternative to `check`: a function that parses the arguments, and throws a `ReplyError` if they are invalid.
-     */
-    readonly parse?: (args: readonly Uint8Array[]) => unknown;
-  };
+  > & { readonly level: FixedLevel };
 
 /**
  * A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name.
@@ -97,12 +91,11 @@ export const helpCommand = (container: string, since: string): NodeCommand => ({
 /** These replies contain no bytes, so they cannot refer to a page. */
 const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil", "nilArray", "double"];
 
-function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardCommand): CommandSpec {
+function defineShardCommand(family: FamilyName, fields: ShardCommand): CommandSpec {
   return createSpec({
     ...fields,
     family,
     ...(fields.flags.includes("readonly") && fields.hasUndeclaredKeys !== true && { events: fields.events ?? MISSES }),
-    ...(parse !== undefined && { check: toCheck(parse) }),
     ...(FAMILIES[family].isCollection === true && {
       run: abortable(fields.run),
       isOnCollection: true,

@@ -110,3 +110,5 @@ export const VALUES_TOO_LARGE: Reply = err(
     `The values of this command's keys are more than ${COMMAND_VALUES_BYTES_MAX} bytes together.`,
   ).message,
 );
+
+export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");

@@ -4,10 +4,10 @@ import { err, errorReply, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { array, bulk, integer } from "./replies.ts";
 import {
-  type ABORTED,
   type CommandContext,
   type CommandSpec,
   type Handler,
+  type HandlerResult,
   NO_KEYS,
   OK,
   type Reply,
@@ -44,7 +44,7 @@ function run(
   slot: Slot,
   args: readonly Uint8Array[],
   rules: string | undefined,
-): Reply | typeof ABORTED {
+): HandlerResult {
   const end = keysEnd(args);
   const script = args[0] as Uint8Array;
   return context.scripts.run(context, slot, {

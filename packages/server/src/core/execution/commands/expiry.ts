@@ -14,6 +14,7 @@ import {
   type CommandContext,
   type CommandSpec,
   type Handler,
+  type HandlerResult,
   ONE,
   ONE_KEY,
   type Reply,
@@ -64,7 +65,7 @@ function expire(
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
-): Reply | typeof ABORTED {
+): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
   if (row === undefined) return ABORTED;

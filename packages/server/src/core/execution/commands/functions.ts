@@ -12,11 +12,20 @@ import {
   sizeOfLibrary,
 } from "./libraries.ts";
 import { array, bulk, bulkText, integer, mapOf } from "./replies.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type Handler, NIL, NO_KEYS, OK, type Reply } from "./types.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  type HandlerResult,
+  NIL,
+  NO_KEYS,
+  OK,
+  type Reply,
+} from "./types.ts";
 import { checkFlushMode } from "./whole-keyspace.ts";
 
 type Args = readonly Uint8Array[];
-type Result = Reply | typeof ABORTED;
 
 export const LIBRARY_NOT_FOUND: ErrorReply = err("Library not found");
 const BAD_FLUSH = err("FUNCTION FLUSH only supports SYNC|ASYNC option");
@@ -44,7 +53,7 @@ type Change = (
   libraries: Libraries,
   args: Args,
   mayRepeat: boolean,
-) => readonly [Libraries, Reply] | Result;
+) => readonly [Libraries, Reply] | HandlerResult;
 
 const changing =
   (change: Change): Handler =>
@@ -102,7 +111,7 @@ function codesIn(bytes: Uint8Array): readonly Uint8Array[] | ErrorReply {
 }
 
 /** Examines the libraries of a payload, which must not conflict with each other. */
-function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | Result {
+function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | HandlerResult {
   if (!context.charge(payload.length)) return ABORTED;
   const codes = codesIn(payload);
   if ("type" in codes) return codes;
@@ -153,7 +162,7 @@ const checkFlush = ([, ...args]: Args): Reply | undefined =>
 // --- Reads
 
 const reading =
-  (read: (libraries: Libraries, args: Args, context: CommandContext) => Result): Handler =>
+  (read: (libraries: Libraries, args: Args, context: CommandContext) => HandlerResult): Handler =>
   (context, slot, args) => {
     const libraries = context.scripts.libraries.read(slot);
     return libraries === undefined || !chargeFor(context, libraries) ? ABORTED : read(libraries, args, context);
@@ -198,7 +207,7 @@ function describe({ name, functions, code }: Library, withCode: boolean): Reply 
   ]);
 }
 
-function list(libraries: Libraries, args: Args, context: CommandContext): Result {
+function list(libraries: Libraries, args: Args, context: CommandContext): HandlerResult {
   const { pattern, withCode } = listOptions(args) as ListOptions;
   const glob = pattern && new Glob(latin1(pattern).toLowerCase());
   const items: Reply[] = [];

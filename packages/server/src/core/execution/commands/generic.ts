@@ -19,6 +19,7 @@ import {
   ALL_KEYS,
   type CommandContext,
   type CommandSpec,
+  type HandlerResult,
   OK,
   ONE,
   ONE_KEY,
@@ -50,7 +51,7 @@ function allCached(context: CommandContext, slot: Slot, args: readonly Uint8Arra
   return isCached;
 }
 
-function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   if (!allCached(context, slot, args)) return ABORTED;
   let deleted = 0;
   for (let i = 0; i < args.length; i += 1) {
@@ -59,7 +60,7 @@ function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return integer(deleted);
 }
 
-function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   let found = 0;
   let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
@@ -73,12 +74,7 @@ function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8
 /**
  * Renames a key and keeps its TTL. With `onlyNew` (RENAMENX), the reply is 0 if the new name is taken and 1 otherwise.
  */
-function rename(
-  context: CommandContext,
-  slot: Slot,
-  args: readonly Uint8Array[],
-  onlyNew: boolean,
-): Reply | typeof ABORTED {
+function rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[], onlyNew: boolean): HandlerResult {
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);

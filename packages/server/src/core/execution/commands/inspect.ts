@@ -1,6 +1,6 @@
 import { latin1, type Slot, utf8Bytes } from "../../base/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
-import { abortable, type HandlerResult } from "./collections/collection.ts";
+import { abortable } from "./abort.ts";
 import { valueEncoding } from "./collections/encoding.ts";
 import { pagesBytes } from "./collections/memory.ts";
 import { READS_NO_VALUE } from "./costs.ts";
@@ -12,7 +12,16 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
-import { ABORTED, type CommandContext, type CommandSpec, NIL, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  NIL,
+  ONE,
+  type Reply,
+  SUBCOMMAND_KEY,
+} from "./types.ts";
 
 /** Up to this length, Redis uses the `embstr` encoding. */
 const EMBEDDED_BYTES_MAX = 44;

@@ -29,3 +29,37 @@ export interface DerivedKeys {
   /** All of the keys start with these bytes. */
   readonly prefix: Uint8Array;
 }
+
+/**
+ * The positions of a command's keys, as in Redis: the command name is at 0, and a negative `last` counts from the end.
+ * All three are 0 for a command without keys.
+ */
+export interface KeyPositions {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+}
+
+export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
+
+export const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
+
+export const ALL_KEYS = { first: 1, last: -1, step: 1 } as const;
+
+/** One key, after the name of a subcommand. */
+export const SUBCOMMAND_KEY = { first: 2, last: 2, step: 1 } as const;
+
+export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
+
+/**
+ * The positions of a command's channel arguments, counted as in `KeyPositions`, and what the command does with them.
+ */
+export interface ChannelSpec {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+  /** `pattern` subscribes to patterns. `unsubscribe` needs no ACL permission. */
+  readonly use: "publish" | "subscribe" | "pattern" | "unsubscribe";
+  /** True for shard channels, which cluster clients route by hash slot like keys. */
+  readonly sharded: boolean;
+}

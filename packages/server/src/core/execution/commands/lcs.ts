@@ -7,7 +7,7 @@ import { word } from "./keywords.ts";
 import { bulk, integer } from "./replies.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isString } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, type Reply, TWO_KEYS } from "./types.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");
@@ -74,7 +74,7 @@ function positions(matches: readonly Match[], length: number, options: Options):
   };
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const leftRow = context.get(slot, args[0] as Uint8Array);
   const rightRow = context.get(slot, args[1] as Uint8Array);
   if (leftRow === undefined || rightRow === undefined) return ABORTED;

@@ -5,7 +5,7 @@ import { STREAM } from "./streams/stream.ts";
 
 /* Decoders of stored elements (docs/formats/values.md), for programs that read rows without running commands. */
 
-export { expiryOfField, headerBytesOf } from "./collections/hash-slow-path.ts";
+export { expiryOfField, headerBytesOf } from "./collections/hash-field.ts";
 export { scoreOfKey } from "./collections/score.ts";
 export { decodeFields } from "./streams/entry.ts";
 export { decodeGroupRecord, type GroupRecord } from "./streams/groups.ts";

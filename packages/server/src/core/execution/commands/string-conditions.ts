@@ -1,18 +1,19 @@
 import { bytesEqual, latin1, type Slot } from "../../base/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { defineCommands } from "./define.ts";
-import { err, wrongArity } from "./errors.ts";
+import { err, WRONG_TYPE, wrongArity } from "./errors.ts";
 import { DELETES } from "./events/rules.ts";
 import { xxh3 } from "./hashing/xxh3.ts";
 import { bulkText } from "./replies.ts";
 import { type Condition, conditionOf } from "./string-options.ts";
 import { readString, stringLength } from "./string-pages.ts";
-import { isString, WRONG_TYPE } from "./string-row.ts";
+import { isString } from "./string-row.ts";
 import {
   ABORTED,
   type CommandContext,
   type CommandSpec,
   type Handler,
+  type HandlerResult,
   NIL,
   NO_KEYS,
   ONE,
@@ -20,8 +21,6 @@ import {
   type Reply,
   ZERO,
 } from "./types.ts";
-
-type HandlerResult = Reply | typeof ABORTED;
 
 const DIGEST_DIGITS = 16;
 /** The work of hashing a string, in addition to that of each of its bytes. */

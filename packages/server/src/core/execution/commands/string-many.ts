@@ -16,6 +16,7 @@ import {
   ALL_KEYS,
   type CommandContext,
   type CommandSpec,
+  type HandlerResult,
   NIL,
   NO_KEYS,
   OK,
@@ -24,7 +25,7 @@ import {
   ZERO,
 } from "./types.ts";
 
-function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof ABORTED {
+function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): HandlerResult {
   const items: Reply[] = [];
   let hasPages = true;
   let bytes = 0;
@@ -100,7 +101,7 @@ const optionsOf = (args: readonly Uint8Array[]): StringOptions =>
 const keysOfPairs = (args: readonly Uint8Array[]): Uint8Array[] =>
   args.slice(1, pairsEnd(args)).filter((_, at) => at % 2 === 0);
 
-function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof ABORTED {
+function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const { nx, xx, keepTtl, form, time } = optionsOf(args);
   const expiry = form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs);
   if (typeof expiry !== "number") return expiry;

@@ -2,7 +2,7 @@ import { appended, EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
-import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { err, NOT_AN_INTEGER, WRONG_TYPE } from "./errors.ts";
 import { emits } from "./events/rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
@@ -15,12 +15,17 @@ import {
   putString,
   putWritablePayload,
   stringBytesMaxAt,
-  WRONG_TYPE,
   writablePayload,
 } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
-
-type Answer = Reply | typeof ABORTED;
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "./types.ts";
 
 const OFFSET_OUT_OF_RANGE = err("offset is out of range");
 const EMPTY = bulk(EMPTY_BYTES);
@@ -44,7 +49,7 @@ export function rangeWithin(length: number, first: bigint, last: bigint): { from
   return from > to ? undefined : { from, to };
 }
 
-function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const row = context.get(slot, args[0] as Uint8Array);
   if (row === undefined) return ABORTED;
   if (!isString(row)) return WRONG_TYPE;
@@ -58,7 +63,7 @@ function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   return bytes === undefined ? ABORTED : bulk(bytes);
 }
 
-function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
   if (row === undefined) return ABORTED;
@@ -76,7 +81,7 @@ function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   return integer(after);
 }
 
-function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
   if (row === undefined) return ABORTED;
@@ -93,7 +98,7 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return integer(after);
 }
 
-function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const head = context.metadata(slot, key);
   if (head === undefined) return ABORTED;

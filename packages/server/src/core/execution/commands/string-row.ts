@@ -1,17 +1,15 @@
 import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
-import { err, errorReply } from "./errors.ts";
+import { err } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
-import { ABORTED, type CommandContext, type CommandSpec, NIL, type Reply } from "./types.ts";
-
-export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
+import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, NIL, type Reply } from "./types.ts";
 
 /** Returns true if a string command can use the row. A missing key counts as an empty string. */
 export const isString = (row: RowMetadata | null): boolean =>
   row === null || row.kind === RowKind.string || row.kind === RowKind.pagedString;
 
 /** Returns the reply of GET for a row that `isString`. */
-export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): Reply | typeof ABORTED {
+export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): HandlerResult {
   if (row === null) return NIL;
   const bytes = readString(context, slot, key, row);
   return bytes === undefined ? ABORTED : { type: "bulk", bytes };

@@ -2,7 +2,7 @@ import { assert, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
-import { SYNTAX_ERROR } from "./errors.ts";
+import { SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { GETEX, SET, SET_WITH_TTL } from "./events/key-rules.ts";
 import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
@@ -10,11 +10,12 @@ import { isWord } from "./keywords.ts";
 import { meetsCondition } from "./string-conditions.ts";
 import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
+import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
 import {
   ABORTED,
   type CommandContext,
   type CommandSpec,
+  type HandlerResult,
   NIL,
   NO_KEYS,
   OK,
@@ -23,13 +24,6 @@ import {
   type Reply,
   ZERO,
 } from "./types.ts";
-
-/**
- * A handler returns ABORTED, without changing anything, if a lookup returns undefined because the key's row (its
- * record in the storage engine) is not in memory. The handler runs again when the row has been fetched. `context.get`
- * and `context.metadata` return null for a key that does not exist. `context.metadata` does not read the value.
- */
-type HandlerResult = Reply | typeof ABORTED;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {

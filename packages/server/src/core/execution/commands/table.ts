@@ -26,6 +26,7 @@ import { inspectCommands } from "./inspect.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
 import { multiCommands } from "./multi.ts";
+import { NameIndex } from "./name-index.ts";
 import { type ObservingCommands, observingCommands } from "./observe.ts";
 import { operationsCommands } from "./operations.ts";
 import { pubsubCommands } from "./pubsub.ts";
@@ -144,51 +145,6 @@ export const isWrite = (spec: CommandSpec): boolean => writes[spec.opcode] === t
 /** Finds the command for an opcode from a log entry or from another node. */
 export const commandByOpcode = (opcode: number): CommandSpec | undefined =>
   opcode > 0 && opcode < byOpcode.length ? byOpcode[opcode] : undefined;
-
-/**
- * A hash table that finds a command by a case-insensitive name inside a larger buffer. It is consulted for every
- * command, so it hashes and compares the bytes in place instead of allocating a string.
- */
-class NameIndex {
-  readonly #buckets: readonly (readonly { readonly name: string; readonly spec: CommandSpec }[])[];
-  readonly #mask: number;
-
-  constructor(specs: readonly CommandSpec[]) {
-    let size = 16;
-    while (size < specs.length * 4) size *= 2;
-    this.#mask = size - 1;
-    const buckets: { name: string; spec: CommandSpec }[][] = Array.from({ length: size }, () => []);
-    for (const spec of specs) {
-      const name = spec.name.slice(spec.name.indexOf("|") + 1);
-      let hash = name.length;
-      for (let i = 0; i < name.length; i += 1) hash = step(hash, name.charCodeAt(i));
-      buckets[hash & this.#mask]?.push({ name, spec });
-    }
-    this.#buckets = buckets;
-  }
-
-  find(bytes: Uint8Array, from: number, to: number): CommandSpec | undefined {
-    let hash = to - from;
-    for (let i = from; i < to; i += 1) hash = step(hash, lower(bytes[i] as number));
-    const bucket = this.#buckets[hash & this.#mask] as readonly { name: string; spec: CommandSpec }[];
-    for (let n = 0; n < bucket.length; n += 1) {
-      const entry = bucket[n] as { name: string; spec: CommandSpec };
-      if (isName(entry.name, bytes, from, to)) return entry.spec;
-    }
-    return undefined;
-  }
-}
-
-const step = (hash: number, byte: number): number => (Math.imul(hash, 31) + byte) | 0;
-const lower = (byte: number): number => (byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte);
-
-function isName(name: string, bytes: Uint8Array, from: number, to: number): boolean {
-  if (name.length !== to - from) return false;
-  for (let i = 0; i < name.length; i += 1) {
-    if (name.charCodeAt(i) !== lower(bytes[from + i] as number)) return false;
-  }
-  return true;
-}
 
 const names = new NameIndex(allCommands);
 const subcommandNames = new Map<CommandSpec, NameIndex>();

@@ -17,7 +17,16 @@ import { replyLimitText, tooManyElements } from "./reply-errors.ts";
 import { selectedDatabase } from "./slots.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
-import { ABORTED, ALL_KEYS, type CommandContext, type CommandSpec, NIL_ARRAY, NO_KEYS, type Reply } from "./types.ts";
+import {
+  ABORTED,
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  NIL_ARRAY,
+  NO_KEYS,
+  type Reply,
+} from "./types.ts";
 import { arityFits } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
@@ -130,7 +139,7 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
  * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
  * together.
  */
-function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof ABORTED {
+function run(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {

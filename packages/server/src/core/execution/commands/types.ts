@@ -1,100 +1,23 @@
-import type { Level, Paging, Slot } from "../../base/index.ts";
-import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
+import type { Level, Slot } from "../../base/index.ts";
 import type { Row, RowKind, RowMetadata, ScannedKey } from "../../storage/store/index.ts";
-import type { TransactionCosts } from "./cost-types.ts";
+import type { CostEstimate, TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
-import type { DerivedKeys, KeySpec, KeyUse } from "./key-specs.ts";
+import type { ChannelSpec, DerivedKeys, KeyPositions, KeySpec, KeyUse } from "./key-specs.ts";
 import type { Library, LibraryStore } from "./libraries.ts";
 import type { Reply } from "./reply-types.ts";
+import type { CollectionPages, DatabaseChanges, KeyHistory, RowChange, RowEdit } from "./row-access.ts";
 
 export * from "./cost-types.ts";
+export * from "./key-specs.ts";
 export * from "./reply-types.ts";
-
-/**
- * The positions of a command's keys, as in Redis: the command name is at 0, and a negative `last` counts from the end.
- * All three are 0 for a command without keys.
- */
-export interface KeyPositions {
-  readonly first: number;
-  readonly last: number;
-  readonly step: number;
-}
-
-export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
-export const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
-export const ALL_KEYS = { first: 1, last: -1, step: 1 } as const;
-/** One key, after the name of a subcommand. */
-export const SUBCOMMAND_KEY = { first: 2, last: 2, step: 1 } as const;
-export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
+export * from "./row-access.ts";
 
 /**
  * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
  * must not have changed anything. The caller fetches the missing rows and runs the command again.
  */
 export const ABORTED: unique symbol = Symbol("cache miss");
-
-export interface RowChange {
-  readonly slot: Slot;
-  readonly key: Uint8Array;
-  /** Null if the key is deleted. */
-  readonly row: Row | null;
-}
-
-/** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
-export interface CollectionPages {
-  /** See `PageStore.meter`. */
-  readonly meter?: PageStore["meter"];
-  /** The sizes above which values are split into pages at the command's format level. */
-  readonly paging: Paging;
-  /** The same as `CommandContext.charge`. */
-  charge(bytes: number): boolean;
-  /** Returns undefined if the page is not in memory. The handler must then return `ABORTED`. */
-  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
-  /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
-  /**
-   * Whether the page exists. Returns undefined if it must be fetched first. The look-up is not charged to the command.
-   */
-  hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
-  /**
-   * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
-   * ABORTED, and the command fails without effect.
-   */
-  failOnLostPage(valueId: number): void;
-  /**
-   * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
-   */
-  putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
-  /** Works like `putPage`, for a small change to a page. */
-  editPage(slot: Slot, valueId: number, edit: PageEdit): void;
-  /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
-  unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void;
-  /** Allocates an id that no collection has had before. */
-  allocateValueId(): number;
-  /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
-  random(): number;
-  /** The seeds for hashing the members of the slot's keys. They keep clients from choosing members that collide. */
-  seedsOf(slot: Slot): readonly [number, number];
-}
-
-/** An in-place change to a row's payload. */
-export interface RowEdit {
-  /** The length of the payload before and after the change. */
-  readonly lengthBefore: number;
-  readonly lengthAfter: number;
-  /** The number of written bytes that the command is charged for. */
-  readonly chargedBytes: number;
-  /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
-  applyInPlace(buffer: Uint8Array): void;
-}
-
-/** Changes to whole databases, which have the numbers that clients use. */
-export interface DatabaseChanges {
-  /** Deletes all keys of one database, or of all if `database` is undefined. */
-  clear(database: number | undefined): void;
-  swap(one: number, other: number): void;
-}
 
 /** A handler's view of its shard. Handlers run synchronously, one at a time. */
 export interface CommandContext {
@@ -286,37 +209,7 @@ export type CommandFlag =
   | "blocking"
   | "pubsub";
 
-/**
- * The positions of a command's channel arguments, counted as in `KeyPositions`, and what the command does with them.
- */
-export interface ChannelSpec {
-  readonly first: number;
-  readonly last: number;
-  readonly step: number;
-  /** `pattern` subscribes to patterns. `unsubscribe` needs no ACL permission. */
-  readonly use: "publish" | "subscribe" | "pattern" | "unsubscribe";
-  /** True for shard channels, which cluster clients route by hash slot like keys. */
-  readonly sharded: boolean;
-}
-
 export type ReplyType = Exclude<Reply["type"], "error">;
-
-/** When the keys of a shard last changed, as log sequence numbers (LSNs). */
-export interface KeyHistory {
-  /** The LSN of the first command that has not been applied. */
-  readonly lsn: number;
-  /** Returns an LSN after which no command has written or deleted the key. The caller must have looked the key up. */
-  lastChangeOf(slot: Slot, key: Uint8Array): number;
-  /**
-   * Returns an LSN since which a key that does not exist now is known not to have existed. Later calls on this replica
-   * return the same LSN until the key is created, or its record is evicted.
-   */
-  absentSince(slot: Slot, key: Uint8Array): number;
-  /** How often the slot has changed its owner. LSNs are comparable only while this stays the same. */
-  movesOf(slot: Slot): number;
-  /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
-  forgetLookups(): void;
-}
 
 /** Describes what a blocking command waits for. */
 export interface BlockingRequest {
@@ -356,22 +249,6 @@ export interface QueuedCommand {
 export interface TransactionBody extends Iterable<QueuedCommand> {
   /** Caches the result of `costsIn`, which is needed several times and is slow for thousands of commands. */
   costs?: TransactionCosts;
-}
-
-/** What a command is expected to cost, in bytes read or copied. See `costs.ts`. */
-export interface CostEstimate {
-  /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
-  readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions) | undefined;
-  /**
-   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a
-   * read costs the sum of the lengths, and a write twice that.
-   */
-  readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
-  /**
-   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
-   * SETRANGE can create a value of the maximum size.
-   */
-  readonly growth?: ((args: readonly Uint8Array[]) => number) | undefined;
 }
 
 /**
@@ -482,3 +359,5 @@ export interface CommandSpec {
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnCollection?: boolean;
 }
+
+export type HandlerResult = Reply | typeof ABORTED;

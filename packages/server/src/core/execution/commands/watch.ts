@@ -5,7 +5,7 @@ import { Hash } from "./collections/hash-slow-path.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
-import { ABORTED, type CommandContext, type Reply } from "./types.ts";
+import { ABORTED, type CommandContext, type HandlerResult, type Reply } from "./types.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
@@ -40,7 +40,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
  * are needed: the earliest time at which a field of the keys expires, or 0; an LSN since which the absent keys have
  * been absent, or 0 if that is unknown; and the total number of moves of their slots.
  */
-export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof ABORTED {
+export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): HandlerResult {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;

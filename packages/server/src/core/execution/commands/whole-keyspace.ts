@@ -21,6 +21,7 @@ import {
   type CommandContext,
   type CommandSpec,
   type DatabaseChanges,
+  type HandlerResult,
   NIL,
   NO_KEYS,
   OK,
@@ -47,7 +48,6 @@ const TOO_MANY_BELOW_LEVEL_3 = err(
 );
 const NOT_ON_SHARD = err("only the coordinator can flush or swap databases in a transaction or script");
 
-type Result = Reply | typeof ABORTED;
 type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
@@ -154,7 +154,7 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
   return OK;
 }
 
-function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Result): Result {
+function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => HandlerResult): HandlerResult {
   const count = context.keyCount(slot);
   if (count === undefined) return ABORTED;
   if (count > LISTED_KEYS_MAX) return context.level < LEVEL_3 ? TOO_MANY_BELOW_LEVEL_3 : TOO_MANY;
@@ -179,14 +179,14 @@ function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefi
 
 const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Bytes(key))));
 
-function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Result {
+function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): HandlerResult {
   const matches = found(context, keys, pattern);
   if (matches === undefined) return ABORTED;
   return "type" in matches ? matches : names(matches);
 }
 
 /** Returns all matching keys in one batch with cursor 0. That is allowed, because COUNT is only a hint. */
-function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Result {
+function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): HandlerResult {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
   let kind: string | undefined;

@@ -1,5 +1,5 @@
+import { ReplyError } from "../abort.ts";
 import { SYNTAX_ERROR } from "../errors.ts";
-import { ReplyError } from "./collection.ts";
 
 /** Aborts the command with Redis' syntax error. */
 export function throwSyntaxError(): never {

@@ -1,5 +1,6 @@
 import { latin1, latin1Bytes } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
 import { LMOVE, LMPOP, RPOPLPUSH, ZMPOP } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
@@ -7,7 +8,6 @@ import { array } from "../replies.ts";
 import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_BYTES_MAX } from "../timeouts.ts";
 import { type BlockingRequest, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
 import { arg } from "./arguments.ts";
-import { ReplyError, toCheck } from "./collection.ts";
 import {
   parseMultiPop as manyElements,
   moveElement,
@@ -71,7 +71,7 @@ const SORTED_KEYS = blocksForOne(RowKind.sortedSet);
 const FIRST_KEY = (args: Args): BlockingRequest => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
 type Blocks = NonNullable<CommandSpec["blocks"]>;
-type BlockingHooks = Pick<ShardCommand, "blocks" | "parse" | "checkFromLevel3">;
+type BlockingHooks = Pick<ShardCommand, "blocks" | "check" | "checkFromLevel3">;
 
 /** The hooks of a blocking command. From level 3 on, the timeout must be in range. As in Valkey, it is checked last. */
 function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingHooks {
@@ -81,7 +81,7 @@ function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, 
     if (failure !== undefined && failure !== TIMEOUT_NOT_A_FLOAT) return failure;
     return secondsOutOfRange(timeoutOf(args)) ?? failure;
   };
-  return { blocks, parse, checkFromLevel3 };
+  return { blocks, check, checkFromLevel3 };
 }
 
 const ONE = latin1Bytes("1");

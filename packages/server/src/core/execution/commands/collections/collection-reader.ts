@@ -2,7 +2,8 @@ import type { Slot } from "../../../base/index.ts";
 import { type Cursor, hashMember, InPlaceCollection, type InPlaceTree } from "../../../storage/btree/index.ts";
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
-import { type CollectionType, rowOf } from "./collection.ts";
+import { rowOf } from "./collection.ts";
+import type { CollectionType } from "./types.ts";
 
 /**
  * The fast path for reads of a collection. An instance is reused for all commands on its type, and its state is valid

@@ -7,69 +7,16 @@ import {
   FIRST_UNSHARED_PAGE,
   hashMember,
   hasLegacyId,
-  type Shape,
   type Tree,
 } from "../../../storage/btree/index.ts";
-import { newRow, type Row, type RowKind } from "../../../storage/store/index.ts";
-import { err } from "../errors.ts";
+import { newRow, type Row } from "../../../storage/store/index.ts";
+import { ReplyError } from "../abort.ts";
+import { err, WRONG_TYPE } from "../errors.ts";
 import type { EventName } from "../events/classes.ts";
-import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
-import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
-import { WRONG_TYPE } from "../string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
+import type { CommandContext } from "../types.ts";
+import type { CollectionType } from "./types.ts";
 import { checkRoots, withUnsharedId } from "./unshared-id.ts";
-
-export type HandlerResult = Reply | typeof ABORTED;
-type Run = NonNullable<CommandSpec["run"]>;
-
-/** Thrown to abort a command without effect. The command returns `reply`. */
-export class ReplyError extends Error {
-  override readonly name = "ReplyError";
-  readonly reply: Reply;
-
-  constructor(reply: Reply) {
-    super("the command was aborted with an error reply");
-    this.reply = reply;
-  }
-}
-
-/** Turns a parser that throws `ReplyError` into a `CommandSpec.check`, which returns the error reply. */
-export const toCheck =
-  (parse: (args: readonly Uint8Array[]) => unknown): NonNullable<CommandSpec["check"]> =>
-  (args) => {
-    try {
-      parse(args);
-      return undefined;
-    } catch (error) {
-      if (error instanceof ReplyError) return error.reply;
-      throw error;
-    }
-  };
-
-/**
- * Wraps a handler so that it can abort at any point before its first effect. `CommandAborted` becomes ABORTED, and a
- * `ReplyError` becomes its reply.
- */
-export const abortable =
-  (run: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => HandlerResult): Run =>
-  (context, slot, args) => {
-    try {
-      return run(context, slot, args);
-    } catch (error) {
-      if (error instanceof CommandAborted) return ABORTED;
-      if (error instanceof ReplyError) return error.reply;
-      throw error;
-    }
-  };
-
-/** The storage layout of a collection type. */
-export interface CollectionType {
-  readonly kind: RowKind;
-  readonly shapes: readonly Shape[];
-  /** True if the key continues to exist when its last element is removed, as a stream does. */
-  readonly persistsWhenEmpty?: boolean;
-}
 
 /** Rejects an element that exceeds the maximum size at this format level. */
 export function checkElementSize(level: Level, member: Uint8Array, value: Uint8Array): void {
@@ -244,71 +191,4 @@ function write(
   if (unlinked.length > 0) context.pages.unlink(slot, id, unlinked);
   const expiry = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
   context.put(slot, key, newRow(type.kind, expiry, context.version, payload));
-}
-
-export type ReplyLimit = Pick<CommandContext, "replyBytesMax">;
-
-/** Collects the items of a reply, and aborts the command if the reply becomes too large. */
-export class ReplyItems {
-  readonly items: Reply[] = [];
-  readonly #bytesMax: number;
-  readonly #objectsMax: number;
-  #bytes = 0;
-  #objects = 0;
-
-  constructor({ replyBytesMax }: ReplyLimit) {
-    this.#bytesMax = replyBytesMax;
-    this.#objectsMax = replyObjectsMax(replyBytesMax);
-  }
-
-  add(item: Reply): void {
-    this.#bytes += replyBytes(item);
-    if (this.#bytes > this.#bytesMax) throw new ReplyError(replyTooLarge(this.#bytesMax));
-    this.#objects += objectCountOf(item);
-    if (this.#objects > this.#objectsMax) throw new ReplyError(tooManyElements(this.#objectsMax));
-    this.items.push(item);
-  }
-
-  bulk(bytes: Uint8Array): void {
-    this.add({ type: "bulk", bytes });
-  }
-
-  /** The items, grouped into consecutive pairs. */
-  get pairs(): (readonly [Reply, Reply])[] {
-    const pairs: (readonly [Reply, Reply])[] = [];
-    for (let i = 0; i < this.items.length; i += 2) pairs.push([this.items[i] as Reply, this.items[i + 1] as Reply]);
-    return pairs;
-  }
-}
-
-interface Searchable<Cursor> {
-  readonly tree: Cursor;
-  prefetch(member: Uint8Array, tree: Cursor, at: number): void;
-}
-
-/**
- * Runs `step` for each member. If one member needs a page that is not in memory, the remaining members are still looked
- * up, so that all their pages are fetched together. Restarting the command once per page would take quadratic time.
- */
-export function eachMember<Cursor>(
-  value: Searchable<Cursor>,
-  members: readonly Uint8Array[],
-  step: (member: Uint8Array, at: number) => void,
-): void {
-  let at = 0;
-  try {
-    for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
-  } catch (error) {
-    if (error instanceof CommandAborted)
-      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, at);
-    throw error;
-  }
-}
-
-function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, at: number): void {
-  try {
-    value.prefetch(member, value.tree, at);
-  } catch (error) {
-    if (!(error instanceof CommandAborted)) throw error;
-  }
 }

@@ -3,8 +3,8 @@ import { nextExpiryOf, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { parseInt64 } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
-import { Collection, type CollectionType } from "./collection.ts";
-import { HASH, LIST, SET, SORTED_SET } from "./types.ts";
+import { Collection } from "./collection.ts";
+import { type CollectionType, HASH, LIST, SET, SORTED_SET } from "./types.ts";
 
 /** Redis' default thresholds, in elements and in bytes per element, up to which it uses a compact encoding. */
 const HASH_ENTRIES = 512;

@@ -1,16 +1,55 @@
-import type { Slot } from "../../../base/index.ts";
+import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { parseShortInteger } from "../integer-text.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
-import { eachMember } from "./collection.ts";
-import { expiryOfField, HashEditor, headerBytesOf } from "./hash-slow-path.ts";
+import { eachMember } from "./each-member.ts";
+import { encodeField, expiryOfField, FLAG_BYTES, headerBytesOf } from "./hash-field.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
 import { packer } from "./packer.ts";
 import { HASH } from "./types.ts";
 
 type Args = readonly Uint8Array[];
 
 /** The fast path for reading a hash. It inherits the in-place edits, and `Hash` is the slow path. */
-class HashReader extends HashEditor {
+class FastHash extends InPlaceEditor {
+  override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
+    return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
+  }
+
+  /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
+  set(field: Uint8Array, value: Uint8Array): boolean | undefined {
+    return this.#put(field, value, this.seek(field));
+  }
+
+  /**
+   * Adds a small integer to a field that is missing or holds a small integer. Returns the sum, or undefined if the
+   * caller must use the slow path.
+   */
+  increment(field: Uint8Array, by: number): number | undefined {
+    const exists = this.seek(field);
+    const sum = by + (exists ? parseShortInteger(this.tree.value, FLAG_BYTES) : 0);
+    if (Number.isNaN(sum)) return undefined;
+    return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
+  }
+
+  #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
+    const bytes = encodeField(value, 0);
+    const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
+    if (edit === undefined) return undefined;
+    this.applyEdit(edit, exists ? 0 : 1);
+    return !exists;
+  }
+
+  /** Returns whether the field existed, or undefined if the caller must use the slow path. */
+  remove(field: Uint8Array): boolean | undefined {
+    if (!this.seek(field)) return false;
+    const edit = this.tree.planRemove();
+    if (edit === undefined) return undefined;
+    this.applyEdit(edit, -1);
+    return true;
+  }
+
   /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
   hasField(field: Uint8Array): boolean {
     return this.seek(field) && this.isLive;
@@ -48,27 +87,26 @@ class HashReader extends HashEditor {
   }
 }
 
-const hash = new HashReader(HASH);
-export const fastPath: HashEditor = hash;
+export const fastPath: FastHash = new FastHash(HASH);
 
 export const getField = (context: CommandContext, slot: Slot, args: Args): Reply =>
-  hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1)) ? bulk(hash.fieldValue) : NIL;
+  fastPath.find(context, slot, arg(args, 0)) && fastPath.hasField(arg(args, 1)) ? bulk(fastPath.fieldValue) : NIL;
 
 export const hasField = (context: CommandContext, slot: Slot, args: Args): boolean =>
-  hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1));
+  fastPath.find(context, slot, arg(args, 0)) && fastPath.hasField(arg(args, 1));
 
 export const lengthOfField = (context: CommandContext, slot: Slot, args: Args): Reply =>
-  hasField(context, slot, args) ? integer(hash.fieldValueLength) : ZERO;
+  hasField(context, slot, args) ? integer(fastPath.fieldValueLength) : ZERO;
 
 export const countFields = (context: CommandContext, slot: Slot, args: Args): Reply =>
-  integer(hash.count(context, slot, arg(args, 0)));
+  integer(fastPath.count(context, slot, arg(args, 0)));
 
 export function getFields(context: CommandContext, slot: Slot, args: Args): Reply {
   const fields = args.slice(1);
-  if (!hash.find(context, slot, arg(args, 0))) return array(fields.map(() => NIL));
+  if (!fastPath.find(context, slot, arg(args, 0))) return array(fields.map(() => NIL));
   packer.begin(context);
-  eachMember(hash, fields, (field) => {
-    if (hash.hasField(field)) hash.packFieldValue();
+  eachMember(fastPath, fields, (field) => {
+    if (fastPath.hasField(field)) fastPath.packFieldValue();
     else packer.nil();
   });
   return packer.items("array", fields.length);
@@ -78,12 +116,12 @@ export function getFields(context: CommandContext, slot: Slot, args: Args): Repl
 export function getAll(context: CommandContext, slot: Slot, args: Args, what: "fields" | "values" | "both"): Reply {
   packer.begin(context);
   let count = 0;
-  if (hash.find(context, slot, arg(args, 0))) {
-    const { tree } = hash;
+  if (fastPath.find(context, slot, arg(args, 0))) {
+    const { tree } = fastPath;
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-      if (!hash.isLive) continue;
+      if (!fastPath.isLive) continue;
       if (what !== "values") packer.name(tree);
-      if (what !== "fields") hash.packFieldValue();
+      if (what !== "fields") fastPath.packFieldValue();
       count += 1;
     }
   }

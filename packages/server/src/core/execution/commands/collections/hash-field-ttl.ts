@@ -1,5 +1,6 @@
 import type { Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
+import { abortable, ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { HSETEX } from "../events/collection-rules.ts";
@@ -10,10 +11,21 @@ import { parseInt64 } from "../integer-text.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  type HandlerResult,
+  NIL,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { abortable, eachMember, type HandlerResult, ReplyError, ReplyItems } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
 import { Hash } from "./hash-slow-path.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { HASH } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -95,12 +107,12 @@ function expireOptions(args: Args): { readonly conditions: Conditions; readonly 
   return { conditions, fields: parseFields(args, at) };
 }
 
-function expireHooks(name: string, form: ExpireForm): Pick<ShardCommand, "parse" | "run"> {
+function expireHooks(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    parse(args) {
+    check: toCheck((args) => {
       expireOptions(args);
       expiryTimeOf(name, form, arg(args, 1), 0);
-    },
+    }),
     run(context, slot, args) {
       const { conditions, fields } = expireOptions(args);
       const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs);
@@ -335,7 +347,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: timedFields,
+    check: toCheck(timedFields),
     run: getExpiry(EX),
   },
   {
@@ -352,7 +364,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: timedFields,
+    check: toCheck(timedFields),
     run: getExpiry(PX),
   },
   {
@@ -368,7 +380,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    parse: timedFields,
+    check: toCheck(timedFields),
     run: getExpiry(EXAT),
   },
   {
@@ -384,7 +396,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    parse: timedFields,
+    check: toCheck(timedFields),
     run: getExpiry(PXAT),
   },
   {
@@ -401,7 +413,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW update"],
     replies: ["array"],
     events: emits("hpersist"),
-    parse: (args) => onlyFields(args),
+    check: toCheck((args) => onlyFields(args)),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NO_FIELD, (hash, field) => {
         if (hash.expiresAtMs === 0) return NO_TTL;
@@ -425,7 +437,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW access update"],
     replies: ["array"],
     events: readsFirstKey(NOTED),
-    parse: getOptions,
+    check: toCheck(getOptions),
     run: getWithExpiry,
   },
   {
@@ -446,7 +458,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW insert"],
     replies: ["integer"],
     events: HSETEX,
-    parse: setOptions,
+    check: toCheck(setOptions),
     run: setWithExpiry,
   },
   {
@@ -463,7 +475,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW access delete"],
     replies: ["array"],
     events: emits("hdel"),
-    parse: (args) => onlyFields(args),
+    check: toCheck((args) => onlyFields(args)),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NIL, (hash, field) => {
         const value = bulk(hash.fieldValue);

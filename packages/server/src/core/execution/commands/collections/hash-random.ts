@@ -1,12 +1,13 @@
 import type { Slot } from "../../../base/index.ts";
+import { ReplyError } from "../abort.ts";
 import { err } from "../errors.ts";
 import { word } from "../keywords.ts";
 import { array } from "../replies.ts";
 import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { ReplyError, ReplyItems } from "./collection.ts";
 import { Hash } from "./hash-slow-path.ts";
 import { eachDrawn, eachRandom, parseInteger, randomCountMax } from "./members.ts";
+import { ReplyItems } from "./reply-items.ts";
 
 type Args = readonly Uint8Array[];
 

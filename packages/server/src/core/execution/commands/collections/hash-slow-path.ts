@@ -1,98 +1,14 @@
-import { EMPTY_BYTES, latin1Bytes, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
-import { parseShortInteger } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
-import { Collection, checkElementSize, eachMember, rowOf } from "./collection.ts";
-import { InPlaceEditor } from "./in-place-editor.ts";
+import { Collection, checkElementSize, rowOf } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
+import { encodeField, expiryAt, expiryKey, expiryOfField, headerBytesOf } from "./hash-field.ts";
 import { HASH } from "./types.ts";
-
-/** The first byte of a stored field without a TTL. */
-const NO_TTL = 0;
-/** The first byte of a stored field with a TTL. The expiry time follows, as `expiryKey` encodes it. */
-const HAS_TTL = 1;
-const FLAG_BYTES = 1;
-const TTL_HEADER_BYTES = 9;
 
 /** The approximate size limit for one batch of expired fields. A larger batch could exceed a command's cost limit. */
 const EXPIRED_BATCH_BYTES: number = 1024 * 1024;
-
-/** Encodes an expiry time in big-endian order, so that the keys sort chronologically. */
-function expiryKey(expiresAtMs: number): Uint8Array {
-  const key = new Uint8Array(8);
-  for (let at = 7, left = expiresAtMs; at >= 0; at -= 1, left = Math.floor(left / 256)) key[at] = left;
-  return key;
-}
-
-function expiryAt(bytes: Uint8Array, at: number): number {
-  let ms = 0;
-  for (let i = at; i < at + 8; i += 1) ms = ms * 256 + (bytes[i] as number);
-  return ms;
-}
-
-/** Returns the length of the header that precedes a field's value, given the header's first byte. */
-export const headerBytesOf = (first: number | undefined): number => (first === HAS_TTL ? TTL_HEADER_BYTES : FLAG_BYTES);
-
-/** Returns a field's expiry time, or 0 if it has no TTL. `start` must contain at least the field's header. */
-export const expiryOfField = (start: Uint8Array): number => (start[0] === HAS_TTL ? expiryAt(start, FLAG_BYTES) : 0);
-
-/**
- * A scratch buffer for short values. Reuse is safe, because a `Tree` copies its input, and an in-place edit is applied
- * before the next one is built.
- */
-const scratch = new Uint8Array(1024);
-const { buffer: scratchBuffer } = scratch;
-
-/** The fast path for changing one field. It applies only to hashes in which no field has a TTL. */
-export abstract class HashEditor extends InPlaceEditor {
-  override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
-    return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
-  }
-
-  /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
-  set(field: Uint8Array, value: Uint8Array): boolean | undefined {
-    return this.#put(field, value, this.seek(field));
-  }
-
-  /**
-   * Adds a small integer to a field that is missing or holds a small integer. Returns the sum, or undefined if the
-   * caller must use the slow path.
-   */
-  increment(field: Uint8Array, by: number): number | undefined {
-    const exists = this.seek(field);
-    const sum = by + (exists ? parseShortInteger(this.tree.value, FLAG_BYTES) : 0);
-    if (Number.isNaN(sum)) return undefined;
-    return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
-  }
-
-  #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
-    const bytes = encodeField(value, 0);
-    const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
-    if (edit === undefined) return undefined;
-    this.applyEdit(edit, exists ? 0 : 1);
-    return !exists;
-  }
-
-  /** Returns whether the field existed, or undefined if the caller must use the slow path. */
-  remove(field: Uint8Array): boolean | undefined {
-    if (!this.seek(field)) return false;
-    const edit = this.tree.planRemove();
-    if (edit === undefined) return undefined;
-    this.applyEdit(edit, -1);
-    return true;
-  }
-}
-
-/** Encodes a field's header and value. The result is valid until the next call. */
-function encodeField(value: Uint8Array, expiresAtMs: number): Uint8Array {
-  const head = expiresAtMs === 0 ? FLAG_BYTES : TTL_HEADER_BYTES;
-  const length = head + value.length;
-  const bytes = length <= scratch.length ? new Uint8Array(scratchBuffer, 0, length) : new Uint8Array(length);
-  bytes[0] = expiresAtMs === 0 ? NO_TTL : HAS_TTL;
-  if (expiresAtMs !== 0) bytes.set(expiryKey(expiresAtMs), FLAG_BYTES);
-  bytes.set(value, head);
-  return bytes;
-}
 
 /**
  * The slow path for hashes. Fields with a TTL are also indexed by expiry time in a second tree. An expired field is

@@ -1,4 +1,5 @@
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
@@ -8,7 +9,7 @@ import { bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
-import { eachMember, ReplyError } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
 import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-fast-path.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
 import { Hash } from "./hash-slow-path.ts";
@@ -44,11 +45,11 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   return added;
 }
 
-const requireFieldValuePairs =
+/** Returns the check that each field after the key has a value. */
+const checkFieldValuePairs =
   (name: string) =>
-  (args: Args): void => {
-    if (args.length % 2 === 0) throw new ReplyError(wrongArity(name));
-  };
+  (args: Args): Reply | undefined =>
+    args.length % 2 === 0 ? wrongArity(name) : undefined;
 
 function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
   if (args.length === 2 && fastPath.openForEdit(context, slot, arg(args, 0))) {
@@ -125,7 +126,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW update"],
     replies: ["integer"],
     events: emits("hset"),
-    parse: requireFieldValuePairs("hset"),
+    check: checkFieldValuePairs("hset"),
     run: (context, slot, args) => integer(setFields(context, slot, args)),
   },
   {
@@ -142,7 +143,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW update"],
     replies: ["simple"],
     events: emits("hset"),
-    parse: requireFieldValuePairs("hmset"),
+    check: checkFieldValuePairs("hmset"),
     run(context, slot, args) {
       setFields(context, slot, args);
       return OK;
@@ -327,7 +328,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW access update"],
     replies: ["integer"],
     events: emits("hincrby"),
-    parse: (args) => integerOf(arg(args, 2)),
+    check: toCheck((args) => integerOf(arg(args, 2))),
     run: incrementBy,
   },
   {
@@ -344,7 +345,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW access update"],
     replies: ["bulk"],
     events: emits("hincrbyfloat"),
-    parse: (args) => decimalOf(arg(args, 2)),
+    check: toCheck((args) => decimalOf(arg(args, 2))),
     run: incrementByFloat,
   },
   {
@@ -361,7 +362,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array", "pairs"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: randomOptions,
+    check: toCheck(randomOptions),
     run: randomFields,
   },
   {

@@ -1,5 +1,6 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { emits } from "../events/rules.ts";
@@ -7,7 +8,7 @@ import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { checkElementSize, findCollection, ReplyError } from "./collection.ts";
+import { checkElementSize, findCollection } from "./collection.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { insertAt } from "./list-push-pop.ts";
 import { parseInteger, parseIntegerAtLeast } from "./members.ts";
@@ -204,7 +205,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil"],
-    parse: (args) => parseInteger(arg(args, 1)),
+    check: toCheck((args) => parseInteger(arg(args, 1))),
     run: elementAt,
   },
   {
@@ -221,7 +222,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RO access"],
     replies: ["array"],
     isReplySelfContained: true,
-    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    check: toCheck((args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))]),
     run: range,
   },
   {
@@ -238,7 +239,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW delete"],
     replies: ["simple"],
     events: emits("ltrim"),
-    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    check: toCheck((args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))]),
     run: trim,
   },
   {
@@ -257,7 +258,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW delete"],
     replies: ["integer"],
     events: emits("lrem"),
-    parse: (args) => parseInteger(arg(args, 1)),
+    check: toCheck((args) => parseInteger(arg(args, 1))),
     run: removeEqual,
   },
   {
@@ -290,7 +291,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW insert"],
     replies: ["integer"],
     events: emits("linsert"),
-    parse: insertOptions,
+    check: toCheck(insertOptions),
     run: insertBeside,
   },
   {
@@ -306,7 +307,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer", "nil", "array"],
-    parse: positionOptions,
+    check: toCheck(positionOptions),
     run: position,
   },
 ]);

@@ -1,4 +1,5 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { LMOVE, LMPOP, RPOPLPUSH } from "../events/collection-rules.ts";
@@ -17,18 +18,11 @@ import {
   ZERO,
 } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import {
-  Collection,
-  checkElementSize,
-  findCollection,
-  openCollection,
-  ReplyItems,
-  rowOf,
-  saveAll,
-} from "./collection.ts";
+import { Collection, checkElementSize, findCollection, openCollection, rowOf, saveAll } from "./collection.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { parseCount, parseIntegerAtLeast } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { LIST } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -257,7 +251,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     replies: ["bulk", "nil", "array", "nilArray"],
     events: emits("lpop"),
     isReplySelfContained: true,
-    parse: popCount,
+    check: toCheck(popCount),
     run: pop("left"),
   },
   {
@@ -275,7 +269,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     replies: ["bulk", "nil", "array", "nilArray"],
     events: emits("rpop"),
     isReplySelfContained: true,
-    parse: popCount,
+    check: toCheck(popCount),
     run: pop("right"),
   },
   {
@@ -291,7 +285,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: LMPOP,
-    parse: (args) => parseMultiPop(args, 0),
+    check: toCheck((args) => parseMultiPop(args, 0)),
     ...numkeysLayout(0),
     run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
   },
@@ -310,7 +304,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     replies: ["bulk", "nil"],
     events: LMOVE,
     isReplySelfContained: true,
-    parse: moveOf,
+    check: toCheck(moveOf),
     run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
   },
   {

@@ -1,12 +1,14 @@
 import { Glob, latin1, PATTERN_BYTES_MAX } from "../../../base/index.ts";
 import { CommandAborted, type Tree } from "../../../storage/btree/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
 import { array, bulkText, replyObjectsMax } from "../replies.ts";
 import type { CommandSpec, Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { type Collection, ReplyError, ReplyItems, type ReplyLimit, toCheck } from "./collection.ts";
+import type { Collection } from "./collection.ts";
+import { ReplyItems, type ReplyLimit } from "./reply-items.ts";
 
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);

@@ -1,8 +1,8 @@
+import { ReplyError } from "../abort.ts";
 import type { KeyLayout } from "../define.ts";
 import { type ErrorReply, err } from "../errors.ts";
 import { NO_KEYS } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { ReplyError } from "./collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "./members.ts";
 
 /**

@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesEqual, concatBytes, REPLY_BYTES_MAX } from "../../../base/index.ts";
 import { ReplyWriter, type RespVersion } from "../../resp/index.ts";
+import { ReplyError } from "../abort.ts";
 import { replyBytes } from "../replies.ts";
 import type { Reply } from "../types.ts";
-import { ReplyError } from "./collection.ts";
 import { packer } from "./packer.ts";
 
 const LIMIT = { replyBytesMax: REPLY_BYTES_MAX };

@@ -1,10 +1,11 @@
 import { copyPart, digitsOf, putDigits } from "../../../base/index.ts";
 import type { Cursor } from "../../../storage/btree/index.ts";
+import { ReplyError } from "../abort.ts";
 import { PackedEntries, PackedItems } from "../packed.ts";
 import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import { replyTooLarge } from "../reply-errors.ts";
 import type { Reply } from "../types.ts";
-import { ReplyError, type ReplyLimit } from "./collection.ts";
+import type { ReplyLimit } from "./reply-items.ts";
 
 /** Replies share buffers of this size, because allocating one per reply would cost more than filling it. */
 const BUFFER_BYTES = 64 * 1024;

@@ -15,13 +15,14 @@ import {
   type Tree,
 } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
+import { abortable } from "../abort.ts";
 import { slotFor } from "../slots.ts";
-import { type CommandContext, OK } from "../types.ts";
-import { abortable, Collection, type HandlerResult } from "./collection.ts";
+import { type CommandContext, type HandlerResult, OK } from "../types.ts";
+import { Collection } from "./collection.ts";
 import { allPages } from "./copy.ts";
 import { SCORE_KEY_BYTES } from "./score.ts";
-import { HASH_BYTES, SortedSet } from "./sorted-set.ts";
-import { HASH, SET, SORTED_SET } from "./types.ts";
+import { SortedSet } from "./sorted-set.ts";
+import { HASH, HASH_BYTES, SET, SORTED_SET } from "./types.ts";
 
 /** The work that is charged for hashing and sorting one member, in addition to its bytes. */
 const MEMBER_WORK_BYTES = 256;

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, latin1, putU32BigEndian } from "../../../base/index.ts";
+import { ReplyError } from "../abort.ts";
 import { err } from "../errors.ts";
 import type { Reply } from "../types.ts";
-import { ReplyError } from "./collection.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");
 const NOT_A_RANGE = err("min or max is not a float");

@@ -1,5 +1,6 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { abortCommand, ElementBatch, forEachMerged, type Tree } from "../../../storage/btree/index.ts";
+import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { SMOVE } from "../events/collection-rules.ts";
 import { emits, stores } from "../events/rules.ts";
@@ -19,16 +20,17 @@ import {
   ZERO,
 } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { Collection, eachMember, findCollection, openCollection, ReplyItems, rowOf, saveAll } from "./collection.ts";
+import { Collection, findCollection, openCollection, rowOf, saveAll } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { eachRandom, parseCount, parseInteger, scanChecks, scanMembers, scanOptions } from "./members.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { packer } from "./packer.ts";
 import { boundOf, inOrderOf } from "./rehash.ts";
-import { HASH_BYTES } from "./sorted-set.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
 import { openForOverwrite } from "./sorted-set-store.ts";
-import { SET } from "./types.ts";
+import { HASH_BYTES, SET } from "./types.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -338,7 +340,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     replies: ["bulk", "nil", "set"],
     events: emits("spop"),
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: popCount,
+    check: toCheck(popCount),
     run: pop,
   },
   {
@@ -355,7 +357,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: randomCount,
+    check: toCheck(randomCount),
     run: randomMembers,
   },
   {
@@ -486,7 +488,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     flags: ["readonly"],
     keyUses: ["RO access"],
     replies: ["integer"],
-    parse: cardOptions,
+    check: toCheck(cardOptions),
     ...numkeysLayout(0),
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);

@@ -1,5 +1,6 @@
 import type { Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { ZADD } from "../events/collection-rules.ts";
@@ -19,8 +20,9 @@ import {
   ZERO,
 } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { eachMember, ReplyError, ReplyItems } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
 import { eachRandom, parseInteger, scanChecks, scanMembers, scanOptions, scanWhole } from "./members.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
 import { fastPath } from "./sorted-set-editor.ts";
@@ -234,7 +236,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW update"],
     replies: ["integer", "double", "nil"],
     events: ZADD,
-    parse: addOptions,
+    check: toCheck(addOptions),
     run: addToSortedSet,
   },
   {
@@ -251,7 +253,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW access update"],
     replies: ["double"],
     events: emits("zincr"),
-    parse: (args) => parseScore(arg(args, 1)),
+    check: toCheck((args) => parseScore(arg(args, 1))),
     run: incrementBy,
   },
   {
@@ -337,7 +339,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer", "nil", "array", "nilArray"],
-    parse: rankOptions,
+    check: toCheck(rankOptions),
     run: rank(false),
   },
   {
@@ -353,7 +355,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer", "nil", "array", "nilArray"],
-    parse: rankOptions,
+    check: toCheck(rankOptions),
     run: rank(true),
   },
   {
@@ -370,7 +372,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array", "pairs"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: randomOptions,
+    check: toCheck(randomOptions),
     run: randomMembers,
   },
   {

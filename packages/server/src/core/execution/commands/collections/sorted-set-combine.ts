@@ -8,23 +8,24 @@ import {
   type Tree,
 } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
-import { err, NOT_AN_INTEGER } from "../errors.ts";
+import { err, NOT_AN_INTEGER, WRONG_TYPE } from "../errors.ts";
 import { stores } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, integer } from "../replies.ts";
 import { slotFor } from "../slots.ts";
-import { WRONG_TYPE } from "../string-row.ts";
 import type { CommandContext, CommandSpec, Handler } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { Collection, ReplyError, ReplyItems } from "./collection.ts";
+import { Collection } from "./collection.ts";
 import { parseIntegerAtLeast } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys, TOO_MANY_KEYS } from "./numkeys.ts";
 import { boundOf, inOrderOf, type Members } from "./rehash.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
-import { double, HASH_BYTES, inOrderOfScores, SortedSet } from "./sorted-set.ts";
+import { double, inOrderOfScores, SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
-import { SET, SORTED_SET } from "./types.ts";
+import { HASH_BYTES, SET, SORTED_SET } from "./types.ts";
 
 type Args = readonly Uint8Array[];
 type Operation = "union" | "inter" | "diff";
@@ -233,7 +234,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    parse: (args) => combination("zunion", "union", args, 0),
+    check: toCheck((args) => combination("zunion", "union", args, 0)),
     run: combineAndReply("zunion", "union"),
   },
   {
@@ -249,7 +250,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    parse: (args) => combination("zinter", "inter", args, 0),
+    check: toCheck((args) => combination("zinter", "inter", args, 0)),
     run: combineAndReply("zinter", "inter"),
   },
   {
@@ -265,7 +266,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    parse: (args) => combination("zdiff", "diff", args, 0),
+    check: toCheck((args) => combination("zdiff", "diff", args, 0)),
     run: combineAndReply("zdiff", "diff"),
   },
   {
@@ -282,7 +283,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zunionstore"),
     ...numkeysLayout(1, true),
-    parse: (args) => combination("zunionstore", "union", args, 1),
+    check: toCheck((args) => combination("zunionstore", "union", args, 1)),
     run: combineAndStore("zunionstore", "union"),
   },
   {
@@ -299,7 +300,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zinterstore"),
     ...numkeysLayout(1, true),
-    parse: (args) => combination("zinterstore", "inter", args, 1),
+    check: toCheck((args) => combination("zinterstore", "inter", args, 1)),
     run: combineAndStore("zinterstore", "inter"),
   },
   {
@@ -316,7 +317,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zdiffstore"),
     ...numkeysLayout(1, true),
-    parse: (args) => combination("zdiffstore", "diff", args, 1),
+    check: toCheck((args) => combination("zdiffstore", "diff", args, 1)),
     run: combineAndStore("zdiffstore", "diff"),
   },
   {
@@ -331,7 +332,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["readonly"],
     keyUses: ["RO access"],
     replies: ["integer"],
-    parse: cardOptions,
+    check: toCheck(cardOptions),
     ...numkeysLayout(0),
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);

@@ -1,4 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
+import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { ZMPOP } from "../events/collection-rules.ts";
@@ -7,9 +8,9 @@ import { word } from "../keywords.ts";
 import { array, bulk } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { ReplyItems } from "./collection.ts";
 import { parseCount, parseIntegerAtLeast } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
+import { ReplyItems } from "./reply-items.ts";
 import { scoreOfKey } from "./score.ts";
 import { double, SortedSet } from "./sorted-set.ts";
 import { eachFrom } from "./sorted-set-ranks.ts";
@@ -96,7 +97,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     keyUses: ["RW access delete"],
     replies: ["array", "pairs"],
     events: emits("zpopmin"),
-    parse: popCount,
+    check: toCheck(popCount),
     run: pop(false),
   },
   {
@@ -113,7 +114,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     keyUses: ["RW access delete"],
     replies: ["array", "pairs"],
     events: emits("zpopmax"),
-    parse: popCount,
+    check: toCheck(popCount),
     run: pop(true),
   },
   {
@@ -129,7 +130,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: ZMPOP,
-    parse: (args) => parseMultiPop(args, 0),
+    check: toCheck((args) => parseMultiPop(args, 0)),
     ...numkeysLayout(0),
     run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
   },

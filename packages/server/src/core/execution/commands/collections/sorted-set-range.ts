@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type Level, type Slot } from "../../../base/index.ts";
 import { type Cursor, ElementBatch } from "../../../storage/btree/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err } from "../errors.ts";
 import { emits, stores } from "../events/rules.ts";
@@ -7,7 +8,6 @@ import { isWord } from "../keywords.ts";
 import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, ONE_KEY, type Reply, TWO_KEYS, ZERO } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { ReplyError } from "./collection.ts";
 import { parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
 import { type MemberBound, parseMemberBound, parseScoreBound, SCORE_KEY_BYTES, type ScoreBound } from "./score.ts";
@@ -220,8 +220,8 @@ const removeHandler =
     return integer(count);
   };
 
-const readRange = (form: Form): Pick<ShardCommand, "parse" | "run"> => ({
-  parse: (args) => rangeOf(args.slice(1), form),
+const readRange = (form: Form): Pick<ShardCommand, "check" | "run"> => ({
+  check: toCheck((args) => rangeOf(args.slice(1), form)),
   run: rangeHandler(form),
 });
 
@@ -341,7 +341,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
     events: stores("zrangestore"),
-    parse: (args) => rangeOf(args.slice(2), { ...GENERIC, withScores: false }),
+    check: toCheck((args) => rangeOf(args.slice(2), { ...GENERIC, withScores: false })),
     run: storeRange,
   },
   {
@@ -357,7 +357,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
-    parse: parseBounds("score"),
+    check: toCheck(parseBounds("score")),
     run: countHandler("score"),
   },
   {
@@ -373,7 +373,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
-    parse: parseBounds("member"),
+    check: toCheck(parseBounds("member")),
     run: countHandler("member"),
   },
   {
@@ -390,7 +390,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     events: emits("zremrangebyrank"),
-    parse: parseBounds("rank"),
+    check: toCheck(parseBounds("rank")),
     run: removeHandler("rank"),
   },
   {
@@ -407,7 +407,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     events: emits("zremrangebyscore"),
-    parse: parseBounds("score"),
+    check: toCheck(parseBounds("score")),
     run: removeHandler("score"),
   },
   {
@@ -424,7 +424,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     events: emits("zremrangebylex"),
-    parse: parseBounds("member"),
+    check: toCheck(parseBounds("member")),
     run: removeHandler("member"),
   },
 ]);

@@ -2,9 +2,9 @@ import type { Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import { integer } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
-import { Collection, type CollectionType } from "./collection.ts";
+import { Collection } from "./collection.ts";
 import { SortedSet } from "./sorted-set.ts";
-import { SORTED_SET } from "./types.ts";
+import { type CollectionType, SORTED_SET } from "./types.ts";
 
 /** Returns an empty collection that will overwrite the key. The key's current value is not read. */
 export function openForOverwrite(

@@ -2,12 +2,11 @@ import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { BufferedCollection, ElementBatch, NO_STORE, type Tree } from "../../../storage/btree/index.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
-import { type Collection, eachMember, findCollection, openCollection } from "./collection.ts";
+import { type Collection, findCollection, openCollection } from "./collection.ts";
+import { eachMember } from "./each-member.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { eachFrom } from "./sorted-set-ranks.ts";
-import { SORTED_SET } from "./types.ts";
-
-export const HASH_BYTES = 6;
+import { HASH_BYTES, SORTED_SET } from "./types.ts";
 
 /** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
 export function inOrderOfScores(members: ElementBatch): ElementBatch {

@@ -1,5 +1,5 @@
+import type { Shape } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
-import type { CollectionType } from "./collection.ts";
 
 /** Trees with random access get small leaves, because each change rewrites one leaf. */
 const RANDOM_LEAF_BYTES = 1024;
@@ -31,3 +31,13 @@ export const SORTED_SET: CollectionType = {
 };
 /** A single tree, ordered by position. */
 export const LIST: CollectionType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: SORTED_LEAF_BYTES }] };
+
+/** The storage layout of a collection type. */
+export interface CollectionType {
+  readonly kind: RowKind;
+  readonly shapes: readonly Shape[];
+  /** True if the key continues to exist when its last element is removed, as a stream does. */
+  readonly persistsWhenEmpty?: boolean;
+}
+
+export const HASH_BYTES = 6;

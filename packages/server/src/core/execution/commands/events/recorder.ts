@@ -1,6 +1,6 @@
 import { latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
 import { selectedDatabase } from "../slots.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, type Reply } from "../types.ts";
 import { keysOf } from "../validate.ts";
 import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
@@ -14,11 +14,10 @@ export const COMMAND_EVENTS_BYTES_MAX: number = 32 * 1024 * 1024;
 const EVENT_BYTES = 64;
 
 type Args = readonly Uint8Array[];
-type Result = Reply | typeof ABORTED;
 type Invocation = Pick<CommandSpec, "run" | "events" | "keys" | "keysIn" | "keyUses">;
 
 /** Runs a command's handler, and records its events if the context has a recorder. */
-export const runCommand = (spec: Invocation, context: CommandContext, slot: Slot, args: Args): Result =>
+export const runCommand = (spec: Invocation, context: CommandContext, slot: Slot, args: Args): HandlerResult =>
   context.events === undefined || spec.events === undefined
     ? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args)
     : (context.events as KeyEvents).run(spec, context, slot, args);
@@ -40,7 +39,7 @@ export class KeyEvents implements EventRecorder {
     this.classes = classes;
   }
 
-  run(spec: Invocation, context: CommandContext, slot: Slot, args: Args): Result {
+  run(spec: Invocation, context: CommandContext, slot: Slot, args: Args): HandlerResult {
     const command = new RunningCommand(this, spec, context, slot, args);
     this.#running = command;
     const reply = (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);

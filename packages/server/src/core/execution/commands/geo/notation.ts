@@ -1,7 +1,7 @@
 /** Positions and distances in arguments and replies. */
 
+import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
 import { parseScore } from "../collections/score.ts";
 import { err } from "../errors.ts";
 import { word } from "../keywords.ts";

@@ -1,6 +1,8 @@
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { toCheck } from "../abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { eachMember, ReplyItems } from "../collections/collection.ts";
+import { eachMember } from "../collections/each-member.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { addToSortedSet } from "../collections/sorted-set-basic.ts";
 import { fastPath } from "../collections/sorted-set-editor.ts";
 import { defineCommands } from "../define.ts";
@@ -82,7 +84,7 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     keyUses: ["RW update"],
     replies: ["integer"],
     events: emits("zadd"),
-    parse: asZadd,
+    check: toCheck(asZadd),
     run: (context, slot, args) => addToSortedSet(context, slot, asZadd(args)),
   },
   {
@@ -131,7 +133,7 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     keyUses: ["RO access"],
     replies: ["bulk", "nil"],
     isReplySelfContained: true,
-    parse: unitOfDistance,
+    check: toCheck(unitOfDistance),
     run: distance,
   },
 ]);

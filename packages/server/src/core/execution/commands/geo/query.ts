@@ -1,7 +1,7 @@
 /** Parses the arguments of GEOSEARCH, GEOSEARCHSTORE and the GEORADIUS commands. */
 
+import { ReplyError } from "../abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { parseScore } from "../collections/score.ts";
 import { err } from "../errors.ts";

@@ -1,3 +1,4 @@
+import { toCheck } from "../abort.ts";
 import { withHeldMemory } from "../collections/budget.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
 import { stores } from "../events/rules.ts";
@@ -16,12 +17,12 @@ const PLACE =
 
 const searching = (
   name: SearchCommand,
-): Pick<ShardCommand, "name" | "complexity" | "level" | "isReplySelfContained" | "parse" | "run"> => ({
+): Pick<ShardCommand, "name" | "complexity" | "level" | "isReplySelfContained" | "check" | "run"> => ({
   name,
   complexity: "O(log N + M) for a set of N members, of which M are in the grid cells around the area",
   level: 3,
   isReplySelfContained: true,
-  parse: (args) => new Query(name, args),
+  check: toCheck((args) => new Query(name, args)),
   run: (context, slot, args) => withHeldMemory(context, () => search(context, slot, new Query(name, args))),
 });
 

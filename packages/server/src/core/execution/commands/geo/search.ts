@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
+import { ReplyError } from "../abort.ts";
 import { chargeOrAbort, holdOrAbort } from "../collections/budget.ts";
-import { ReplyError, ReplyItems } from "../collections/collection.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../collections/score.ts";
 import { SortedSet } from "../collections/sorted-set.ts";
 import { storeSet } from "../collections/sorted-set-store.ts";

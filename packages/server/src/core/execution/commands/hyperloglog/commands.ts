@@ -1,15 +1,16 @@
 import type { Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
+import { abortable, ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
-import { abortable, ReplyError, rowsOf } from "../collections/collection.ts";
+import { rowsOf } from "../collections/collection.ts";
 import { defineCommands } from "../define.ts";
-import { errorReply } from "../errors.ts";
+import { errorReply, WRONG_TYPE } from "../errors.ts";
 import { emits, readsFirstKey } from "../events/rules.ts";
 import { toNumberIfSafe } from "../integer-text.ts";
 import { readRange, stringLength } from "../string-pages.ts";
-import { isString, putString, WRONG_TYPE } from "../string-row.ts";
+import { isString, putString } from "../string-row.ts";
 import { ALL_KEYS, type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { estimate, REGISTERS } from "./estimate.ts";
 import {

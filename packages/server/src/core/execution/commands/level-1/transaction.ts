@@ -10,7 +10,7 @@ import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
-import { ABORTED, type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type HandlerResult, NIL_ARRAY, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
@@ -26,12 +26,7 @@ const WRITES_TOO_MUCH = err(
 );
 
 /** As in Redis, a failing command contributes its error as its reply, and the other commands still take effect. */
-function runCommands(
-  context: CommandContext,
-  slot: Slot,
-  transaction: Transaction,
-  overlay: Overlay,
-): Reply | typeof ABORTED {
+function runCommands(context: CommandContext, slot: Slot, transaction: Transaction, overlay: Overlay): HandlerResult {
   for (const { key, version } of transaction.watched) {
     const row = context.metadata(slot, key);
     if (row === undefined) return ABORTED;
@@ -60,7 +55,7 @@ function runCommands(
 /**
  * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
  */
-export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof ABORTED {
+export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;

@@ -1,8 +1,8 @@
 import type { Slot } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
+import { abortable, ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { abortable, ReplyError } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
 import { READS_NO_VALUE } from "../costs.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
@@ -12,7 +12,16 @@ import { invalidExpireTime, PX, PXAT, toExpiryMs } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { ABORTED, type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type HandlerResult,
+  NIL,
+  OK,
+  ONE_KEY,
+  type Reply,
+} from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
@@ -73,7 +82,7 @@ function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Gener
   return OK;
 }
 
-function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof ABORTED {
+function restore(context: CommandContext, slot: Slot, args: Args): HandlerResult {
   const { slices } = context;
   const steps = slices?.steps ?? restoreInSteps(context, slot, args);
   for (;;) {
@@ -111,7 +120,7 @@ const RESTORE = {
   events: replaces("restore"),
   cost: READS_NO_VALUE,
   runsInSlices: true,
-  parse: parseRestore,
+  check: toCheck(parseRestore),
   run: abortable(restore),
 } as const satisfies Partial<ShardCommand>;
 
@@ -134,7 +143,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     since: "",
     opcode: 624,
     arity: 3,
-    parse: parseTarget,
+    check: toCheck(parseTarget),
   },
   {
     ...RESTORE,

@@ -10,7 +10,8 @@ import {
 } from "../../../rdb/index.ts";
 import { abortCommand, idOf, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
-import { Collection, ReplyError } from "../collections/collection.ts";
+import { ReplyError } from "../abort.ts";
+import { Collection } from "../collections/collection.ts";
 import { allPages } from "../collections/copy.ts";
 import { Hash } from "../collections/hash-slow-path.ts";
 import { scoreOfKey } from "../collections/score.ts";

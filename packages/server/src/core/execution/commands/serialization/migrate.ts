@@ -1,8 +1,8 @@
 import { latin1 } from "../../../base/index.ts";
 import { RDB_TARGETS } from "../../../rdb/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
+import { abortable } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { abortable } from "../collections/collection.ts";
 import { defineInternalCommand } from "../define.ts";
 import { type ErrorReply, err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { DELETES } from "../events/rules.ts";

@@ -13,11 +13,12 @@ import {
   type ValueVisitor,
 } from "../../../rdb/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
-import { Collection, checkElementSize, ReplyError } from "../collections/collection.ts";
+import { ReplyError } from "../abort.ts";
+import { Collection, checkElementSize } from "../collections/collection.ts";
 import { Hash } from "../collections/hash-slow-path.ts";
 import { SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
-import { HASH_BYTES, inOrderOfScores, SortedSet } from "../collections/sorted-set.ts";
-import { LIST, SET, SORTED_SET } from "../collections/types.ts";
+import { inOrderOfScores, SortedSet } from "../collections/sorted-set.ts";
+import { HASH_BYTES, LIST, SET, SORTED_SET } from "../collections/types.ts";
 import { err } from "../errors.ts";
 import { encodeFields } from "../streams/entry.ts";
 import { Group } from "../streams/groups.ts";

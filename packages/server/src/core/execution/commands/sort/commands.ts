@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
+import { toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort, holdOrAbort, withHeldMemory } from "../collections/budget.ts";
 import { insertAt } from "../collections/list-push-pop.ts";
@@ -61,7 +62,7 @@ function sort(context: CommandContext, slot: Slot, key: Uint8Array, options: Sor
 const sorting = (
   mayStore: boolean,
 ): KeyLayout &
-  Pick<ShardCommand, "complexity" | "level" | "arity" | "aclCategories" | "derivedKeysIn" | "parse" | "run"> => ({
+  Pick<ShardCommand, "complexity" | "level" | "arity" | "aclCategories" | "derivedKeysIn" | "check" | "run"> => ({
   complexity: "O(N) for N elements, and one look-up per element for each pattern",
   level: 3,
   arity: -2,
@@ -73,7 +74,7 @@ const sorting = (
   },
   keySpecs: [{ use: "RO access", at: 1 }, { use: "RO access" }, ...(mayStore ? [{ use: "OW update" } as const] : [])],
   derivedKeysIn: (args) => derivedKeysOf(sortOptions(args, mayStore)),
-  parse: (args) => sortOptions(args, mayStore),
+  check: toCheck((args) => sortOptions(args, mayStore)),
   run: (context, slot, args) =>
     withHeldMemory(context, () => sort(context, slot, arg(args, 0), sortOptions(args, mayStore))),
 });

@@ -3,13 +3,13 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
+import { ReplyError } from "../abort.ts";
 import { holdOrAbort } from "../collections/budget.ts";
-import { Collection, ReplyError, rowsOf } from "../collections/collection.ts";
+import { Collection, rowsOf } from "../collections/collection.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
 import { eachFrom } from "../collections/sorted-set-ranks.ts";
 import { LIST, SET, SORTED_SET } from "../collections/types.ts";
-import { err } from "../errors.ts";
-import { WRONG_TYPE } from "../string-row.ts";
+import { err, WRONG_TYPE } from "../errors.ts";
 import type { CommandContext } from "../types.ts";
 import type { SortOptions } from "./options.ts";
 import { PatternReader } from "./pattern.ts";

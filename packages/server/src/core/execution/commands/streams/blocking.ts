@@ -1,7 +1,7 @@
 import { LEVEL_3, LEVEL_NEWEST, type Level, latin1, latin1Bytes } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
+import { abortable, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { abortable, toCheck } from "../collections/collection.ts";
 import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../define.ts";
 import { array, integer } from "../replies.ts";
 import {
@@ -121,11 +121,11 @@ function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
 /** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
 export const streamReadHooks = (
   isOfGroup: boolean,
-): KeyLayout & Pick<ShardCommand, "parse" | "checkFromLevel3" | "blocks"> => ({
+): KeyLayout & Pick<ShardCommand, "check" | "checkFromLevel3" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },
   keysIn: (args) => readOptions(args, isOfGroup).keys,
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
-  parse: (args) => readOptions(args, isOfGroup),
+  check: toCheck((args) => readOptions(args, isOfGroup)),
   checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
   blocks: (args, level = LEVEL_NEWEST) => blockingRequestOf(args, isOfGroup, level),
 });

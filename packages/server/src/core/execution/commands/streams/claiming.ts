@@ -1,7 +1,8 @@
 import { compareBytes, type Slot } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError, ReplyItems } from "../collections/collection.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands } from "../define.ts";
 import { err, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { NOTED, readsFirstKey } from "../events/rules.ts";
@@ -249,7 +250,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: readsFirstKey(NOTED),
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: autoClaimOptions,
+    check: toCheck(autoClaimOptions),
     run: autoClaim,
   },
 ]);

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
@@ -114,7 +114,7 @@ export const deletingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: NOTED,
     isReplySelfContained: true,
-    parse: (args) => deletionOptions(args, 1),
+    check: toCheck((args) => deletionOptions(args, 1)),
     run: deleteEntries,
   },
   {
@@ -133,7 +133,7 @@ export const deletingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: NOTED,
     isReplySelfContained: true,
-    parse: (args) => deletionOptions(args, 2),
+    check: toCheck((args) => deletionOptions(args, 2)),
     run: acknowledgeAndDelete,
   },
 ]);

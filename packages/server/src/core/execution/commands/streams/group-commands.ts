@@ -1,6 +1,6 @@
 import { latin1 } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommand, helpCommand } from "../define.ts";
 import { err, errorReply, quoted, wrongForm } from "../errors.ts";
@@ -129,7 +129,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keyUses: ["RW insert"],
       replies: ["simple"],
       events: emits("xgroup-create"),
-      parse: (args) => groupOptions(args, true),
+      check: toCheck((args) => groupOptions(args, true)),
       run: create,
     },
     {
@@ -194,7 +194,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keyUses: ["RW update"],
       replies: ["simple"],
       events: emits("xgroup-setid"),
-      parse: (args) => groupOptions(args, false),
+      check: toCheck((args) => groupOptions(args, false)),
       run: inGroup(setId),
     },
     helpCommand("xgroup", "5.0.0"),

@@ -1,6 +1,7 @@
 import { compareBytes, LEVEL_3, latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
+import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError, saveAll } from "../collections/collection.ts";
+import { saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
 import { defineCommands } from "../define.ts";
 import { err, errorReply, quoted } from "../errors.ts";

@@ -1,5 +1,5 @@
 import { digitsOf, latin1, latin1Bytes, putDigits, putU32BigEndian } from "../../../base/index.ts";
-import { ReplyError } from "../collections/collection.ts";
+import { ReplyError } from "../abort.ts";
 import { packer } from "../collections/packer.ts";
 import { err } from "../errors.ts";
 import { bulk } from "../replies.ts";

@@ -1,6 +1,7 @@
+import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError, ReplyItems } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommand, helpCommand } from "../define.ts";
 import { err, quoted, wrongForm } from "../errors.ts";
 import { word } from "../keywords.ts";

@@ -1,7 +1,8 @@
 import { compareBytes, type Slot } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError, ReplyItems } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands } from "../define.ts";
 import { errorReply, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { word } from "../keywords.ts";
@@ -127,7 +128,7 @@ export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: parseFilter,
+    check: toCheck(parseFilter),
     run: pending,
   },
 ]);

@@ -1,4 +1,4 @@
-import { ReplyError } from "../collections/collection.ts";
+import { ReplyError } from "../abort.ts";
 import { parseInteger } from "../collections/members.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { word } from "../keywords.ts";

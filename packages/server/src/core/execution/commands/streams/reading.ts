@@ -1,6 +1,6 @@
 import { compareBytes, LEVEL_3, type Level, latin1, type Slot } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
 import { packer } from "../collections/packer.ts";
 import { defineCommands } from "../define.ts";
@@ -120,7 +120,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keyUses: ["RO access"],
     replies: ["array", "nilArray"],
     isReplySelfContained: true,
-    parse: (args) => rangeOf(args, false),
+    check: toCheck((args) => rangeOf(args, false)),
     run: range(false),
   },
   {
@@ -137,7 +137,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keyUses: ["RO access"],
     replies: ["array", "nilArray"],
     isReplySelfContained: true,
-    parse: (args) => rangeOf(args, true),
+    check: toCheck((args) => rangeOf(args, true)),
     run: range(true),
   },
   {

@@ -1,14 +1,9 @@
 import { ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { CommandAborted, type Cursor, type Tree } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
-import {
-  type Collection,
-  type CollectionType,
-  checkElementSize,
-  findCollection,
-  openCollection,
-} from "../collections/collection.ts";
+import { type Collection, checkElementSize, findCollection, openCollection } from "../collections/collection.ts";
 import { InPlaceEditor } from "../collections/in-place-editor.ts";
+import type { CollectionType } from "../collections/types.ts";
 import type { CommandContext } from "../types.ts";
 import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 

@@ -1,5 +1,5 @@
 import type { Cursor } from "../../../storage/btree/index.ts";
-import { ReplyError } from "../collections/collection.ts";
+import { ReplyError } from "../abort.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { word } from "../keywords.ts";

@@ -1,6 +1,6 @@
 import { compareBytes } from "../../../base/index.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError, toCheck } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
@@ -155,7 +155,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     events: emits("xadd"),
     tips: [NONDETERMINISTIC_OUTPUT],
     isReplySelfContained: true,
-    parse: addOptions,
+    check: toCheck(addOptions),
     checkBelowLevel3: toCheck((args) => addOptions(args, false)),
     run: add,
   },
@@ -176,7 +176,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     replies: ["integer"],
     events: emits("xtrim"),
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: (args) => trimOptions(args, false),
+    check: toCheck((args) => trimOptions(args, false)),
     checkBelowLevel3: toCheck((args) => trimOptions(args, false, false)),
     run: trimNow,
   },
@@ -210,7 +210,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keyUses: ["RW update"],
     replies: ["simple"],
     events: emits("xsetid"),
-    parse: setIdOptions,
+    check: toCheck(setIdOptions),
     run: setId,
   },
 ]);
