@@ -1,13 +1,18 @@
+/**
+ * Lets deeply nested code end a command by throwing, instead of passing an error or `ABORTED` up through every caller.
+ * The handlers of collections work this way. Code may throw only before the command's first write.
+ */
+
 import { CommandAborted } from "../../storage/btree/index.ts";
 import { ABORTED, type CommandSpec, type Handler, type Reply } from "./types.ts";
 
-/** Thrown to abort a command without effect. The command returns `reply`. */
+/** Thrown to make a command fail with the error `reply`. */
 export class ReplyError extends Error {
   override readonly name = "ReplyError";
   readonly reply: Reply;
 
   constructor(reply: Reply) {
-    super("the command was aborted with an error reply");
+    super("the command has failed with an error reply");
     this.reply = reply;
   }
 }
@@ -26,8 +31,8 @@ export const toCheck =
   };
 
 /**
- * Wraps a handler so that it can abort at any point before its first effect. `CommandAborted` becomes ABORTED, and a
- * `ReplyError` becomes its reply.
+ * Wraps a handler that may throw. `CommandAborted` becomes the result `ABORTED`, and a `ReplyError` becomes its reply.
+ * `defineCommands` does this for all handlers of a family of collections.
  */
 export const abortable =
   (run: Handler): Handler =>

@@ -26,7 +26,7 @@ export const aclCommands: readonly CommandSpec[] = defineCommands("server", [
         since: "6.0.0",
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "acl|dryrun",
@@ -92,7 +92,7 @@ export const aclCommands: readonly CommandSpec[] = defineCommands("server", [
         since: "6.0.0",
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "acl|users",

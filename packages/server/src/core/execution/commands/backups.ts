@@ -1,7 +1,7 @@
 import { defineCommands, helpCommand } from "./define.ts";
 import type { CommandSpec } from "./types.ts";
 
-const OWN = { since: "", flags: ["admin", "noscript"], waits: true } as const;
+const OWN = { since: "", flags: ["admin", "noscript"], repliesAsync: true } as const;
 
 /** The commands that `sherd export` and `sherd backup` send. docs/formats/cross-shard.md has their replies. */
 export const backupCommands: readonly CommandSpec[] = defineCommands("server", [

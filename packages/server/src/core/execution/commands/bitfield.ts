@@ -20,7 +20,7 @@ import { BITFIELD } from "./events/key-rules.ts";
 import { parseAnyInteger, parseShortInteger, toNumberIfSafe } from "./integer-text.ts";
 import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
-import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
+import { mustUsePages, openForUpdate, saveChanges } from "./string-pages.ts";
 import { checksWithLimit, growsTooLong, isString, putWritablePayload, writablePayload } from "./string-row.ts";
 import {
   ABORTED,
@@ -181,8 +181,8 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   const written = bytesWritten(operations);
   const { events } = context;
   const onChange = events && ((): void => events.note("setbit", key));
-  if (written === 0 ? row?.kind === RowKind.pagedString : changesPages(context, row, written)) {
-    const string = openToChange(context, slot, key, row);
+  if (written === 0 ? row?.kind === RowKind.pagedString : mustUsePages(context, row, written)) {
+    const string = openForUpdate(context, slot, key, row);
     if (written > string.length) onChange?.();
     const items = executeInPages(string, operations, onChange);
     if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return ABORTED;

@@ -16,7 +16,7 @@ import { emits, stores } from "./events/rules.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
-import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
+import { extentsOf, mustUsePages, openForUpdate, openPaged, saveChanges, stringLength } from "./string-pages.ts";
 import { checksWithLimit, isString, putString, putWritablePayload, writablePayload } from "./string-row.ts";
 import {
   ABORTED,
@@ -66,7 +66,7 @@ function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
   const bit = parseBit(args[2] as Uint8Array);
   const at = offset >>> 3;
-  if (changesPages(context, row, at + 1)) return setBitInPage(context, slot, key, row, offset, bit === 1);
+  if (mustUsePages(context, row, at + 1)) return setBitInPage(context, slot, key, row, offset, bit === 1);
   const before = row === null ? EMPTY_BYTES : row.payload;
   const was = bitAt(before, offset);
   // An unchanged string need not be copied.
@@ -90,7 +90,7 @@ function setBitInPage(
   isSet: boolean,
 ): HandlerResult {
   const at = offset >>> 3;
-  const string = openToChange(context, slot, key, row);
+  const string = openForUpdate(context, slot, key, row);
   const byte = string.read(at, at + 1);
   if (byte === undefined) return ABORTED;
   const wasSet = bitAt(byte, offset & 7) === 1;

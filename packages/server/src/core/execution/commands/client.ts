@@ -131,7 +131,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       syntax:
         "CLIENT TRACKING <ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
       summary: "Turns invalidations for client-side caching on or off.",
-      waits: true,
+      repliesAsync: true,
       since: "6.0.0",
       arity: -3,
       flags: ["noscript", "loading", "stale"],

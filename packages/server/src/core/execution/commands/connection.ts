@@ -88,7 +88,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     arity: 3,
     flags: ["noscript", "skip_slowlog"],
     tips: [ALL_SHARDS, SMALLEST],
-    waits: true,
+    repliesAsync: true,
   },
   {
     name: "waitaof",
@@ -98,6 +98,6 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     arity: 4,
     flags: ["noscript", "skip_slowlog"],
     tips: [ALL_SHARDS, SMALLEST],
-    waits: true,
+    repliesAsync: true,
   },
 ]);

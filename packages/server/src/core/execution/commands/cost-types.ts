@@ -21,8 +21,8 @@ export interface TransactionCosts {
   readonly work: number;
   readonly values: readonly ValueRead[];
   /**
-   * The work that is not proportional to the lengths. Each `workAtMost` computes an upper bound from the lengths of the
-   * `values` at the indexes `at`.
+   * The commands whose work is not proportional to the length of a value. `at` lists the indexes of a command's values
+   * in `values`, and `workAtMost` computes an upper bound from their lengths.
    */
   readonly others: readonly {
     readonly workAtMost: (lengths: readonly number[]) => number;
@@ -42,8 +42,8 @@ export interface CostEstimate {
    */
   readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
   /**
-   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
-   * SETRANGE can create a value of the maximum size.
+   * By how many bytes the value may exceed the command's arguments. For example, a short SETRANGE can create a value of
+   * the maximum size. The arguments must have passed `check`.
    */
   readonly growth?: ((args: readonly Uint8Array[]) => number) | undefined;
 }

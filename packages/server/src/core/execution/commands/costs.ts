@@ -1,7 +1,7 @@
 /**
- * Cost estimates, which admission control, batching and prefetching use before a command runs. They never decide what a
- * command does, so they may be tuned freely. Limits on a running command are enforced by `CommandContext.charge`
- * instead.
+ * Estimates of what a command will cost, which admission control, batching and prefetching use before it runs. They
+ * never decide what a command does, so they may be tuned freely. The limits of a running command are in
+ * `work-limits.ts`.
  */
 
 import { type CommandSpec, type CostEstimate, type KeyPositions, NO_KEYS } from "./types.ts";

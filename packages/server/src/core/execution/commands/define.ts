@@ -9,12 +9,16 @@ import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
 type Mandatory<Field extends keyof CommandSpec> = Required<Pick<CommandSpec, Field>>;
 type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field>>;
 
-/** A level written as a number. `LEVEL_NEWEST` does not have this type, because a command's level must never change. */
+/**
+ * A format level written as a number. `LEVEL_NEWEST` deliberately does not have this type: it rises with new releases,
+ * and a command's level must never change.
+ */
 export type FixedLevel = 1 | 2 | 3;
 
 /** Where a command's keys are among its arguments. */
-export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "keyCount" | "keyWord" | "keySpecs">;
+export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "numkeysAt" | "keysAfterKeyword" | "keySpecs">;
 
+/** The fields of every command that clients can send. */
 type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity" | "flags"> &
   Optional<"aclCategories" | "tips">;
 
@@ -38,11 +42,12 @@ export type ShardCommand = ClientCommand &
   > & { readonly level: FixedLevel };
 
 /**
- * A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name.
+ * A local command, which the client's node handles without a shard. `service/connection/handlers/local-commands.ts`
+ * finds its handler by name.
  */
 export type NodeCommand = ClientCommand &
   Optional<
-    "complexity" | "shownFlags" | "keys" | "keysIn" | "keySpecs" | "keyUses" | "replies" | "channels" | "waits"
+    "complexity" | "shownFlags" | "keys" | "keysIn" | "keySpecs" | "keyUses" | "replies" | "channels" | "repliesAsync"
   > & {
     readonly opcode?: never;
     readonly run?: never;
@@ -61,7 +66,7 @@ export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | 
 export const defineCommands = (family: FamilyName, declarations: readonly CommandDeclaration[]): CommandSpec[] =>
   declarations.map((declaration) => defineCommand(family, declaration));
 
-/** Declares a single command, for code that needs to refer to its spec. */
+/** Works like `defineCommands` for a single declaration. */
 export function defineCommand(family: FamilyName, declaration: CommandDeclaration): CommandSpec {
   if (declaration.opcode !== undefined) return defineShardCommand(family, declaration);
   const { subcommands, ...fields } = declaration;
@@ -88,9 +93,13 @@ export const helpCommand = (container: string, since: string): NodeCommand => ({
   flags: ["loading", "stale"],
 });
 
-/** These replies contain no bytes, so they cannot refer to a page. */
+/** Replies of these types contain no byte arrays, so they cannot refer to a page. */
 const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil", "nilArray", "double"];
 
+/**
+ * Adds the defaults that follow from the flags and the family. A read emits `keymiss` for its missing keys, and the
+ * handler of a collection's command may throw.
+ */
 function defineShardCommand(family: FamilyName, fields: ShardCommand): CommandSpec {
   return createSpec({
     ...fields,
@@ -106,8 +115,8 @@ function defineShardCommand(family: FamilyName, fields: ShardCommand): CommandSp
 }
 
 /**
- * Fills in the defaults. Every spec is created by this one object literal, so all specs have the same hidden class in
- * V8. Each request reads about a dozen fields of its spec, and those reads stay monomorphic.
+ * Fills in the remaining defaults. Every spec is created by this one object literal, so that all specs have the same
+ * hidden class in V8. Each request reads about a dozen fields of its spec, and those reads are then monomorphic.
  */
 function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & Partial<CommandSpec>): CommandSpec {
   const { values, workAtMost, growth } = fields.cost ?? (fields.family === "internal" ? READS_NO_VALUE : {});
@@ -127,8 +136,8 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     aclCategories: fields.aclCategories ?? [],
     keys: fields.keys ?? NO_KEYS,
     keysIn: fields.keysIn,
-    keyCount: fields.keyCount,
-    keyWord: fields.keyWord,
+    numkeysAt: fields.numkeysAt,
+    keysAfterKeyword: fields.keysAfterKeyword,
     keySpecs: fields.keySpecs,
     derivedKeysIn: fields.derivedKeysIn,
     keyUses: fields.keyUses ?? [],
@@ -140,7 +149,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     subcommands: fields.subcommands,
     commandsIn: fields.commandsIn,
     blocks: fields.blocks,
-    waits: fields.waits,
+    repliesAsync: fields.repliesAsync,
     check: fields.check,
     checkFromLevel3: fields.checkFromLevel3,
     checkBelowLevel3: fields.checkBelowLevel3,

@@ -112,12 +112,14 @@ function declaredSpecification({ use, at, countedStep, afterWord, from = 1, isLi
 }
 
 function keySpecificationsOf(spec: CommandSpec): Reply[] {
-  const { keySpecs, keyWord, keyCount } = spec;
+  const { keySpecs, keysAfterKeyword, numkeysAt } = spec;
   if (keySpecs !== undefined) return keySpecs.map(declaredSpecification);
   return keyRangesOf(spec).map(({ flags, first, last, step }, at, ranges) => {
-    if (keyWord !== undefined) return specification(flags, afterKeyword(keyWord.word, keyWord.from), inRange(-1, 1, 2));
+    if (keysAfterKeyword !== undefined)
+      return specification(flags, afterKeyword(keysAfterKeyword.word, keysAfterKeyword.from), inRange(-1, 1, 2));
     // The keys counted by `numkeys` come after all other keys.
-    if (keyCount !== undefined && at === ranges.length - 1) return specification(flags, atIndex(keyCount), counted(1));
+    if (numkeysAt !== undefined && at === ranges.length - 1)
+      return specification(flags, atIndex(numkeysAt), counted(1));
     return specification(flags, atIndex(first), inRange(last < 0 ? last : last - first, step));
   });
 }

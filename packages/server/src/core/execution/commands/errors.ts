@@ -23,10 +23,11 @@ export const err = (text: string): ErrorReply => errorReply("ERR", text);
 
 export const SYNTAX_ERROR: ErrorReply = err("syntax error");
 export const NOT_AN_INTEGER: ErrorReply = err("value is not an integer or out of range");
+export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 /** No shard owns the slot, because the cluster map is changing or this node has just started. */
 export const SLOT_NOT_SERVED: Reply = errorReply("CLUSTERDOWN", "Hash slot not served");
 
-/** Error texts quote at most this much client input. An argument can be up to 8 MiB long. */
+/** Error texts quote at most this much client input, because an argument can be many megabytes long. */
 const QUOTED_BYTES_MAX = 128;
 
 export const quoted = (bytes: Uint8Array, bytesMax: number = QUOTED_BYTES_MAX): string =>
@@ -72,8 +73,8 @@ export const crossSlot = (first: Uint8Array, firstSlot: Slot, other: Uint8Array,
   );
 
 /**
- * The error for keys of different shards, where any slots of one shard are allowed. It starts with Redis Cluster's
- * text, which applications match on.
+ * The error for keys in different shards, for a client that may combine any slots of one shard. It starts with Redis
+ * Cluster's text, which applications match on.
  */
 export const crossShard = (
   first: Uint8Array,
@@ -96,7 +97,7 @@ export const INDETERMINATE: ErrorReply = errorReply(
   "the outcome is not known: the write may or may not have taken effect",
 );
 
-// Applying a log entry can return the next two errors, so their texts are frozen at levels 1 and 2.
+// Entries of format levels 1 and 2 can fail with the next two errors. Their texts must therefore never change.
 export const TOO_MUCH_WORK: Reply = err(
   new SherdError(
     "SHERD_TRANSACTION_TOO_COSTLY",
@@ -110,5 +111,3 @@ export const VALUES_TOO_LARGE: Reply = err(
     `The values of this command's keys are more than ${COMMAND_VALUES_BYTES_MAX} bytes together.`,
   ).message,
 );
-
-export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");

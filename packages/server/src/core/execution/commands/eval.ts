@@ -62,7 +62,7 @@ const scriptCommand = (
 ): KeyLayout & Pick<ShardCommand, "shownFlags" | "hasUndeclaredKeys" | "check" | "run"> => ({
   keys: NO_KEYS,
   keysIn: (args) => args.slice(2, keysEnd(args)),
-  keyCount: 2,
+  numkeysAt: 2,
   shownFlags: [
     ...(kind.readOnly ? ["readonly"] : []),
     "noscript",

@@ -5,8 +5,8 @@ export interface Family {
   /** The ACL category that contains all commands of the family. Null if Redis has no such category. */
   readonly aclCategory: `@${string}` | null;
   /**
-   * True if the family's values are collections, which are stored in B+tree pages. The handlers of such a family may
-   * throw `ReplyError` or `CommandAborted` instead of returning an error or `ABORTED`.
+   * True if the family's commands work on collections, which are stored as B+trees. Their handlers may throw
+   * `ReplyError` or `CommandAborted` (`abort.ts`).
    */
   readonly isCollection?: true;
 }

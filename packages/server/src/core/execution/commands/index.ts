@@ -1,6 +1,7 @@
 /**
- * The command table and the handlers of all commands that run on a shard. Each command has one declaration
- * (`define.ts`), in a file of its family (`families.ts`).
+ * The command table, and the handlers of all commands that run on a shard. Start with `types.ts`, and then read SET in
+ * `string.ts` or HSET in `collections/hash.ts`. Each command has one declaration, which `define.ts` turns into a
+ * `CommandSpec`, and which `table.ts` lists.
  *
  * Invariants:
  * - An opcode identifies its command for ever, because log entries, messages between nodes and sessions contain it.
@@ -9,11 +10,13 @@
  * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
  *   replicated, but has changed nothing.
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
- * - Keyspace events (`events/`) follow from a rule in the command's declaration. Recording them changes no result.
- * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
+ * - Keyspace notifications (`events/`) follow from a rule in the command's declaration. Recording them changes no
+ *   result.
+ * - `level-1/` holds the frozen limits with which entries of format level 1 are applied. The cost estimates for
+ *   admission control (`costs.ts`) do not depend on it.
  *
- * This folder knows nothing about connections, protocols or the location of shards. The handlers of commands without an
- * opcode are in `connection/`, `admin/`, `keyspace/` and `pubsub/`.
+ * This folder knows nothing about connections, protocols or the location of shards. Local commands, such as PING and
+ * INFO, are declared here too, but their handlers are in `service/`.
  */
 
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";

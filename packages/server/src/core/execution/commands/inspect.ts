@@ -77,11 +77,11 @@ const samplesOf = (args: readonly Uint8Array[]): number =>
  */
 function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[1] as Uint8Array;
-  const head = context.metadata(slot, key);
-  if (head === undefined) return ABORTED;
-  if (head === null) return NIL;
-  const bytes = key.length + head.payload.length + ROW_OVERHEAD_BYTES;
-  if (head.kind === RowKind.string) return integer(bytes);
+  const metadata = context.metadata(slot, key);
+  if (metadata === undefined) return ABORTED;
+  if (metadata === null) return NIL;
+  const bytes = key.length + metadata.payload.length + ROW_OVERHEAD_BYTES;
+  if (metadata.kind === RowKind.string) return integer(bytes);
   const row = context.get(slot, key);
   if (row === undefined || row === null) return ABORTED;
   if (row.kind === RowKind.pagedString) {

@@ -25,7 +25,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       arity: -2,
       flags: ["readonly"],
       tips: [NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "clusterscan",
@@ -36,7 +36,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       arity: -2,
       flags: ["readonly"],
       tips: [NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST, SPECIAL_REPLY],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "keys",
@@ -47,7 +47,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       flags: ["readonly"],
       aclCategories: ["@dangerous"],
       tips: [ALL_SHARDS, UNORDERED],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "randomkey",
@@ -57,7 +57,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       arity: 1,
       flags: ["readonly"],
       tips: [ALL_SHARDS, NONDETERMINISTIC_OUTPUT],
-      waits: true,
+      repliesAsync: true,
     },
   ]),
   ...defineCommands("server", [
@@ -70,7 +70,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       flags: ["readonly", "fast"],
       aclCategories: ["@keyspace"],
       tips: [ALL_SHARDS, SUM],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "flushall",
@@ -81,7 +81,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       flags: ["write"],
       aclCategories: ["@keyspace", "@dangerous"],
       tips: [ALL_SHARDS, ALL_SUCCEEDED],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "flushdb",
@@ -92,7 +92,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       flags: ["write"],
       aclCategories: ["@keyspace", "@dangerous"],
       tips: [ALL_SHARDS, ALL_SUCCEEDED],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "swapdb",
@@ -102,7 +102,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       arity: 3,
       flags: ["write", "fast"],
       aclCategories: ["@keyspace", "@dangerous"],
-      waits: true,
+      repliesAsync: true,
     },
     {
       name: "time",

@@ -34,7 +34,7 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
   return commands > transactionCommandsMax || watchedCountOf(args[0] as Uint8Array) > watchedKeysMax ? LEVEL_3 : level;
 }
 
-/** Whether the command needs parts, or has a key that older releases cannot store. */
+/** True if the command is too large for one log entry, or has a key that is too long for older releases. */
 function exceedsLevel2(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (isLargeRequest(args, LARGE_REQUEST_LIMITS)) return true;
   return args.some(isLong) && keysOf(spec, args).some(isLong);
@@ -42,5 +42,6 @@ function exceedsLevel2(spec: CommandSpec, args: readonly Uint8Array[]): boolean 
 
 const isLong = ({ length }: Uint8Array): boolean => length > LEVEL_2_REQUEST_LIMITS.keyBytesMax;
 
+/** Returns the level that the command's opcode and arguments need, ignoring any commands inside it. */
 const levelOfOneCommand = ({ level, levelWith, checkBelowLevel3 }: CommandSpec, args: readonly Uint8Array[]): Level =>
   checkBelowLevel3?.(args) === undefined ? (levelWith?.(args) ?? level) : LEVEL_3;

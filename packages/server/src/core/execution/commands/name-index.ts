@@ -16,7 +16,7 @@ export class NameIndex {
     for (const spec of specs) {
       const name = spec.name.slice(spec.name.indexOf("|") + 1);
       let hash = name.length;
-      for (let i = 0; i < name.length; i += 1) hash = step(hash, name.charCodeAt(i));
+      for (let i = 0; i < name.length; i += 1) hash = addToHash(hash, name.charCodeAt(i));
       buckets[hash & this.#mask]?.push({ name, spec });
     }
     this.#buckets = buckets;
@@ -24,7 +24,7 @@ export class NameIndex {
 
   find(bytes: Uint8Array, from: number, to: number): CommandSpec | undefined {
     let hash = to - from;
-    for (let i = from; i < to; i += 1) hash = step(hash, lower(bytes[i] as number));
+    for (let i = from; i < to; i += 1) hash = addToHash(hash, toLowerCase(bytes[i] as number));
     const bucket = this.#buckets[hash & this.#mask] as readonly { name: string; spec: CommandSpec }[];
     for (let n = 0; n < bucket.length; n += 1) {
       const entry = bucket[n] as { name: string; spec: CommandSpec };
@@ -34,14 +34,14 @@ export class NameIndex {
   }
 }
 
-const step = (hash: number, byte: number): number => (Math.imul(hash, 31) + byte) | 0;
+const addToHash = (hash: number, byte: number): number => (Math.imul(hash, 31) + byte) | 0;
 
-const lower = (byte: number): number => (byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte);
+const toLowerCase = (byte: number): number => (byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte);
 
 function isName(name: string, bytes: Uint8Array, from: number, to: number): boolean {
   if (name.length !== to - from) return false;
   for (let i = 0; i < name.length; i += 1) {
-    if (name.charCodeAt(i) !== lower(bytes[from + i] as number)) return false;
+    if (name.charCodeAt(i) !== toLowerCase(bytes[from + i] as number)) return false;
   }
   return true;
 }

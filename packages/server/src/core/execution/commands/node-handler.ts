@@ -2,8 +2,8 @@ import { assert } from "../../base/index.ts";
 import type { Reply } from "./types.ts";
 
 /**
- * A deferred reply, for a command that waits for shards, other nodes or a timer. The connection processes no further
- * commands in the meantime, so the handler that creates a `AsyncReply` must complete it within a bounded time.
+ * The future reply of a local command that waits for shards, other nodes or a timer. The connection processes no
+ * further commands in the meantime, so the handler must complete the reply within a bounded time.
  */
 export class AsyncReply {
   reply: Reply | undefined;
@@ -13,7 +13,7 @@ export class AsyncReply {
    */
   readonly unblock: ((reply?: Reply) => void) | undefined;
   readonly #abandon: (() => void) | undefined;
-  #ready: ((reply: Reply) => void) | undefined;
+  #onReady: ((reply: Reply) => void) | undefined;
 
   /** `abandon` is called if the client disconnects. The handler may still call `complete` afterwards. */
   constructor(abandon?: () => void, unblock?: (reply?: Reply) => void) {
@@ -25,24 +25,24 @@ export class AsyncReply {
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a deferred reply is completed only once");
     this.reply = reply;
-    this.#ready?.(reply);
+    this.#onReady?.(reply);
   }
 
   /** The connection calls this to be notified when the reply is ready. */
-  await(ready: (reply: Reply) => void): void {
-    this.#ready = ready;
+  await(onReady: (reply: Reply) => void): void {
+    this.#onReady = onReady;
   }
 
   /** The connection calls this when the client has disconnected. */
   abandon(): void {
-    this.#ready = undefined;
+    this.#onReady = undefined;
     this.#abandon?.();
   }
 }
 
 /**
  * Handles a command that the node answers itself. `args` excludes the names of the command and subcommand. The handler
- * may return a `AsyncReply` only if the command is declared with `waits`.
+ * may return an `AsyncReply` only if the command is declared with `repliesAsync`.
  */
 export type NodeHandler<Client> = (args: readonly Uint8Array[], client: Client) => Reply | AsyncReply;
 

@@ -2,15 +2,15 @@ import { assert, latin1 } from "../../base/index.ts";
 import { NIL, NIL_ARRAY, type Reply } from "./types.ts";
 
 /**
- * A reply whose items the command has already encoded as RESP, straight from the pages of a collection. Allocating an
- * object per item would cost more than the rest of the command. `items` and `entries` decode the objects on every
- * access.
+ * A packed reply: an array, set or map whose items the command has already encoded as RESP2, straight from the pages of
+ * a collection (`collections/packer.ts`). Allocating an object per item would cost more than the rest of the command.
+ * Code that needs objects, such as gRPC, uses `items` or `entries`, which decode them on every access.
  */
 export abstract class Packed {
   abstract readonly type: "array" | "set" | "map" | "pairs";
   /** The number of items. A key and its value count as two. */
   readonly count: number;
-  /** The chunks that precede `bytes`: filled buffers, and uncopied views of large values. */
+  /** The encoded items are these chunks, followed by `bytes`. A chunk is a full buffer, or a view of a large value. */
   readonly leadingChunks: readonly Uint8Array[];
   readonly bytes: Uint8Array;
   /** True if some items are encoded differently in RESP3. */

@@ -19,6 +19,6 @@ export const replicationCommands: readonly CommandSpec[] = defineCommands("serve
     arity: 1,
     flags: ["admin", "noscript"],
     shownFlags: ["admin", "noscript", "no_multi"],
-    waits: true,
+    repliesAsync: true,
   },
 ]);

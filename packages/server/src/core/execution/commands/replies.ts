@@ -19,17 +19,17 @@ export function doubleText(value: number, decimals?: number): string {
   return decimals === undefined ? String(value) : value.toFixed(decimals).replace(/\.0*$|(?<=\.\d*[1-9])0+$/, "");
 }
 
-/** An upper bound on the size of a reply apart from its data, including when it is stored in a session's row. */
+/** An upper bound on the size of a reply apart from its data, in every encoding, including that of stored replies. */
 export const REPLY_OVERHEAD_BYTES = 32;
 
-/** The bytes of a status, or of an error's kind, that REPLY_OVERHEAD_BYTES includes. */
+/** REPLY_OVERHEAD_BYTES has room for a simple string or an error prefix of this length. */
 const INCLUDED_TEXT_BYTES = 21;
 const NOT_ASCII = /[\u0080-\uffff]/;
 
 /** An upper bound on the text's size in UTF-8. */
 const textBytes = (text: string): number => (NOT_ASCII.test(text) ? 3 : 1) * text.length;
 
-/** A script can return a status, or an error's kind, of any length. */
+/** Returns the size of a simple string or an error prefix beyond that length. A script can return very long ones. */
 const longTextBytes = (text: string): number =>
   3 * text.length <= INCLUDED_TEXT_BYTES ? 0 : Math.max(0, textBytes(text) - INCLUDED_TEXT_BYTES);
 
@@ -64,7 +64,10 @@ export function replyBytes(reply: Reply): number {
   }
 }
 
-/** The size by which format levels 1 and 2 limit the replies of a transaction. It omits statuses, and must never change. */
+/**
+ * The size by which format levels 1 and 2 limit the replies of a transaction. It ignores the text of simple strings,
+ * and must never change.
+ */
 export function replyBytesBelowLevel3(reply: Reply): number {
   if (reply.type === "simple") return REPLY_OVERHEAD_BYTES;
   if (reply instanceof Packed) return replyBytes(reply);

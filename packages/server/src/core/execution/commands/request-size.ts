@@ -19,15 +19,18 @@ export function sizeRefusalOf(args: readonly Uint8Array[], limits: RequestLimits
   return bytes > limits.commandBytesMax ? err(commandTooLong(limits)) : undefined;
 }
 
-/** The commands without an opcode that take many keys or pass a value through. */
+/** The local commands that may be as large as a write, because they take many keys or only return their argument. */
 const LARGE_LOCAL_COMMANDS: ReadonlySet<string> = new Set(["watch", "echo", "ping"]);
-/** Client libraries ask for the keys of the commands that they are about to send. */
+/** COMMAND GETKEYS may be large too, because client libraries pass it the command that they are about to send. */
 const isGetKeys = ({ name }: CommandSpec, [subcommand]: readonly Uint8Array[]): boolean =>
   name === "command" && ["getkeys".length, "getkeysandflags".length].includes(subcommand?.length ?? 0);
 
 /**
- * Only data may be large. A command that the node handles itself cannot be divided into parts, a blocking command sends
- * its keys again every second, and the text of a script is stored in one row. Those keep the limits of format level 2.
+ * Returns an error for a command that exceeds the lower size limits of format level 2 and may not do so. Those limits
+ * still apply to:
+ * - most local commands, which cannot be processed in parts;
+ * - blocking commands, which send their keys again every second;
+ * - the text of a script, which is stored in one row.
  */
 export function largeCommandRefusalOf(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
   if (spec.family === "scripting" && spec.opcode !== 0) return sizeRefusalOf(args.slice(0, 1), LEVEL_2_REQUEST_LIMITS);

@@ -1,6 +1,97 @@
 import type { Paging, Slot } from "../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
-import type { Row } from "../../storage/store/index.ts";
+import type { Row, RowMetadata, ScannedKey } from "../../storage/store/index.ts";
+import type { Presence } from "./events/types.ts";
+
+/**
+ * How a handler reads and writes keys. Each key is stored as one row, which has the key's type, version and expiry
+ * time, and a payload with the value. A large value also has pages (`CollectionPages`).
+ *
+ * A lookup never waits for the disk. If the row is not in memory, the lookup queues it for fetching and returns
+ * undefined, and the handler must return `ABORTED`. The same applies if the command may not continue, for example
+ * because it has exceeded a limit. A handler must therefore finish all its lookups before its first write.
+ */
+export interface RowAccess {
+  // --- Lookups
+
+  /**
+   * Returns the key's row, or null if the key does not exist or has expired. With `isForUpdate`, the caller promises to
+   * put the payload neither into a reply nor into another row, so that it can stay in `mutablePayloads`.
+   */
+  get(slot: Slot, key: Uint8Array, isForUpdate?: boolean): Row | null | undefined;
+  /** Works like `get`, but returns the row without its value. The metadata can be in memory when the value is not. */
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
+  /**
+   * Returns whether the key exists. This is the cheapest lookup, because the in-memory index of all keys usually has
+   * the answer. Use it in commands that only replace or delete a key.
+   */
+  exists(slot: Slot, key: Uint8Array): boolean | undefined;
+
+  // --- Writes, which only write commands may use
+
+  /**
+   * Writes the row of a key that the handler has looked up. If the key held another value with pages, this frees those
+   * pages.
+   */
+  put(slot: Slot, key: Uint8Array, row: Row): void;
+  /** Deletes a key that the handler has looked up, and returns whether it existed. */
+  delete(slot: Slot, key: Uint8Array): boolean;
+  /** Applies several puts and deletes together. A value that moves from one of the keys to another keeps its pages. */
+  change(changes: readonly RowChange[]): void;
+  /**
+   * Edits in place the head row that `get` has just returned, which is the row of a collection or of a string with
+   * pages. Transactions and scripts buffer their writes, and lack this method.
+   */
+  editRow?(slot: Slot, key: Uint8Array, edit: RowEdit): void;
+  /**
+   * Only in a transaction or script: the payloads that its earlier commands have created and that nothing else refers
+   * to. A handler may change these in place. It must copy any other payload before changing it.
+   */
+  readonly mutablePayloads?: Set<Uint8Array>;
+
+  // --- Whole databases
+
+  /**
+   * Returns the same hash slot in another database. `database` is the number that clients use in SELECT. A `Slot` holds
+   * the physical database number instead, which can differ after SWAPDB.
+   */
+  slotIn(database: number, slot: Slot): Slot;
+  /**
+   * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
+   * call this.
+   */
+  keysOf(slot: Slot): readonly ScannedKey[] | undefined;
+  /** Returns the number of those keys, including expired keys that have not been deleted yet. */
+  keyCount(slot: Slot): number | undefined;
+
+  // --- For single features
+
+  /**
+   * For WATCH: the version of the last SWAPDB of the slot's database, comparable with row versions. It is 0 below
+   * format level 3.
+   */
+  lastSwapOf(slot: Slot): number;
+  /**
+   * For WATCH: a number to add to the row versions of a slot. It changes when the slot moves to another shard, because
+   * versions are positions in one shard's log and cannot be compared across shards.
+   */
+  versionOffsetOf?(slot: Slot): number;
+  /**
+   * For OBJECT FREQ: estimates how often the key was accessed recently. Returns undefined in a write, whose reply must
+   * be the same on every replica.
+   */
+  accessCountOf(key: Uint8Array): number | undefined;
+  /**
+   * For the cost model of format level 1: returns the length of a key's payload, or 0 if the key does not exist. This
+   * does not count as an access to the key.
+   */
+  lengthOf(slot: Slot, key: Uint8Array): number | undefined;
+  /**
+   * For keyspace notifications: returns the key's state, or undefined if it is not in memory. This charges nothing and
+   * fetches nothing.
+   */
+  presenceOf?(slot: Slot, key: Uint8Array): Presence | undefined;
+}
 
 export interface RowChange {
   readonly slot: Slot;
@@ -20,51 +111,56 @@ export interface RowEdit {
   applyInPlace(buffer: Uint8Array): void;
 }
 
-/** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
+/**
+ * How a handler reads and writes the pages of large collections and large strings (`storage/btree/`). Each page is
+ * stored as a row of its own, which is identified by the key's slot, a value id and a page number. The key's own row,
+ * the head row, holds the value id.
+ */
 export interface CollectionPages {
   /** See `PageStore.meter`. */
   readonly meter?: PageStore["meter"];
   /** The sizes above which values are split into pages at the command's format level. */
   readonly paging: Paging;
-  /** The same as `CommandContext.charge`. */
+  /** The same as `WorkLimits.charge`. */
   charge(bytes: number): boolean;
   /** Returns undefined if the page is not in memory. The handler must then return `ABORTED`. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
-  /** See `PagesAhead.peek`. */
+  /** See `PagePrefetcher.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
-  /**
-   * Whether the page exists. Returns undefined if it must be fetched first. The look-up is not charged to the command.
-   */
+  /** Returns whether the page exists, or undefined if it must be fetched first. The command is not charged for this. */
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
-   * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
-   * ABORTED, and the command fails without effect.
+   * Reports that another collection has overwritten this one's pages (`btree/value-id.ts`). The handler must return
+   * `ABORTED`, and the client gets an error.
    */
   failOnLostPage(valueId: number): void;
   /**
-   * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
+   * Writes a page, or deletes it if `bytes` is null. As with `RowAccess.put`, all lookups must have succeeded first.
    */
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
   /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, valueId: number, edit: PageEdit): void;
   /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void;
-  /** Allocates an id that no collection has had before. */
+  /** Returns a value id that has never been used. */
   allocateValueId(): number;
   /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
   random(): number;
-  /** The seeds for hashing the members of the slot's keys. They keep clients from choosing members that collide. */
+  /** Returns the secret seeds with which the fields and members of the slot's collections are hashed. */
   seedsOf(slot: Slot): readonly [number, number];
 }
 
-/** Changes to whole databases, which have the numbers that clients use. */
+/** FLUSHALL, FLUSHDB and SWAPDB. Databases are identified by the numbers that clients use. */
 export interface DatabaseChanges {
   /** Deletes all keys of one database, or of all if `database` is undefined. */
   clear(database: number | undefined): void;
   swap(one: number, other: number): void;
 }
 
-/** When the keys of a shard last changed, as log sequence numbers (LSNs). */
+/**
+ * Tells when a shard's keys last changed. Times are log sequence numbers (LSNs), which number the commands in the
+ * shard's log.
+ */
 export interface KeyHistory {
   /** The LSN of the first command that has not been applied. */
   readonly lsn: number;
@@ -75,8 +171,8 @@ export interface KeyHistory {
    * return the same LSN until the key is created, or its record is evicted.
    */
   absentSince(slot: Slot, key: Uint8Array): number;
-  /** How often the slot has changed its owner. LSNs are comparable only while this stays the same. */
+  /** Returns how often the slot has moved to another shard. Its LSNs are comparable only while this stays the same. */
   movesOf(slot: Slot): number;
-  /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
+  /** Excludes the lookups that the command has made so far from `keyspace_hits` and `keyspace_misses`. */
   forgetLookups(): void;
 }

@@ -29,7 +29,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -3,
         flags: ["noscript"],
         tips: [ALL_SHARDS, ALL_TRUE],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "script|flush",
@@ -39,7 +39,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -2,
         flags: ["noscript"],
         tips: [ALL_NODES, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       helpCommand("script", "5.0.0"),
       {
@@ -59,7 +59,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: 3,
         flags: ["noscript", "stale"],
         tips: [ALL_NODES, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "script|show",
@@ -68,7 +68,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         since: "8.0.0",
         arity: 3,
         flags: ["noscript", "stale"],
-        waits: true,
+        repliesAsync: true,
       },
     ],
   },
@@ -81,7 +81,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
     since: "",
     arity: -1,
     flags: ["noscript"],
-    waits: true,
+    repliesAsync: true,
   },
   {
     name: "function",
@@ -99,7 +99,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: 3,
         flags: ["write", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "function|dump",
@@ -108,7 +108,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         since: "7.0.0",
         arity: 2,
         flags: ["noscript"],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "function|flush",
@@ -118,7 +118,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -2,
         flags: ["write", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       helpCommand("function", "7.0.0"),
       {
@@ -138,7 +138,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -2,
         flags: ["noscript"],
         tips: [UNORDERED],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "function|load",
@@ -148,7 +148,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -3,
         flags: ["write", "denyoom", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "function|restore",
@@ -158,7 +158,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: -3,
         flags: ["write", "denyoom", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
-        waits: true,
+        repliesAsync: true,
       },
       {
         name: "function|stats",
@@ -168,7 +168,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         arity: 2,
         flags: ["noscript", "allow_busy"],
         tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
-        waits: true,
+        repliesAsync: true,
       },
     ],
   },

@@ -108,7 +108,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
           "Changes settings atomically. Those of the cluster are permanent; the others last until this node stops.",
         since: "2.0.0",
         arity: -4,
-        waits: true,
+        repliesAsync: true,
         flags: ["admin", "noscript", "loading", "stale"],
         tips: [ALL_NODES, ALL_SUCCEEDED],
       },

@@ -13,14 +13,20 @@ import type { CommandContext, CommandSpec } from "./types.ts";
 
 export const slotOfKey = (key: Uint8Array): Slot => toSlot(keySlot(key));
 
-/** Returns the slot of one key of a command that was dispatched with `slot`. */
+/**
+ * Returns the slot of one of a command's keys. `slot` is the command's slot, which is that of all its keys unless it
+ * has the flag `isInAnySlots`.
+ */
 export const slotFor = (slot: Slot, key: Uint8Array): Slot =>
   hasMultiSlotFlag(slot) ? withDatabaseNumber(databaseOf(slot), slotOfKey(key)) : slot;
 
-/** Returns true if the command may be split across shards, such as MSET. A split write is not atomic. */
+/** Returns true if the command may be split into one command per shard, as MSET may. A split write is not atomic. */
 export const isDivisible = ({ tips }: CommandSpec): boolean => tips?.includes(MULTI_SHARD) === true;
 
-/** The number by which clients know the slot's database. After SWAPDB it differs from the number in the slot. */
+/**
+ * Returns the number by which clients know the slot's database. After SWAPDB it can differ from the physical database
+ * number that the slot holds.
+ */
 export function selectedDatabase(context: CommandContext, slot: Slot): number {
   for (let database = 0; ; database += 1) {
     assert(database < DATABASES, "every stored database has a number for clients");

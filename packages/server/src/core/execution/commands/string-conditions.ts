@@ -39,7 +39,10 @@ function digestOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row
   return xxh3(bytes).toString(16).padStart(DIGEST_DIGITS, "0");
 }
 
-/** Tests a condition on a row that `isString`. A missing key differs from every value. */
+/**
+ * Tests a condition on a string. A missing key differs from every value. Returns an error or `ABORTED` if the test
+ * cannot be made.
+ */
 export function meetsCondition(
   context: CommandContext,
   slot: Slot,
@@ -108,7 +111,8 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
   {
     name: "delex",
     syntax: "DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
-    summary: "Deletes a key if its string, or the DIGEST of that, equals or differs from the given one.",
+    summary:
+      "Deletes a key. With an option, it does so only if the string or its DIGEST equals, or differs from, the argument.",
     since: "8.4.0",
     complexity: "O(N) for a string of N bytes",
     opcode: 496,

@@ -27,37 +27,37 @@ import {
 
 function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): HandlerResult {
   const items: Reply[] = [];
-  let hasPages = true;
+  let arePagesCached = true;
   let bytes = 0;
-  let isCached = true;
+  let areRowsCached = true;
   for (let i = 0; i < keys.length; i += 1) {
     const key = keys[i] as Uint8Array;
     const row = context.get(slot, key);
     if (row === undefined) {
-      isCached = false;
+      areRowsCached = false;
       continue;
     }
     bytes += row === null || isString(row) ? stringLength(row) : row.payload.length;
-    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : ABORTED;
+    if (bytes > context.replyBytesMax) return arePagesCached ? valuesTooLong(context.replyBytesMax) : ABORTED;
     const item = isString(row) ? bulkOf(context, slot, key, row) : NIL;
-    if (item === ABORTED) hasPages = false;
+    if (item === ABORTED) arePagesCached = false;
     else items.push(item);
   }
-  return isCached && hasPages ? { type: "array", items } : ABORTED;
+  return areRowsCached && arePagesCached ? { type: "array", items } : ABORTED;
 }
 
 /**
  * Counts the keys that exist. Returns undefined if some are not in memory, in which case nothing may be written yet.
  */
-function existing(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): number | undefined {
-  let found = 0;
-  let isCached = true;
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): number | undefined {
+  let existing = 0;
+  let areRowsCached = true;
   for (let i = 0; i < args.length; i += 2) {
     const exists = context.exists(slot, args[i] as Uint8Array);
-    if (exists === undefined) isCached = false;
-    else if (exists) found += 1;
+    if (exists === undefined) areRowsCached = false;
+    else if (exists) existing += 1;
   }
-  return isCached ? found : undefined;
+  return areRowsCached ? existing : undefined;
 }
 
 function putAll(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): void {
@@ -106,12 +106,12 @@ function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly U
   const expiry = form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs);
   if (typeof expiry !== "number") return expiry;
   const keys = keysOfPairs(args);
-  const found = existing(context, slot, args.slice(1, pairsEnd(args)));
-  const heads = keepTtl ? keys.map((key) => context.metadata(slot, key)) : [];
-  if (found === undefined || heads.includes(undefined)) return ABORTED;
-  if ((nx && found > 0) || (xx && found < keys.length)) return ZERO;
+  const existing = countExisting(context, slot, args.slice(1, pairsEnd(args)));
+  const metadata = keepTtl ? keys.map((key) => context.metadata(slot, key)) : [];
+  if (existing === undefined || metadata.includes(undefined)) return ABORTED;
+  if ((nx && existing > 0) || (xx && existing < keys.length)) return ZERO;
   for (const [at, key] of keys.entries())
-    putString(context, slot, key, args[2 * at + 2] as Uint8Array, heads[at]?.expiresAtMs ?? expiry);
+    putString(context, slot, key, args[2 * at + 2] as Uint8Array, metadata[at]?.expiresAtMs ?? expiry);
   return ONE;
 }
 
@@ -158,7 +158,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
     run(context, slot, args) {
-      if (existing(context, slot, args) === undefined) return ABORTED;
+      if (countExisting(context, slot, args) === undefined) return ABORTED;
       putAll(context, slot, args);
       return OK;
     },
@@ -180,9 +180,9 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     cost: READS_NO_VALUE,
     ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {
-      const found = existing(context, slot, args);
-      if (found === undefined) return ABORTED;
-      if (found > 0) return ZERO;
+      const existing = countExisting(context, slot, args);
+      if (existing === undefined) return ABORTED;
+      if (existing > 0) return ZERO;
       putAll(context, slot, args);
       return ONE;
     },

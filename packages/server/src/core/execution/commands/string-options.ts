@@ -11,7 +11,7 @@ export interface Condition {
   readonly operand: Uint8Array;
 }
 
-/** Returns undefined if `name` is not that of a condition. */
+/** Returns the condition that an option and its operand describe, or undefined if the option is not a condition. */
 export function conditionOf(name: Uint8Array, operand: Uint8Array): Condition | undefined {
   const isOnDigest = isWord(name, "ifdeq") || isWord(name, "ifdne");
   if (!isOnDigest && !isWord(name, "ifeq") && !isWord(name, "ifne")) return undefined;
@@ -45,15 +45,15 @@ function formOf(name: Uint8Array): ExpireForm | undefined {
 }
 
 /**
- * Parses the options from index `first` on, or returns undefined for a syntax error. As in Redis, an option may be repeated and its last
- * occurrence counts, but contradictory options are an error.
+ * Parses the options from index `first` on, or returns undefined for a syntax error. As in Redis, an option may be
+ * repeated and its last occurrence counts, but contradictory options are an error.
  */
 export function parseStringOptions(
   command: "set" | "msetex" | "getex",
   args: readonly Uint8Array[],
   first: number,
 ): StringOptions | undefined {
-  const given: StringOptions = {
+  const options: StringOptions = {
     nx: false,
     xx: false,
     condition: undefined,
@@ -63,38 +63,39 @@ export function parseStringOptions(
     form: undefined,
     time: undefined,
   };
-  const set = command !== "getex";
+  const isSet = command !== "getex";
   for (let at = first; at < args.length; at += 1) {
     const name = args[at] as Uint8Array;
-    if (isWord(name, "nx") && set && !given.xx) given.nx = true;
-    else if (isWord(name, "xx") && set && !given.nx) given.xx = true;
-    else if (isWord(name, "get") && command === "set") given.get = true;
-    else if (isWord(name, "keepttl") && set && given.form === undefined) given.keepTtl = true;
-    else if (isWord(name, "persist") && !set && given.form === undefined) given.persist = true;
+    if (isWord(name, "nx") && isSet && !options.xx) options.nx = true;
+    else if (isWord(name, "xx") && isSet && !options.nx) options.xx = true;
+    else if (isWord(name, "get") && command === "set") options.get = true;
+    else if (isWord(name, "keepttl") && isSet && options.form === undefined) options.keepTtl = true;
+    else if (isWord(name, "persist") && !isSet && options.form === undefined) options.persist = true;
     else {
       at += 1;
-      if (at === args.length || !takeValue(given, name, args[at] as Uint8Array)) return undefined;
+      if (at === args.length || !addOptionWithValue(options, name, args[at] as Uint8Array)) return undefined;
     }
   }
-  return given.condition !== undefined && (command !== "set" || given.nx || given.xx) ? undefined : given;
+  return options.condition !== undefined && (command !== "set" || options.nx || options.xx) ? undefined : options;
 }
 
 /** Records an option that has a value. Returns false if the option is unknown or contradicts an earlier one. */
-function takeValue(given: StringOptions, name: Uint8Array, value: Uint8Array): boolean {
+function addOptionWithValue(options: StringOptions, name: Uint8Array, value: Uint8Array): boolean {
   const form = formOf(name);
   if (form === undefined) {
-    if (given.condition !== undefined) return false;
-    given.condition = conditionOf(name, value);
-    return given.condition !== undefined;
+    if (options.condition !== undefined) return false;
+    options.condition = conditionOf(name, value);
+    return options.condition !== undefined;
   }
-  if (given.keepTtl || given.persist || (given.form !== undefined && given.form !== form)) return false;
-  given.form = form;
-  given.time = value;
+  if (options.keepTtl || options.persist || (options.form !== undefined && options.form !== form)) return false;
+  options.form = form;
+  options.time = value;
   return true;
 }
 
 /**
- * Converts a time argument to an expiry in log time, or returns an error. Unlike in EXPIRE, the time must be positive.
+ * Converts a time argument to an expiry time, or returns an error. Unlike in EXPIRE, the argument must be positive. An
+ * argument check has no context, and passes 0 as `nowMs`.
  */
 export function parseExpiry(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
   const value = parseAnyInteger(time);

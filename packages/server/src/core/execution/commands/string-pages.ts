@@ -1,3 +1,12 @@
+/**
+ * A string is stored in one of two forms. A short one is the payload of its key's row, which has the kind `string`. A
+ * long one is split into pages, and its key has a head row of the kind `pagedString` that lists them. These functions
+ * hide the difference from commands.
+ *
+ * If a function returns undefined or false where nothing else is said, pages are not in memory or the command has
+ * exceeded a limit. The handler must then return `ABORTED`.
+ */
+
 import { coverageProbe, type Slot } from "../../base/index.ts";
 import {
   type EncodedChanges,
@@ -9,12 +18,6 @@ import {
 import { newRow, type Row, RowKind } from "../../storage/store/index.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext } from "./types.ts";
-
-/*
- * A string is one row of the kind `string`, or a head row of the kind `pagedString` with pages. These functions hide
- * the difference from commands. Where one returns undefined or false, pages are missing or the command has exceeded its
- * limits, and the handler must return ABORTED.
- */
 
 /** The pages of one slot, charged to a command. */
 class ChargedPages implements StringPages {
@@ -30,7 +33,8 @@ class ChargedPages implements StringPages {
     const context = this.#context;
     const before = context.workLeft;
     const page = context.pages.page(this.slot, valueId, number);
-    // A transaction reads the pages that it has written for free, but scanning or copying them is work.
+    // The context charges nothing for a page that the same transaction has written. Scanning or copying that page is
+    // still work, so it is charged here.
     return page === undefined || context.workLeft !== before || context.charge(page.length) ? page : undefined;
   }
 
@@ -57,7 +61,7 @@ export function stringLength(row: Row | null): number {
   return row.kind === RowKind.string ? row.payload.length : pagedStringLength(row.payload);
 }
 
-/** Returns a whole string, in bytes that a reply may refer to. */
+/** Returns a whole string. Later writes do not change the returned bytes, so a reply may refer to them. */
 export const readString = (context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Uint8Array | undefined =>
   row.kind === RowKind.string ? row.payload : readRange(context, slot, key, row, 0, stringLength(row));
 
@@ -81,13 +85,13 @@ export function extentsOf(context: CommandContext, slot: Slot, key: Uint8Array, 
   return openPaged(context, slot, key, row).extents(0, stringLength(row));
 }
 
-/** Returns true if a change that ends at offset `end` must use `openToChange`, and false if it may replace the row. */
-export function changesPages(context: CommandContext, row: Row | null, end: number): boolean {
+/** Returns true if a change that ends at offset `end` must use `openForUpdate`, and false if it may replace the row. */
+export function mustUsePages(context: CommandContext, row: Row | null, end: number): boolean {
   return row?.kind === RowKind.pagedString || Math.max(stringLength(row), end) > context.pages.paging.editedRowBytesMax;
 }
 
 /** Opens a string for changes, and converts it if it is still one row. Nothing changes before `saveChanges`. */
-export function openToChange(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): PagedString {
+export function openForUpdate(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): PagedString {
   if (row?.kind === RowKind.pagedString) return openPaged(context, slot, key, row);
   coverageProbe("strings: converted to pages");
   const string = open(context, slotFor(slot, key), undefined);
@@ -95,7 +99,7 @@ export function openToChange(context: CommandContext, slot: Slot, key: Uint8Arra
   return string;
 }
 
-/** Stores the changes to a string and keeps its TTL. This must be the command's first effect. */
+/** Stores the changes to a string and keeps its TTL. This must be the command's first write. */
 export function saveChanges(
   context: CommandContext,
   slot: Slot,
@@ -103,10 +107,10 @@ export function saveChanges(
   row: Row | null,
   string: PagedString,
 ): boolean {
-  const saved = save(context, string);
-  if (!context.charge(writtenBytes(saved))) return false;
-  putPages(context, slotFor(slot, key), saved);
-  const { payload } = saved;
+  const changes = encodeChanges(context, string);
+  if (!context.charge(writtenBytes(changes))) return false;
+  putPages(context, slotFor(slot, key), changes);
+  const { payload } = changes;
   // The head row changes with every write, because WATCH depends on its version.
   if (row?.kind === RowKind.pagedString && context.editRow !== undefined) {
     const [lengthBefore, lengthAfter] = [row.payload.length, payload.length];
@@ -120,7 +124,7 @@ export function saveChanges(
   return true;
 }
 
-/** Overwrites a range of a string that `changesPages`. This must be the command's first effect. */
+/** Overwrites a range of a string for which `mustUsePages` is true. This must be the command's first write. */
 export function writeRange(
   context: CommandContext,
   slot: Slot,
@@ -129,28 +133,32 @@ export function writeRange(
   offset: number,
   bytes: Uint8Array,
 ): boolean {
-  const string = openToChange(context, slot, key, row);
+  const string = openForUpdate(context, slot, key, row);
   return string.write(offset, bytes) && saveChanges(context, slot, key, row, string);
 }
 
 /**
- * Returns the row itself, unless it is a string that is too long for one row. It then writes the string's pages, and
- * returns a head row that the caller must put under `key`. As with `put`, all reads must have succeeded first.
+ * Returns the row that the caller must put under `key`. That is `row` itself, unless it is a string that is too long
+ * for one row. In that case this writes the string's pages and returns their head row. As with `put`, all lookups must
+ * have succeeded first.
  */
 export function pagedIfLarge(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row {
   if (row.payload.length <= context.pages.paging.rowBytesMax || row.kind !== RowKind.string) return row;
   coverageProbe("strings: written as pages");
-  const at = slotFor(slot, key);
-  const string = open(context, at, undefined);
+  const keySlot = slotFor(slot, key);
+  const string = open(context, keySlot, undefined);
   string.write(0, row.payload);
-  const saved = save(context, string);
-  context.charge(writtenBytes(saved));
-  putPages(context, at, saved);
-  return newRow(RowKind.pagedString, row.expiresAtMs, row.version, saved.payload);
+  const changes = encodeChanges(context, string);
+  context.charge(writtenBytes(changes));
+  putPages(context, keySlot, changes);
+  return newRow(RowKind.pagedString, row.expiresAtMs, row.version, changes.payload);
 }
 
-/** The store copies a page at once, but a transaction or script keeps it for longer than arguments are valid. */
-const save = (context: CommandContext, string: PagedString): EncodedChanges =>
+/**
+ * New pages may be views of the command's arguments, because the store copies them at once. A transaction or script,
+ * which is a context with `mutablePayloads`, keeps its pages longer than the arguments are valid, and so needs copies.
+ */
+const encodeChanges = (context: CommandContext, string: PagedString): EncodedChanges =>
   string.encodeChanges(context.mutablePayloads !== undefined);
 
 function writtenBytes({ pages, edits }: EncodedChanges): number {

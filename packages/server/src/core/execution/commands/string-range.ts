@@ -6,7 +6,7 @@ import { err, NOT_AN_INTEGER, WRONG_TYPE } from "./errors.ts";
 import { emits } from "./events/rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
-import { changesPages, readRange, stringLength, writeRange } from "./string-pages.ts";
+import { mustUsePages, readRange, stringLength, writeRange } from "./string-pages.ts";
 import {
   CHECK_VALUE,
   checksWithLimit,
@@ -73,7 +73,7 @@ function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   const part = args[2] as Uint8Array;
   if (part.length === 0) return integer(length);
   const after = Math.max(length, offset + part.length);
-  if (changesPages(context, row, after))
+  if (mustUsePages(context, row, after))
     return writeRange(context, slot, key, row, offset, part) ? integer(after) : ABORTED;
   const payload = writablePayload(context, row, after);
   payload.set(part, offset);
@@ -92,7 +92,7 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   const refusal = growsTooLong(after, stringBytesMaxAt(context.level));
   if (refusal !== undefined) return refusal;
   if (row === null) putString(context, slot, key, part, 0);
-  else if (!changesPages(context, row, after))
+  else if (!mustUsePages(context, row, after))
     putString(context, slot, key, appended(row.payload, part), row.expiresAtMs);
   else if (!writeRange(context, slot, key, row, length, part)) return ABORTED;
   return integer(after);
@@ -100,11 +100,11 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
 
 function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
-  const head = context.metadata(slot, key);
-  if (head === undefined) return ABORTED;
-  if (head === null) return ZERO;
-  if (head.kind === RowKind.string) return integer(head.payload.length);
-  if (!isString(head)) return WRONG_TYPE;
+  const metadata = context.metadata(slot, key);
+  if (metadata === undefined) return ABORTED;
+  if (metadata === null) return ZERO;
+  if (metadata.kind === RowKind.string) return integer(metadata.payload.length);
+  if (!isString(metadata)) return WRONG_TYPE;
   const row = context.get(slot, key);
   return row === undefined ? ABORTED : integer(stringLength(row));
 }

@@ -1,3 +1,8 @@
+/**
+ * What the string commands share: testing a row's type, size limits, and writing a string. `string-pages.ts` handles
+ * the strings that are too long for one row.
+ */
+
 import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { err } from "./errors.ts";
@@ -18,7 +23,10 @@ export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row
 /** The maximum length of a string at a format level. */
 export const stringBytesMaxAt = (level: Level): number => (level >= LEVEL_3 ? STRING_BYTES_MAX : VALUE_BYTES_MAX);
 
-/** Declares the argument check of a command whose limits follow from the maximum length of a string. */
+/**
+ * Declares the argument checks of a command whose limits follow from the maximum length of a string. That length is
+ * lower below format level 3, so `check` receives it as `bytesMax`.
+ */
 export const checksWithLimit = (
   check: (args: readonly Uint8Array[], bytesMax: number) => Reply | undefined,
 ): Required<Pick<CommandSpec, "check" | "checkBelowLevel3">> => ({
@@ -40,8 +48,8 @@ export const growsTooLong = (bytes: number, bytesMax: number): Reply | undefined
   bytes > bytesMax ? err(`string exceeds maximum allowed size (${bytesMax} bytes)`) : undefined;
 
 /**
- * Returns a writable copy of the row's payload, padded with zeros to `length`. A payload that the transaction already
- * owns is returned without copying.
+ * Returns a copy of the row's payload that the caller may change, padded with zeros to `length`. In a transaction, a
+ * payload that an earlier command has created is returned without copying (`mutablePayloads`).
  */
 export function writablePayload(context: CommandContext, row: Row | null, length: number): Uint8Array {
   if (row !== null && row.payload.length === length && context.mutablePayloads?.has(row.payload) === true)
@@ -66,7 +74,7 @@ export function putWritablePayload(
   else context.charge(payload.length);
 }
 
-/** Stores a string, or deletes the key if the expiry has passed. `expiresAtMs` is in log time, and 0 means no TTL. */
+/** Stores a string, or deletes the key if the expiry time has already passed. An expiry time of 0 means no TTL. */
 export function putString(
   context: CommandContext,
   slot: Slot,

@@ -1,3 +1,10 @@
+/**
+ * GET, SET and the other commands on the whole value of one string.
+ *
+ * Each handler first looks its key up. A lookup returns null if the key does not exist, and undefined if the key's row
+ * is not in memory. In the second case the handler returns `ABORTED`, and runs again when the row has been fetched.
+ */
+
 import { assert, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
@@ -25,6 +32,9 @@ import {
   ZERO,
 } from "./types.ts";
 
+/** The expiry time of a row without a TTL. */
+const NO_TTL = 0;
+
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
@@ -32,40 +42,45 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   if (row === undefined) return ABORTED;
   const options = parseStringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
-  let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
+  let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : NO_TTL;
   if (options.form !== undefined) {
     const expiry = parseExpiry("set", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
-  let before: Reply | undefined;
+  let oldValue: Reply | undefined;
   if (options.get || options.condition !== undefined) {
     const rowWithValue = context.get(slot, key);
     if (rowWithValue === undefined) return ABORTED;
     if (!isString(rowWithValue)) return WRONG_TYPE;
     const value = options.get ? bulkOf(context, slot, key, rowWithValue) : undefined;
     if (value === ABORTED) return value;
-    before = value;
+    oldValue = value;
     const isMet =
       options.condition === undefined || meetsCondition(context, slot, key, rowWithValue, options.condition);
-    if (isMet !== true) return isMet === false ? (before ?? NIL) : isMet;
+    if (isMet === false) return oldValue ?? NIL;
+    // Any other result is an error or `ABORTED`.
+    if (isMet !== true) return isMet;
   }
-  if (row === null ? options.xx : options.nx) return before ?? NIL;
+  if (row === null ? options.xx : options.nx) return oldValue ?? NIL;
   putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
-  return before ?? OK;
+  return oldValue ?? OK;
 }
 
-function checkSet(args: readonly Uint8Array[], bytesMax: number, hasConditions: boolean): Reply | undefined {
-  const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
-  if (refusal !== undefined || args.length === 2) return refusal;
+/**
+ * Validates the arguments of SET. Below format level 3, values are shorter, and conditions such as IFEQ do not exist.
+ */
+function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditions: boolean): Reply | undefined {
+  const error = valueTooLong(args[1] as Uint8Array, bytesMax);
+  if (error !== undefined || args.length === 2) return error;
   const options = parseStringOptions("set", args, 2);
-  if (options === undefined || (options.condition !== undefined && !hasConditions)) return SYNTAX_ERROR;
+  if (options === undefined || (options.condition !== undefined && !acceptsConditions)) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
   const expiry = parseExpiry("set", options.form, options.time as Uint8Array, 0);
   return typeof expiry === "number" ? undefined : expiry;
 }
 
-/** Returns true if SET has GET or a condition. */
+/** Returns true if SET needs the key's old value, because it has GET or a condition such as IFEQ. */
 function readsValue(args: readonly Uint8Array[]): boolean {
   for (let at = 2; at < args.length; at += 1) {
     const name = args[at] as Uint8Array;
@@ -101,7 +116,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   const options = parseStringOptions("getex", args, 1);
   assert(options !== undefined, "GETEX was checked before it was replicated");
   let { expiresAtMs } = row;
-  if (options.persist) expiresAtMs = 0;
+  if (options.persist) expiresAtMs = NO_TTL;
   if (options.form !== undefined) {
     // The time is validated only here, because Redis does not report an invalid time for a missing key.
     const expiry = parseExpiry("getex", options.form, options.time as Uint8Array, context.nowMs);
@@ -110,7 +125,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   }
   const value = bulkOf(context, slot, key, row);
   if (value === ABORTED || expiresAtMs === row.expiresAtMs) return value;
-  if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
+  if (expiresAtMs !== NO_TTL && expiresAtMs <= context.nowMs) context.delete(slot, key);
   else
     context.put(
       slot,
@@ -120,7 +135,6 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   return value;
 }
 
-/** Commands on the whole value of one string. */
 export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "get",
@@ -150,7 +164,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       "milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
     summary:
       "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. The IF options " +
-      "compare the present string or its DIGEST. GET returns the previous string.",
+      "compare the current string or its DIGEST. GET returns the previous string.",
     since: "1.0.0",
     complexity: "O(1)",
     opcode: 2,
@@ -167,10 +181,12 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
+      // SET does not need the old value, but every write must look its key up first.
       if (context.exists(slot, key) === undefined) return ABORTED;
-      // The store copies the payload.
+      // The argument is valid only during this call. That is enough, because `put` copies it.
       const payload = args[1] as Uint8Array;
-      context.put(slot, key, pagedIfLarge(context, slot, key, newRow(RowKind.string, 0, context.version, payload)));
+      const row = newRow(RowKind.string, NO_TTL, context.version, payload);
+      context.put(slot, key, pagedIfLarge(context, slot, key, row));
       return OK;
     },
   },
@@ -195,7 +211,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const row = context.metadata(slot, key);
       if (row === undefined) return ABORTED;
       if (row !== null) return ZERO;
-      putString(context, slot, key, args[1] as Uint8Array, 0);
+      putString(context, slot, key, args[1] as Uint8Array, NO_TTL);
       return ONE;
     },
   },
@@ -253,9 +269,9 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const row = context.get(slot, key);
       if (row === undefined) return ABORTED;
       if (!isString(row)) return WRONG_TYPE;
-      const before = bulkOf(context, slot, key, row);
-      if (before !== ABORTED) putString(context, slot, key, args[1] as Uint8Array, 0);
-      return before;
+      const oldValue = bulkOf(context, slot, key, row);
+      if (oldValue !== ABORTED) putString(context, slot, key, args[1] as Uint8Array, NO_TTL);
+      return oldValue;
     },
   },
   {
@@ -278,9 +294,9 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       if (row === undefined) return ABORTED;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
-      const before = bulkOf(context, slot, key, row);
-      if (before !== ABORTED) context.delete(slot, key);
-      return before;
+      const oldValue = bulkOf(context, slot, key, row);
+      if (oldValue !== ABORTED) context.delete(slot, key);
+      return oldValue;
     },
   },
   {

@@ -1,3 +1,5 @@
+/** The command table: finds a command's spec by its name, as clients send it, or by its opcode, as logs store it. */
+
 import { assert } from "../../base/index.ts";
 import { aclCommands } from "./acl.ts";
 import { backupCommands } from "./backups.ts";
@@ -92,12 +94,13 @@ export const allCommands: readonly CommandSpec[] = [
   sentinelCommand,
 ].sort((left, right) => (left.name < right.name ? -1 : 1));
 
-/** The opcodes of the state machine's own log operations start here. */
+/** The opcodes from here on belong to log operations, such as deleting an expired key (`state-machine/opcodes.ts`). */
 const OPCODES_END = 0xff00;
 
 /** The internal commands that implement EXEC and WATCH on a shard. */
 export const transactions: TransactionCommands = transactionCommands((opcode) => commandByOpcode(opcode));
 
+/** The internal commands with which a node reads keys of several shards atomically. */
 export const observing: ObservingCommands = observingCommands(
   allCommands.find(({ name }) => name === "mget") as CommandSpec,
 );
@@ -134,13 +137,13 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
   return index;
 }
 
-/** One command for each opcode, in ascending order. */
+/** One command for each opcode, in ascending order. Of subcommands that share an opcode, it has the first. */
 export const commandsByOpcode: readonly CommandSpec[] = byOpcode.filter((spec) => spec !== undefined);
 
-const writes: readonly boolean[] = Array.from(byOpcode, (spec) => spec?.flags.includes("write") === true);
+const isWriteByOpcode: readonly boolean[] = Array.from(byOpcode, (spec) => spec?.flags.includes("write") === true);
 
 /** Returns true if the command has an opcode and changes the shard, and is therefore replicated. */
-export const isWrite = (spec: CommandSpec): boolean => writes[spec.opcode] === true;
+export const isWrite = (spec: CommandSpec): boolean => isWriteByOpcode[spec.opcode] === true;
 
 /** Finds the command for an opcode from a log entry or from another node. */
 export const commandByOpcode = (opcode: number): CommandSpec | undefined =>
@@ -164,7 +167,10 @@ export const commandByName = (name: Uint8Array): CommandSpec | undefined => find
 export const findSubcommand = (container: CommandSpec, name: Uint8Array): CommandSpec | undefined =>
   name.length <= NAME_BYTES_MAX ? subcommandNames.get(container)?.find(name, 0, name.length) : undefined;
 
-/** Resolves a subcommand that runs on a shard, such as OBJECT ENCODING. Returns `spec` itself in all other cases. */
+/**
+ * If the arguments name a subcommand that runs on a shard, such as OBJECT ENCODING, returns it. Otherwise returns
+ * `spec`.
+ */
 export function shardCommandOf(spec: CommandSpec, args: readonly Uint8Array[]): CommandSpec {
   const [name] = args;
   const named = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);

@@ -71,9 +71,9 @@ export class CostAccumulator implements TransactionCosts {
     if (most === undefined) {
       // A write reads the value and then creates a new copy of it.
       const times = spec.flags.includes("write") ? 2 : 1;
-      for (const key of keys) this.#look(key, times);
+      for (const key of keys) this.#addRead(key, times);
     } else {
-      const at = keys.map((key) => this.#look(key, 0));
+      const at = keys.map((key) => this.#addRead(key, 0));
       if (most !== NO_WORK) this.others.push({ workAtMost: most, at });
     }
   }
@@ -81,7 +81,7 @@ export class CostAccumulator implements TransactionCosts {
   /**
    * Records a read and returns the value's index. Only consecutive reads of a key are merged, which is the common case.
    */
-  #look(key: Uint8Array, work: number): number {
+  #addRead(key: Uint8Array, work: number): number {
     const last = this.values.at(-1);
     if (last === undefined || !bytesEqual(last.key, key)) {
       return this.values.push({ key: this.#copies ? key.slice() : key, times: 1, work }) - 1;

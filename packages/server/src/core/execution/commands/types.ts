@@ -1,197 +1,217 @@
+/**
+ * The central types of this folder: `Handler`, which executes a command; `CommandContext`, through which a handler
+ * reads and writes its shard; and `CommandSpec`, which describes a command to the rest of the server.
+ */
+
 import type { Level, Slot } from "../../base/index.ts";
-import type { Row, RowKind, RowMetadata, ScannedKey } from "../../storage/store/index.ts";
+import type { RowKind } from "../../storage/store/index.ts";
 import type { CostEstimate, TransactionCosts } from "./cost-types.ts";
-import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
+import type { EventRecorder, EventRule } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
 import type { ChannelSpec, DerivedKeys, KeyPositions, KeySpec, KeyUse } from "./key-specs.ts";
 import type { Library, LibraryStore } from "./libraries.ts";
 import type { Reply } from "./reply-types.ts";
-import type { CollectionPages, DatabaseChanges, KeyHistory, RowChange, RowEdit } from "./row-access.ts";
+import type { CollectionPages, DatabaseChanges, KeyHistory, RowAccess, RowChange } from "./row-access.ts";
+import type { WorkLimits } from "./work-limits.ts";
 
 export * from "./cost-types.ts";
 export * from "./key-specs.ts";
 export * from "./reply-types.ts";
 export * from "./row-access.ts";
+export * from "./work-limits.ts";
 
 /**
- * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
- * must not have changed anything. The caller fetches the missing rows and runs the command again.
+ * Executes a command on a shard. Handlers are synchronous, and run one at a time.
+ *
+ * `slot` is the hash slot of the command's first key. Its upper bits also hold the database number, and a flag that
+ * says whether the other keys may be in other slots (`base/slots.ts`). A handler passes it to the context unchanged,
+ * whichever key it accesses. `args` excludes the command name, and its bytes are valid only during the call.
+ */
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => HandlerResult;
+
+export type HandlerResult = Reply | typeof ABORTED;
+
+/**
+ * A handler returns this instead of a reply if it cannot finish now. It must not have changed anything. The context has
+ * recorded the reason, which decides what happens next:
+ * - A row is not in memory. Handlers never wait for the disk, so the row is fetched and the command runs again.
+ * - The command has exceeded a limit (`WorkLimits`). The client gets an error.
+ * - A key is locked or in another shard. The command is sent to the coordinator (see `escalate`).
+ * - The command has used up its time slice, and continues later (`TransactionSlices`).
  */
 export const ABORTED: unique symbol = Symbol("cache miss");
 
-/** A handler's view of its shard. Handlers run synchronously, one at a time. */
-export interface CommandContext {
-  /** The log time, which is the same on every replica. Handlers must never read a clock. */
+/**
+ * A handler's view of its shard. The state machine implements it on the store. Transactions and scripts use `Overlay`,
+ * which buffers their writes. The coordinator, which runs commands whose keys are in several shards, implements it on
+ * the rows that it has fetched.
+ */
+export interface CommandContext extends RowAccess, WorkLimits {
+  /**
+   * The time by which keys expire. In a write it is log time, the highest leader timestamp in the applied entries,
+   * which is the same on every replica. Handlers must never read a clock.
+   */
   readonly nowMs: number;
-  /** The version to store in the rows that this command writes. */
+  /** The version to store in the rows that the command writes. WATCH compares versions to detect writes. */
   readonly version: number;
-  /** The format level whose rules apply to this command. */
+  /** The format level whose rules apply to the command. An old log entry is always applied by its own level's rules. */
   readonly level: Level;
+  readonly pages: CollectionPages;
+  readonly scripts: Scripts;
   /**
-   * Returns the key's row, null if the key is missing or expired, or undefined if the row is not in memory. With
-   * `toChange`, the caller promises that it will put the payload neither into a reply nor into another row.
-   */
-  get(slot: Slot, key: Uint8Array, isForUpdate?: boolean): Row | null | undefined;
-  /**
-   * Payloads that earlier commands of the same transaction created and that nothing else refers to. These may be
-   * changed in place. All other payloads are immutable and must be copied.
-   */
-  readonly mutablePayloads?: Set<Uint8Array>;
-  /** Works like `get`, but returns only the metadata, which can be in memory when the value is not. */
-  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
-  /**
-   * Estimates how often the key was accessed recently. Returns undefined in a write, whose reply must be deterministic.
-   */
-  accessCountOf(key: Uint8Array): number | undefined;
-  /**
-   * Returns whether the key exists, or undefined if that is unknown. For most keys, the key index answers this without
-   * a disk read. Use it in commands that only replace or delete a key.
-   */
-  exists(slot: Slot, key: Uint8Array): boolean | undefined;
-  /**
-   * Writes a row. Only write commands may call this, and only after every row that they depend on was found in memory.
-   * If the key held a different collection before, that collection's pages are freed.
-   */
-  put(slot: Slot, key: Uint8Array, row: Row): void;
-  /**
-   * Edits in place the row of a collection that `get` has just returned. This method is undefined inside transactions
-   * and scripts, which buffer their writes.
-   */
-  editRow?(slot: Slot, key: Uint8Array, edit: RowEdit): void;
-  /** Deletes a key and returns whether it existed. The caller must have looked the key up first. */
-  delete(slot: Slot, key: Uint8Array): boolean;
-  /**
-   * Applies several puts and deletes together. A collection that moves from one of the keys to another keeps its pages.
-   */
-  change(changes: readonly RowChange[]): void;
-  /**
-   * Returns true if a hash field with this expiry has not expired yet; 0 means no TTL. As for keys, expiry is decided
-   * by log time, and in a read also by the leader's clock.
+   * Returns true if a hash field with this expiry time has not expired. 0 means no TTL. Handlers must use this instead
+   * of comparing with `nowMs`: if a read sees an expiry by the leader's clock, the context holds its reply back until
+   * log time has caught up.
    */
   isUnexpired(expiresAtMs: number): boolean;
-  readonly pages: CollectionPages;
+  /** Converts bytes to a string with one character per byte, using the platform's fast conversion. */
   latin1(bytes: Uint8Array): string;
-  /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
-  slotIn(database: number, slot: Slot): Slot;
-  /**
-   * The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below
-   * level 3.
-   */
-  lastSwapOf(slot: Slot): number;
-  /**
-   * The offset that WATCH adds to the row versions of a slot. It changes when the slot moves, because versions are
-   * positions in one shard's log and cannot be compared across shards.
-   */
-  versionOffsetOf?(slot: Slot): number;
-  /**
-   * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
-   * automatically. If this returns false, the work limit is exceeded and the handler must return `ABORTED`.
-   */
-  charge(bytes: number): boolean;
-  /**
-   * Charges the command for memory that it holds until it ends, or credits it if `bytes` is negative. If that exceeds
-   * the limit, the next `charge` returns false. Contexts without a memory limit lack this method.
-   */
-  chargeBuffered?(bytes: number): void;
-  /**
-   * Returns the length of a key's payload, 0 for a missing key, or undefined if its metadata is not in memory. This
-   * does not count as an access to the key.
-   */
-  lengthOf(slot: Slot, key: Uint8Array): number | undefined;
-  /** Undefined unless this replica sends the command's keyspace notifications. */
+  /** Records the command's keyspace notifications. Undefined unless this replica sends them. */
   readonly events?: EventRecorder | undefined;
-  /** For `events`. It charges nothing and fetches nothing, and returns undefined if the row is not in memory. */
-  presenceOf?(slot: Slot, key: Uint8Array): Presence | undefined;
-  /** The remaining budget of `charge`. */
-  readonly workLeft: number;
-  /** The maximum size of the reply, as measured by `replyBytes`. */
-  readonly replyBytesMax: number;
-  readonly scripts: Scripts;
-  /** Only the coordinator has this, because it can lock all shards. */
+  /** Clears or swaps whole databases. Only the coordinator has this, because only it can lock all shards. */
   readonly databases?: DatabaseChanges | undefined;
   /**
-   * Ends the command without effect, so that its node sends it to the coordinator. If this returns true, the handler
-   * must return `ABORTED`. It returns false below level 3, where there is no coordinator.
+   * Gives the command up, so that the client's node sends it to the coordinator. If this returns true, the handler must
+   * return `ABORTED`. It returns false below format level 3, where there is no coordinator.
    */
   escalate?(): boolean;
+  /** Undefined if the command must run without a pause. */
   readonly slices?: TransactionSlices | undefined;
   /**
-   * Undefined inside a transaction or a script, and on the coordinator. It is not replicated, so only reads may use it.
+   * Undefined inside a transaction or script, and on the coordinator. It is not replicated, so only reads may use it.
    */
   readonly history?: KeyHistory | undefined;
+}
+
+/**
+ * Everything that the server knows about one command. `define.ts` creates a spec from the command's declaration.
+ * COMMAND, the ACL categories and the command reference are all derived from the specs.
+ */
+export interface CommandSpec {
+  // --- Documentation
+
+  /** In lower case. A subcommand is named `container|subcommand`. */
+  readonly name: string;
+  readonly family: FamilyName | "internal";
+  /** In the notation of Redis' command reference: `[optional]`, `<one | other>`, `[repeated ...]`. */
+  readonly syntax: string;
+  /** One or two sentences for the command reference, COMMAND DOCS and HELP. */
+  readonly summary: string;
+  /** The Redis version that introduced the command. Empty for sherd's own commands. */
+  readonly since: string;
+  /** The time complexity in sherd, which can differ from that in Redis. */
+  readonly complexity?: string;
+
+  // --- Replication
+
   /**
-   * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
-   * call this. Returns undefined if the keys are not in memory.
+   * Identifies the command in log entries and in messages between nodes, so it must never be changed or reused. It is 0
+   * for a local command, which the client's node handles without a shard.
    */
-  keysOf(slot: Slot): readonly ScannedKey[] | undefined;
-  /** Returns the number of those keys, including expired keys that have not been deleted yet. */
-  keyCount(slot: Slot): number | undefined;
-}
-
-/** A context that buffers the writes of a transaction and shows them to its later commands. */
-export interface TransactionRows extends CommandContext {
-  readonly changes: Iterable<RowChange>;
-  /** Applies the buffered writes to the underlying context. */
-  commit(): void;
-}
-
-/** The state of a transaction between two time slices. */
-export interface TransactionProgress {
-  readonly rows: TransactionRows;
-  readonly items: Reply[];
-  /** The total size of the replies in `items`. */
-  bytes: number;
-  /** The number of objects that they consist of. */
-  objects: number;
-  /** True if no command has missed a row so far. */
-  isComplete: boolean;
-  /** The next command to run. `left` yields the commands after it. */
-  next: IteratorResult<QueuedCommand, void> | undefined;
-  readonly remaining: Iterator<QueuedCommand, void>;
-}
-
-/** Lets a long transaction, or a command with `runsInSlices`, run in several time slices. */
-export interface TransactionSlices {
-  /** The rest of a command with `runsInSlices`. Undefined until it has been suspended for the first time. */
-  steps: Generator<void, Reply, void> | undefined;
-  /** Undefined until the transaction has been suspended for the first time. */
-  progress: TransactionProgress | undefined;
-  /** True if the last time slice ended before the transaction did. */
-  readonly isSuspended: boolean;
+  readonly opcode: number;
   /**
-   * Call before each command. If it returns true, the time slice is over and the handler must return `ABORTED`.
+   * The format level that introduced the command. The command enters a shard's log only when the shard has reached that
+   * level, because a replica of an older release could not apply it.
    */
-  shouldSuspend(workLeft: number): boolean;
-  /** Call before committing. If it returns false, rows have been evicted and the handler must return `ABORTED`. */
-  mayCommit(changes: Iterable<RowChange>): boolean;
-}
+  readonly level: Level;
+  /** Replaces `level` for a command whose arguments decide which format level it needs. */
+  readonly levelWith?: (args: readonly Uint8Array[]) => Level;
 
-/** A script and its inputs. */
-export interface ScriptCall {
-  /** The text of the script, its SHA-1 in hex, or the name of a function. */
-  readonly script: Uint8Array;
-  readonly source: "text" | "sha" | "function";
-  /** True for the _RO commands, whose scripts must not write. */
-  readonly readOnly: boolean;
-  readonly keys: readonly Uint8Array[];
-  readonly args: readonly Uint8Array[];
-  /** The ACL rules of a restricted user, without passwords. Undefined if the user may do everything. */
-  readonly rules: string | undefined;
-}
+  // --- Arguments, flags and keys
 
-/** The script engine and script cache of a shard. `scripting/` implements this interface. */
-export interface Scripts {
-  /** Runs a script in the context of the command that carries it. */
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED;
-  /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
-  load(text: Uint8Array, level: Level): Reply;
-  textOf(sha: Uint8Array): Uint8Array | undefined;
-  /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
-  list(after: Uint8Array | undefined): Reply;
-  clear(): void;
-  readonly libraries: LibraryStore;
-  /** Runs the top level of a library to find its functions, and stores nothing. */
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof ABORTED;
+  /** The number of arguments including the name, as in Redis. A negative arity -N means at least N. */
+  readonly arity: number;
+  /** Redis' command flags. A command with an opcode and the flag "write" is replicated through the shard's log. */
+  readonly flags: readonly CommandFlag[];
+  /**
+   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no
+   * such flag, because only running a script shows whether it writes.
+   */
+  readonly shownFlags?: readonly string[];
+  /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
+  readonly aclCategories: readonly `@${string}`[];
+  readonly keys: KeyPositions;
+  /**
+   * Returns all keys of a command whose keys have no fixed positions. It takes precedence over `keys`. COMMAND INFO
+   * cannot show a function, so one of the next three fields must describe the same keys.
+   */
+  readonly keysIn?: (args: readonly Uint8Array[]) => readonly Uint8Array[];
+  /** The keys follow a `numkeys` argument at this position. */
+  readonly numkeysAt?: number;
+  /**
+   * The keys are the first half of the arguments after `word`, as in XREAD. The search for `word` starts at position
+   * `from`.
+   */
+  readonly keysAfterKeyword?: { readonly word: string; readonly from: number };
+  /** The key specifications, for any other arrangement of keys. */
+  readonly keySpecs?: readonly KeySpec[];
+  /**
+   * Returns the prefixes of keys whose names come from stored data, as with SORT's patterns. The arguments must have
+   * passed `check`.
+   */
+  readonly derivedKeysIn?: (args: readonly Uint8Array[]) => readonly DerivedKeys[];
+  /** How the command uses each key, in order. The last item applies to all remaining keys. */
+  readonly keyUses: readonly KeyUse[];
+  /** True if the command may access keys that it does not declare, as a script does. */
+  readonly hasUndeclaredKeys?: boolean;
+  readonly channels?: ChannelSpec;
+
+  // --- Validation and execution
+
+  /**
+   * The types that a successful reply can have. They decide the default of `isReplySelfContained`, and tests verify
+   * them. The list is empty for a command without keys.
+   */
+  readonly replies: readonly ReplyType[];
+  /** An estimate for admission control. By default, a command is assumed to read the whole values of all its keys. */
+  readonly cost: CostEstimate;
+  /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
+  readonly tips?: readonly string[];
+  /** The subcommands of a container such as CLUSTER. The first argument selects one. */
+  readonly subcommands?: readonly CommandSpec[];
+  /** Returns the commands inside a transaction, in order. Only the internal EXEC commands have this. */
+  readonly commandsIn?: (args: readonly Uint8Array[]) => TransactionBody;
+  /**
+   * Makes this a blocking command. Its handler never blocks, but replies with null if there is no data. The client's
+   * node then waits as this function describes, and sends the command again. The function returns undefined if the
+   * command does not block with these arguments.
+   */
+  readonly blocks?: (args: readonly Uint8Array[], level?: Level) => BlockingRequest | undefined;
+  /** True for a local command whose handler may return an `AsyncReply`. It cannot be queued in a transaction. */
+  readonly repliesAsync?: boolean;
+  /**
+   * Validates the arguments before the command is replicated, and returns an error if they are invalid whatever the
+   * data. Accepted arguments enter the log and must keep their meaning for ever, so this must also reject options that
+   * are not implemented yet.
+   */
+  readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /**
+   * A stricter check that replaces `check` from format level 3 on. `check` itself cannot change, because a script in an
+   * older log entry must see the same errors when that entry is applied again.
+   */
+  readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /**
+   * Replaces `check` below format level 3, for a command that had lower limits or fewer options there. Arguments that
+   * only this check rejects make the command need level 3.
+   */
+  readonly checkBelowLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /** The handler of a command with an opcode. */
+  readonly run?: Handler;
+  /** Derives the command's keyspace notifications. Scripts and transactions have none of their own. */
+  readonly events?: EventRule;
+  /**
+   * True if the reply does not refer to the bytes of a stored row or page. A reply is sent some time after it is built.
+   * Without this promise, the next write must therefore copy the rows that this command has read, instead of editing
+   * them in place.
+   */
+  readonly isReplySelfContained?: boolean;
+  /**
+   * True for a write that can pause before its first change (`TransactionSlices`). In a transaction, in a script and on
+   * the coordinator it still runs without a pause.
+   */
+  readonly runsInSlices?: boolean;
+  /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
+  readonly isOnCollection?: boolean;
 }
 
 export type CommandFlag =
@@ -213,6 +233,7 @@ export type ReplyType = Exclude<Reply["type"], "error">;
 
 /** Describes what a blocking command waits for. */
 export interface BlockingRequest {
+  /** The type of value that the command takes elements from. */
   readonly kind: RowKind;
   readonly keys: readonly Uint8Array[];
   /** For streams, the condition that each key must meet (see `streams/blocking.ts`). */
@@ -222,13 +243,13 @@ export interface BlockingRequest {
   /** The maximum number of elements that the command takes. */
   readonly countMax: number;
   /**
-   * Returns the arguments with which the command takes up to `countMax` elements from `keys[at]` alone. The remaining
-   * elements have been promised to other blocked clients.
+   * Returns the arguments with which the command takes at most `countMax` elements from `keys[at]`, and none from its
+   * other keys. The node sends these once that key has data. Further elements may be meant for other blocked clients.
    */
   readonly from: (at: number, countMax: number) => readonly Uint8Array[];
   /**
-   * A read that runs once before the command blocks. `then` uses its reply to rewrite the arguments, for example to
-   * replace `$` in XREAD by the stream's last ID.
+   * A read that runs once before the command blocks. `then` receives its reply and returns the command's new arguments.
+   * XREAD uses this to replace `$` with the stream's last ID.
    */
   readonly before?: {
     readonly spec: CommandSpec;
@@ -251,113 +272,75 @@ export interface TransactionBody extends Iterable<QueuedCommand> {
   costs?: TransactionCosts;
 }
 
-/**
- * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
- * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
- */
-export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof ABORTED;
-
-/**
- * Everything that the server knows about one command. Specs are created only by the functions of `define.ts`. COMMAND,
- * the ACL categories and the command reference are all derived from them.
- */
-export interface CommandSpec {
-  /** In lower case. A subcommand is named `container|subcommand`. */
-  readonly name: string;
-  readonly family: FamilyName | "internal";
-  /** In the notation of Redis' command reference: `[optional]`, `<one | other>`, `[repeated ...]`. */
-  readonly syntax: string;
-  /** One or two sentences for the command reference, COMMAND DOCS and HELP. */
-  readonly summary: string;
-  /** The Redis version that introduced the command. Empty for sherd's own commands. */
-  readonly since: string;
-  /** The time complexity in sherd, which can differ from that in Redis. */
-  readonly complexity?: string;
-  /**
-   * Identifies the command in log entries and in messages between nodes, so it must never be changed or reused. It is 0
-   * for commands that the client's node handles itself.
-   */
-  readonly opcode: number;
-  /** The lowest format level whose entries may contain the opcode. A replica of an older release would stop at it. */
-  readonly level: Level;
-  /** Replaces `level` for a command whose arguments determine the format level. */
-  readonly levelWith?: (args: readonly Uint8Array[]) => Level;
-  /** The number of arguments including the name, as in Redis. A negative arity -N means at least N. */
-  readonly arity: number;
-  readonly flags: readonly CommandFlag[];
-  /**
-   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no
-   * such flag, because only running a script shows whether it writes.
-   */
-  readonly shownFlags?: readonly string[];
-  /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
-  readonly aclCategories: readonly `@${string}`[];
-  readonly keys: KeyPositions;
-  /** Returns all keys of a command whose keys have no fixed positions. It takes precedence over `keys`. */
-  readonly keysIn?: (args: readonly Uint8Array[]) => readonly Uint8Array[];
-  /** Describes `keysIn` to clients: the position of the `numkeys` argument. */
-  readonly keyCount?: number;
-  /**
-   * Describes `keysIn` to clients: the keys are the first half of the arguments after the keyword `word`, which is
-   * searched for from position `from`.
-   */
-  readonly keyWord?: { readonly word: string; readonly from: number };
-  /** Describes `keysIn` to clients where `keyCount` and `keyWord` cannot. */
-  readonly keySpecs?: readonly KeySpec[];
-  /** Returns the keys that the command reads but cannot declare. The arguments must have passed `check`. */
-  readonly derivedKeysIn?: (args: readonly Uint8Array[]) => readonly DerivedKeys[];
-  /** How the command uses each key, in order. The last item applies to all remaining keys. */
-  readonly keyUses: readonly KeyUse[];
-  /** True if the command may access keys that it does not declare, as a script does. */
-  readonly hasUndeclaredKeys?: boolean;
-  readonly channels?: ChannelSpec;
-  /** The types that a successful reply can have. It is empty for commands without keys. */
-  readonly replies: readonly ReplyType[];
-  /** By default, a command is assumed to read the whole values of all its keys. */
-  readonly cost: CostEstimate;
-  /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
-  readonly tips?: readonly string[];
-  /** The subcommands of a container such as CLUSTER. The first argument selects one. */
-  readonly subcommands?: readonly CommandSpec[];
-  /** Returns the commands inside a transaction, in order. Only the internal EXEC commands have this. */
-  readonly commandsIn?: (args: readonly Uint8Array[]) => TransactionBody;
-  /**
-   * Makes this a blocking command. `run` never blocks: it returns null if there is no data, and the client's node then
-   * waits for what this function describes. It returns undefined if the command does not block with these arguments.
-   */
-  readonly blocks?: (args: readonly Uint8Array[], level?: Level) => BlockingRequest | undefined;
-  /** True for a command without an opcode whose reply may be asynchronous. It cannot be queued in a transaction. */
-  readonly waits?: boolean;
-  /**
-   * Returns an error for arguments that are invalid in every state, before the command is replicated. Arguments that it
-   * accepts enter the log and must keep their meaning for ever, so it must reject options that are not implemented yet.
-   */
-  readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /**
-   * A stricter check that replaces `check` from format level 3 on. Scripts in older entries must still see the errors
-   * of `check`.
-   */
-  readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /**
-   * Replaces `check` below format level 3, for a command whose limits were lower there. A command that it refuses needs
-   * level 3.
-   */
-  readonly checkBelowLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
-  readonly run?: Handler;
-  /** The command's keyspace events. Scripts and transactions have none of their own. */
-  readonly events?: EventRule;
-  /**
-   * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must
-   * copy the pages that this command read.
-   */
-  readonly isReplySelfContained?: boolean;
-  /**
-   * True for a write that can pause, through `CommandContext.slices`, until it makes its first change. In a transaction, in
-   * a script and on the coordinator it runs in one piece.
-   */
-  readonly runsInSlices?: boolean;
-  /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
-  readonly isOnCollection?: boolean;
+/** A context that buffers the writes of a transaction and shows them to its later commands. */
+export interface TransactionRows extends CommandContext {
+  readonly changes: Iterable<RowChange>;
+  /** Applies the buffered writes to the underlying context. */
+  commit(): void;
 }
 
-export type HandlerResult = Reply | typeof ABORTED;
+/**
+ * Lets a long transaction, or a command with `runsInSlices`, pause so that the node's event loop can do other work. The
+ * handler stores its progress here and returns `ABORTED`. It is called again for the next time slice.
+ */
+export interface TransactionSlices {
+  /** The progress of a command with `runsInSlices`. Undefined until its first pause. */
+  steps: Generator<void, Reply, void> | undefined;
+  /** The progress of a transaction. Undefined until its first pause. */
+  progress: TransactionProgress | undefined;
+  /** True if the last time slice ended before the transaction did. */
+  readonly isSuspended: boolean;
+  /** Call this before each command or step. If it returns true, the handler must return `ABORTED` to pause. */
+  shouldSuspend(workLeft: number): boolean;
+  /**
+   * Call this before committing. If it returns false, rows that the commit needs were evicted from the cache during a
+   * pause, and the handler must return `ABORTED`.
+   */
+  mayCommit(changes: Iterable<RowChange>): boolean;
+}
+
+/** The state of a transaction between two time slices. */
+export interface TransactionProgress {
+  readonly rows: TransactionRows;
+  /** The replies of the commands that have run. */
+  readonly items: Reply[];
+  /** The total size of the replies in `items`. */
+  bytes: number;
+  /** The number of objects that those replies consist of. */
+  objects: number;
+  /** True if all rows that the commands have needed so far were in memory. */
+  isComplete: boolean;
+  /** The next command to run. `remaining` yields the commands after it. */
+  next: IteratorResult<QueuedCommand, void> | undefined;
+  readonly remaining: Iterator<QueuedCommand, void>;
+}
+
+/** A script and its inputs. */
+export interface ScriptCall {
+  /** The text of the script, its SHA-1 in hex, or the name of a function. */
+  readonly script: Uint8Array;
+  readonly source: "text" | "sha" | "function";
+  /** True for the _RO commands, whose scripts must not write. */
+  readonly readOnly: boolean;
+  readonly keys: readonly Uint8Array[];
+  readonly args: readonly Uint8Array[];
+  /** The ACL rules of a restricted user, without passwords. Undefined if the user may do everything. */
+  readonly rules: string | undefined;
+}
+
+/** The script engine and script cache of a shard. `scripting/` implements this interface. */
+export interface Scripts {
+  /** Runs a script in the context of the command that carries it. */
+  run(context: CommandContext, slot: Slot, call: ScriptCall): HandlerResult;
+  /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
+  load(text: Uint8Array, level: Level): Reply;
+  textOf(sha: Uint8Array): Uint8Array | undefined;
+  /**
+   * Returns some of the scripts that `load` has cached, each preceded by its SHA-1, starting after the SHA-1 `after`.
+   */
+  list(after: Uint8Array | undefined): Reply;
+  clear(): void;
+  readonly libraries: LibraryStore;
+  /** Runs the top level of a library to find its functions, and stores nothing. */
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | HandlerResult;
+}

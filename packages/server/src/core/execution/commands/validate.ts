@@ -1,3 +1,8 @@
+/**
+ * Validates a command and finds its slot, without looking at any data. This runs on the client's node, again on the
+ * node that a command is forwarded to, and for every command that a script calls.
+ */
+
 import {
   type GroupId,
   hashSlotOf,
@@ -19,11 +24,12 @@ import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
 const ALL_ARGUMENTS = { first: 1, last: -1, step: 1 } as const;
 
 /** Returns true if the command accepts this number of arguments, not counting its name. */
-export const arityFits = (spec: CommandSpec, args: number): boolean =>
-  spec.arity >= 0 ? args + 1 === spec.arity : args + 1 >= -spec.arity;
+export const arityFits = (spec: CommandSpec, argCount: number): boolean =>
+  spec.arity >= 0 ? argCount + 1 === spec.arity : argCount + 1 >= -spec.arity;
 
-/** Returns the index of the last key among `args` arguments, which exclude the command name. */
-export const lastKeyIndex = ({ last }: KeyPositions, args: number): number => (last < 0 ? args + last : last - 1);
+/** Returns the index of the last key in a list of `argCount` arguments, which excludes the command name. */
+export const lastKeyIndex = ({ last }: KeyPositions, argCount: number): number =>
+  last < 0 ? argCount + last : last - 1;
 
 /** Returns the arguments at the given positions. */
 export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Uint8Array[] {
@@ -70,7 +76,10 @@ export function crossKeyError(first: KeyLocation, other: KeyLocation, shardOf: S
 /** A script without keys runs on the shard of this slot. */
 const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
 
-/** Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. */
+/**
+ * Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. If the keys
+ * are in several slots of one shard, the result has the flag that `inAnySlots` sets.
+ */
 function slotOfKeys(
   args: readonly Uint8Array[],
   positions: KeyPositions,
@@ -88,16 +97,19 @@ function slotOfKeys(
     if (key.length > keyBytesMax) return keyTooLong(key.length, keyBytesMax);
     const other = slotOfKey(key);
     if (other === slot) continue;
-    const refusal = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
-    if (refusal !== undefined) return refusal;
+    const error = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
+    if (error !== undefined) return error;
     spansSlots = true;
   }
   return spansSlots ? withMultiSlotFlag(slot) : slot;
 }
 
 /**
- * Runs the command's own argument check for the given format level, and returns its error, if any. Without a level, it
- * accepts what any level accepts. `limits` are those of the cluster, which may not have reached the level yet.
+ * Runs the command's own argument check, and returns its error, if any. A command may have different checks for
+ * different format levels (`CommandSpec.check`), and `level` selects one. Without `level`, the most lenient check runs.
+ *
+ * `limits` are the request limits of the cluster. During an upgrade they are still those of level 2. The check for the
+ * older levels then runs whatever `level` is.
  */
 export function checkArguments(
   spec: CommandSpec,
@@ -111,11 +123,11 @@ export function checkArguments(
 }
 
 /**
- * Validates a command before it is dispatched: its arity, its own argument check, the key lengths, and that all keys
- * share a slot or shard. Returns the slot of the first key, or the error to reply with.
+ * Validates a command: its arity, its own argument check, the lengths of its keys, and that all keys share a slot or a
+ * shard. Returns the slot of the first key, or the error to reply with.
  *
- * For commands from clients, pass the newest `level`. The default accepts everything that a node of any release
- * may have validated and forwarded.
+ * For a command from a client, pass the newest format level as `level`. Omit it for a forwarded command, so that
+ * everything is accepted that a node of any release may have validated.
  */
 export function validateCommand(
   spec: CommandSpec,
@@ -125,8 +137,8 @@ export function validateCommand(
   limits: RequestLimits | undefined = level === undefined ? undefined : requestLimitsAt(level),
 ): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
-  const refusal = checkArguments(spec, args, level, limits);
-  if (refusal !== undefined) return refusal;
+  const error = checkArguments(spec, args, level, limits);
+  if (error !== undefined) return error;
   const keyBytesMax = limits?.keyBytesMax ?? KEY_BYTES_MAX;
   if (spec.keysIn === undefined) return slotOfKeys(args, spec.keys, shardOf, keyBytesMax);
   const slot = slotOfKeys(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);

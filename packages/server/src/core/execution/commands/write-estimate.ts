@@ -38,11 +38,11 @@ export function estimatedCostOf(
   if (spec.isOnCollection === true) return 0;
   const values = valueKeyPositions(spec, args);
   if (values.first === 0) return 0;
-  let looked = 0;
+  let readBytes = 0;
   for (let at = values.first - 1, last = lastKeyIndex(values, args.length); at <= last; at += values.step)
-    looked += lengths.longest(slot, args[at] as Uint8Array);
+    readBytes += lengths.longest(slot, args[at] as Uint8Array);
   if (movesValues(spec, args)) lengths.moves();
-  return Math.min(COMMAND_VALUES_BYTES_MAX, looked);
+  return Math.min(COMMAND_VALUES_BYTES_MAX, readBytes);
 }
 
 function costOfTransaction(
@@ -55,10 +55,10 @@ function costOfTransaction(
   const costs = costsIn(commands, level);
   // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.
   const growth = (args[0] as Uint8Array).length + costs.growth;
-  let looked = 0;
+  let readBytes = 0;
   const longest = costs.values.map(({ key, times }) => {
     const length = lengths.longest(slot, key);
-    looked += times * length;
+    readBytes += times * length;
     return length;
   });
   /** `least` is a length that any of the values may have before it grows, because values can move between keys. */
@@ -67,7 +67,7 @@ function costOfTransaction(
       costs,
       longest.map((length) => Math.min(VALUE_BYTES_MAX, Math.max(length, least) + growth)),
     );
-  const most = work(costs.moves ? looked : 0);
+  const most = work(costs.moves ? readBytes : 0);
   if (costs.moves) lengths.moves();
-  return Math.min(COMMAND_VALUES_BYTES_MAX, looked) + Math.min(TRANSACTION_WORK_MAX, most);
+  return Math.min(COMMAND_VALUES_BYTES_MAX, readBytes) + Math.min(TRANSACTION_WORK_MAX, most);
 }

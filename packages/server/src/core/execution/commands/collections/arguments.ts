@@ -1,7 +1,7 @@
 import { ReplyError } from "../abort.ts";
 import { SYNTAX_ERROR } from "../errors.ts";
 
-/** Aborts the command with Redis' syntax error. */
+/** Makes the command fail with Redis' syntax error. */
 export function throwSyntaxError(): never {
   throw new ReplyError(SYNTAX_ERROR);
 }

@@ -3,27 +3,32 @@
 import { abortCommand } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 
-/** The memory and the work of copying an element into a batch and sorting it, in addition to those of its bytes. */
+/** The memory and the work of copying an element into an `ElementBatch` and sorting it, apart from its bytes. */
 const ELEMENT_BYTES = 24;
 const ELEMENT_WORK_BYTES = 256;
 
-/** The memory that the running command has been charged by `holdOrAbort`. Commands run one at a time. */
+/** The memory for which `chargeForCopy` has charged the running command. Commands run one at a time. */
 let heldBytes = 0;
 
 export function chargeOrAbort(context: CommandContext, bytes: number): void {
   if (!context.charge(bytes)) abortCommand();
 }
 
-/** Charges for a temporary copy of an element, in a buffer that grows by doubling. Call it within `withHeldMemory`. */
-export function holdOrAbort(context: CommandContext, bytes: number): void {
+/**
+ * Charges for a temporary copy of an element, in a buffer that grows by doubling. Call it within `withTemporaryMemory`.
+ */
+export function chargeForCopy(context: CommandContext, bytes: number): void {
   const memory = ELEMENT_BYTES + 2 * bytes;
   heldBytes += memory;
   context.chargeBuffered?.(memory);
   chargeOrAbort(context, ELEMENT_WORK_BYTES + bytes);
 }
 
-/** Runs `work`, and then credits the memory that it has held, so that it does not add up in a transaction or script. */
-export function withHeldMemory<Result>(context: CommandContext, work: () => Result): Result {
+/**
+ * Runs `work`, and then releases the memory that it was charged for, so that the charges of a transaction's or script's
+ * commands do not add up.
+ */
+export function withTemporaryMemory<Result>(context: CommandContext, work: () => Result): Result {
   try {
     return work();
   } finally {

@@ -3,21 +3,21 @@ import { type Cursor, hashMember, InPlaceCollection, type InPlaceTree } from "..
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
 import { rowOf } from "./collection.ts";
-import type { CollectionType } from "./types.ts";
+import { type CollectionType, HASH_BYTES } from "./types.ts";
 
 /**
- * The fast path for reads of a collection. An instance is reused for all commands on its type, and its state is valid
- * only until the next `find`.
+ * The fast path for reads of a collection. One instance is reused for all commands on its type, and refers to the
+ * collection that `find` has opened last.
  *
- * The instances that read are also those that edit (`InPlaceEditor`). That keeps the number of concrete classes at
- * four, the most that V8's polymorphic inline caches handle.
+ * Every instance is also an `InPlaceEditor`, even if it only reads. The shared code then sees only four concrete
+ * classes, which is the most that V8's polymorphic inline caches handle.
  */
 export abstract class CollectionReader extends InPlaceCollection {
   readonly type: CollectionType;
   /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: InPlaceTree;
-  /** The hash of the member that was last passed to `seek`. */
-  protected readonly hashed: Uint8Array = new Uint8Array(6);
+  /** The hash code of the member that was last passed to `seek`. */
+  protected readonly hashCode: Uint8Array = new Uint8Array(HASH_BYTES);
   #context: CommandContext | undefined;
   #slot: Slot = 0 as Slot;
 
@@ -46,13 +46,15 @@ export abstract class CollectionReader extends InPlaceCollection {
     return this.find(context, slot, key) ? this.tree.count : 0;
   }
 
-  /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
+  /**
+   * Moves the cursor to a member, in a tree that is ordered by hash codes. Returns false if the member does not exist.
+   */
   seek(member: Uint8Array, tree: Cursor = this.tree): boolean {
-    hashMember(member, this.hashed, this.context.pages.seedsOf(this.#slot));
-    return tree.seek(this.hashed, member);
+    hashMember(member, this.hashCode, this.context.pages.seedsOf(this.#slot));
+    return tree.seek(this.hashCode, member);
   }
 
-  /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
+  /** Seeks a member only so that its missing pages are queued for fetching. See `eachMember`. */
   prefetch(member: Uint8Array, tree: Cursor): void {
     this.seek(member, tree);
   }

@@ -2,7 +2,6 @@ import { ELEMENT_BYTES_MAX, LEVEL_3, type Level, type Slot, VALUE_BYTES_MAX } fr
 import {
   abortCommand,
   BufferedCollection,
-  CommandAborted,
   type EncodedChanges,
   FIRST_UNSHARED_PAGE,
   hashMember,
@@ -15,7 +14,7 @@ import { err, WRONG_TYPE } from "../errors.ts";
 import type { EventName } from "../events/classes.ts";
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
-import type { CollectionType } from "./types.ts";
+import { type CollectionType, HASH_BYTES } from "./types.ts";
 import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
 /** Rejects an element that exceeds the maximum size at this format level. */
@@ -25,50 +24,55 @@ export function checkElementSize(level: Level, member: Uint8Array, value: Uint8A
     throw new ReplyError(err(`a member and its value are at most ${bytesMax} bytes long together`));
 }
 
-const NO_VALUES: readonly Collection[] = [];
-const hashed = new Uint8Array(6);
+const NO_COLLECTIONS: readonly Collection[] = [];
+const hashCode = new Uint8Array(HASH_BYTES);
 
 /**
- * The slow path: a collection opened for arbitrary changes by one command. Changes are buffered until `save`.
- * `InPlaceEditor` is the fast path.
+ * The slow path: the collection at a key, opened for arbitrary changes by one command. The changes stay in memory until
+ * `save`, so the command can abort at any point before that. `InPlaceEditor` is the fast path.
  */
 export class Collection {
   readonly context: CommandContext;
+  /** The slot of `key`, under which the collection's pages are stored. */
   readonly slot: Slot;
   readonly key: Uint8Array;
   readonly type: CollectionType;
+  /** The head row as it was before the command, or null for a new collection. */
   readonly row: Row | null;
   readonly buffered: BufferedCollection;
   /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: Tree;
 
-  constructor(context: CommandContext, given: Slot, key: Uint8Array, type: CollectionType, row: Row | null) {
+  constructor(context: CommandContext, commandSlot: Slot, key: Uint8Array, type: CollectionType, row: Row | null) {
     this.context = context;
-    const slot = slotFor(given, key);
+    const slot = slotFor(commandSlot, key);
     this.slot = slot;
     this.key = key;
     this.type = type;
     this.row = row;
     this.buffered = new BufferedCollection(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
     this.tree = this.buffered.tree(0);
+    // Format level 2 could give several collections the same value id (`btree/value-id.ts`).
     if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
       this.buffered.pages.nextNumber = Math.max(this.buffered.pages.nextNumber, FIRST_UNSHARED_PAGE);
     }
   }
 
-  /** Returns the hash by which a member is ordered. The result is valid until the next call. */
-  hash(member: Uint8Array): Uint8Array {
-    hashMember(member, hashed, this.context.pages.seedsOf(this.slot));
-    return hashed;
+  /** Returns the hash code by which a member is ordered. The result is valid until the next call. */
+  hashCodeOf(member: Uint8Array): Uint8Array {
+    hashMember(member, hashCode, this.context.pages.seedsOf(this.slot));
+    return hashCode;
   }
 
-  /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
+  /**
+   * Moves the cursor to a member, in a tree that is ordered by hash codes. Returns false if the member does not exist.
+   */
   seek(member: Uint8Array, tree: Tree = this.tree): boolean {
-    return tree.seek(this.hash(member), member);
+    return tree.seek(this.hashCodeOf(member), member);
   }
 
-  /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
+  /** Seeks a member only so that its missing pages are queued for fetching. See `eachMember`. */
   prefetch(member: Uint8Array, tree: Tree): void {
     this.seek(member, tree);
   }
@@ -76,23 +80,29 @@ export class Collection {
   /** Inserts a member. Call it after a `seek` that did not find the member. */
   insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
     checkElementSize(this.context.level, member, value);
-    tree.insert(this.hash(member), member, value);
+    tree.insert(this.hashCodeOf(member), member, value);
   }
 
-  /** See `EventRecorder.note`. */
+  /** Records a keyspace notification for the key. See `EventRecorder.note`. */
   noteEvent(name: EventName): void {
     this.context.events?.note(name, this.key);
   }
 
-  /** Writes the buffered changes, under the same rules as `saveAll`. */
+  /**
+   * Writes the changes, or deletes the key if the collection is now empty. The key keeps its TTL unless `expiresAtMs`
+   * is given. This must be the command's first write, and the command must not fail or abort afterwards.
+   */
   save(expiresAtMs?: number): void {
-    const saved = savedOf(this);
-    chargeForWrite(this, writtenBytes(saved));
-    write(this, checkedForLevel(this, saved, NO_VALUES), expiresAtMs);
+    const changes = changesOf(this);
+    chargeForWrite(this, writtenBytes(changes));
+    writeChanges(this, withSafePageIds(this, changes, NO_COLLECTIONS), expiresAtMs);
   }
 }
 
-/** Returns the key's row, or null if the key does not exist. Throws if the row is not in memory or has another type. */
+/**
+ * Returns the key's row, or null if the key does not exist. Aborts the command if the row is not in memory, and throws
+ * WRONGTYPE if it has another type.
+ */
 export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: CollectionType): Row | null {
   const row = context.get(slot, key);
   if (row === undefined) abortCommand();
@@ -100,7 +110,7 @@ export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { ki
   return row;
 }
 
-/** Returns the rows of keys of any type. If some are not in memory, it throws after it has requested all of them. */
+/** Returns the rows of keys of any type. If some are not in memory, this queues all of those and aborts the command. */
 export function rowsOf(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): (Row | null)[] {
   const rows = keys.map((key) => context.get(slot, key));
   return rows.every((row) => row !== undefined) ? rows : abortCommand();
@@ -125,20 +135,20 @@ export function findCollection(
   return row === null ? undefined : new Collection(context, slot, key, type, row);
 }
 
-/**
- * Writes the buffered changes of several collections, all or none. This must be the command's first effect and its last
- * possible failure, so the caller must already have read every row and page that it needs.
- */
-export function saveAll(values: readonly Collection[], expiresAtMs?: number): void {
-  const saved = values.map((value) => {
-    const one = savedOf(value);
+/** Works like `Collection.save` for several collections, and writes all of them or none. */
+export function saveAll(collections: readonly Collection[], expiresAtMs?: number): void {
+  const changes = collections.map((collection) => {
+    const one = changesOf(collection);
+    // Encoding the next collection overwrites the payload.
     return one === undefined ? undefined : { ...one, payload: one.payload.slice() };
   });
   let bytes = 0;
-  for (const one of saved) bytes += writtenBytes(one);
-  chargeForWrite(values[0], bytes);
-  const ready = values.map((value, at) => checkedForLevel(value, saved[at], values.slice(0, at)));
-  for (const [at, value] of values.entries()) write(value, ready[at], expiresAtMs);
+  for (const one of changes) bytes += writtenBytes(one);
+  chargeForWrite(collections[0], bytes);
+  const checked = collections.map((collection, at) =>
+    withSafePageIds(collection, changes[at], collections.slice(0, at)),
+  );
+  for (const [at, collection] of collections.entries()) writeChanges(collection, checked[at], expiresAtMs);
 }
 
 /** Page numbers have 32 bits and are never reused. */
@@ -147,45 +157,49 @@ const NO_PAGE_NUMBERS = err(
   "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
 );
 
-/** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
-function checkedForLevel(
-  value: Collection,
-  saved: EncodedChanges | undefined,
+/**
+ * From format level 3 on, makes sure that the changes overwrite no page by mistake. A page number must not wrap around,
+ * and the value id must not be shared with another collection. `earlier` are the collections that the same command
+ * saves first.
+ */
+function withSafePageIds(
+  collection: Collection,
+  changes: EncodedChanges | undefined,
   earlier: readonly Collection[],
 ): EncodedChanges | undefined {
-  if (saved === undefined || value.context.level < LEVEL_3) return saved;
-  if (value.buffered.pages.nextNumber > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
-  return withUnsharedId(value, saved, earlier);
+  if (changes === undefined || collection.context.level < LEVEL_3) return changes;
+  if (collection.buffered.pages.nextNumber > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
+  return withUnsharedId(collection, changes, earlier);
 }
 
-/** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
-const savedOf = ({ tree, type, buffered }: Collection): EncodedChanges | undefined =>
+/** Encodes the changes. Returns undefined if the collection is empty and its key must be deleted. */
+const changesOf = ({ tree, type, buffered }: Collection): EncodedChanges | undefined =>
   tree.count === 0 && type.persistsWhenEmpty !== true ? undefined : buffered.encodeChanges();
 
-/** Returns the number of bytes that `write` writes in addition to the head row. */
-function writtenBytes(saved: EncodedChanges | undefined): number {
-  if (saved === undefined) return 0;
+/** Returns the number of bytes that `writeChanges` writes in addition to the head row. */
+function writtenBytes(changes: EncodedChanges | undefined): number {
+  if (changes === undefined) return 0;
   let bytes = 0;
-  if (saved.pages.size > 0) for (const page of saved.pages.values()) bytes += page === null ? 0 : page.length;
-  for (const edit of saved.edits) bytes += edit.chargedBytes;
+  if (changes.pages.size > 0) for (const page of changes.pages.values()) bytes += page === null ? 0 : page.length;
+  for (const edit of changes.edits) bytes += edit.chargedBytes;
   return bytes;
 }
 
-function chargeForWrite(value: Collection | undefined, bytes: number): void {
-  if (value?.context.charge(bytes) === false) throw new CommandAborted("the command changes too much");
+function chargeForWrite(collection: Collection | undefined, bytes: number): void {
+  if (collection?.context.charge(bytes) === false) abortCommand();
 }
 
-function write(
+function writeChanges(
   { context, slot, key, type, row }: Collection,
-  saved: EncodedChanges | undefined,
+  changes: EncodedChanges | undefined,
   expiresAtMs: number | undefined,
 ): void {
-  if (saved === undefined) {
+  if (changes === undefined) {
     // Deleting the head row also frees the collection's pages.
     if (row !== null) context.delete(slot, key);
     return;
   }
-  const { id, pages, edits, unlinked, payload } = saved;
+  const { id, pages, edits, unlinked, payload } = changes;
   if (pages.size > 0) for (const [page, bytes] of pages) context.pages.putPage(slot, id, page, bytes);
   for (const edit of edits) context.pages.editPage(slot, id, edit);
   if (unlinked.length > 0) context.pages.unlink(slot, id, unlinked);

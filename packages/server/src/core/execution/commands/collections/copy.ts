@@ -4,8 +4,8 @@ import { newRow, type Row, RowKind } from "../../../storage/store/index.ts";
 import type { CommandContext } from "../types.ts";
 
 /**
- * Reads every page of a collection. If `read` returns undefined for any page, so does this function, but only after it
- * has tried all reachable pages.
+ * Reads every page of a value. Returns undefined if `read` does so for any page, but only after trying all pages that
+ * can be reached, so that the missing ones are fetched together.
  */
 export function allPages(
   payload: Uint8Array,
@@ -27,9 +27,9 @@ export function allPages(
 }
 
 /**
- * Copies the pages of the row's collection into slot `to` under a new id, and returns the head row of the copy. Returns
- * undefined if pages are not in memory. This is the command's first effect, so the caller must already have read all
- * other rows.
+ * Copies the pages of the row's value into slot `to` under a new value id, and returns the head row of the copy. If
+ * this returns undefined, the handler must return `ABORTED`. This is the command's first write, so the caller must
+ * already have looked up all other rows.
  */
 export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);

@@ -6,11 +6,12 @@ interface Searchable<Cursor> {
 }
 
 /**
- * Runs `step` for each member. If one member needs a page that is not in memory, the remaining members are still looked
- * up, so that all their pages are fetched together. Restarting the command once per page would take quadratic time.
+ * Runs `step` for each member. If a step aborts the command because a page is not in memory, this first looks up the
+ * remaining members, so that all their missing pages are fetched together. Running the command again for each page
+ * would take quadratic time.
  */
 export function eachMember<Cursor>(
-  value: Searchable<Cursor>,
+  collection: Searchable<Cursor>,
   members: readonly Uint8Array[],
   step: (member: Uint8Array, at: number) => void,
 ): void {
@@ -19,14 +20,14 @@ export function eachMember<Cursor>(
     for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
   } catch (error) {
     if (error instanceof CommandAborted)
-      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, at);
+      for (at += 1; at < members.length; at += 1) prefetch(collection, members[at] as Uint8Array, at);
     throw error;
   }
 }
 
-function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, at: number): void {
+function prefetch<Cursor>(collection: Searchable<Cursor>, member: Uint8Array, at: number): void {
   try {
-    value.prefetch(member, value.tree, at);
+    collection.prefetch(member, collection.tree, at);
   } catch (error) {
     if (!(error instanceof CommandAborted)) throw error;
   }

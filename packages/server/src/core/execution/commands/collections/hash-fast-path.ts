@@ -11,20 +11,26 @@ import { HASH } from "./types.ts";
 
 type Args = readonly Uint8Array[];
 
-/** The fast path for reading a hash. It inherits the in-place edits, and `Hash` is the slow path. */
+/**
+ * The fast path for hashes: all reads of fields, and writes that change one field in place. `Hash` is the slow path.
+ * One instance serves all commands, and refers to the hash that was opened last.
+ */
 class FastHash extends InPlaceEditor {
+  // --- Writes
+
+  /** Also returns false if any field has a TTL, because a write might then have to update the index of expiry times. */
   override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
   }
 
-  /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
+  /** Sets a field, and returns whether it is new. Returns undefined without a change if the slow path is needed. */
   set(field: Uint8Array, value: Uint8Array): boolean | undefined {
     return this.#put(field, value, this.seek(field));
   }
 
   /**
-   * Adds a small integer to a field that is missing or holds a small integer. Returns the sum, or undefined if the
-   * caller must use the slow path.
+   * Adds a short integer (`parseShortInteger`) to a field that is missing or holds one, and returns the sum. Returns
+   * undefined without a change if the slow path is needed.
    */
   increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);
@@ -33,6 +39,7 @@ class FastHash extends InPlaceEditor {
     return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
   }
 
+  /** Implements `set`. The cursor must be at the field or, if it does not exist, at its place in the order. */
   #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
     const bytes = encodeField(value, 0);
     const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
@@ -41,7 +48,7 @@ class FastHash extends InPlaceEditor {
     return !exists;
   }
 
-  /** Returns whether the field existed, or undefined if the caller must use the slow path. */
+  /** Removes a field, and returns whether it existed. Returns undefined without a change if the slow path is needed. */
   remove(field: Uint8Array): boolean | undefined {
     if (!this.seek(field)) return false;
     const edit = this.tree.planRemove();
@@ -49,6 +56,8 @@ class FastHash extends InPlaceEditor {
     this.applyEdit(edit, -1);
     return true;
   }
+
+  // --- Reads
 
   /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
   hasField(field: Uint8Array): boolean {

@@ -7,12 +7,13 @@ import { eachMember } from "./each-member.ts";
 import { encodeField, expiryAt, expiryKey, expiryOfField, headerBytesOf } from "./hash-field.ts";
 import { HASH } from "./types.ts";
 
-/** The approximate size limit for one batch of expired fields. A larger batch could exceed a command's cost limit. */
-const EXPIRED_BATCH_BYTES: number = 1024 * 1024;
+/** `expiredFields` stops after about this many bytes, because deleting more could exceed a command's work limit. */
+const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
 
 /**
- * The slow path for hashes. Fields with a TTL are also indexed by expiry time in a second tree. An expired field is
- * invisible to all commands except HLEN, which counts it until it is deleted.
+ * The slow path for hashes. Each field with a TTL is also in a second tree, the expiry index, which is ordered by
+ * expiry time. An expired field stays stored until the shard's leader has it deleted in the background. Until then it
+ * is invisible to all commands except HLEN.
  */
 export class Hash extends Collection {
   #expiriesChanged = false;
@@ -32,6 +33,7 @@ export class Hash extends Collection {
     return new Hash(context, slot, key, rowOf(context, slot, key, HASH));
   }
 
+  /** Opens the hash at a key, or returns undefined if the key does not exist. */
   static find(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
     const row = rowOf(context, slot, key, HASH);
     return row === null ? undefined : new Hash(context, slot, key, row);
@@ -67,22 +69,22 @@ export class Hash extends Collection {
 
   // --- Changes
 
-  /** Sets a field's value and expiry time. Returns true if the field is new. */
+  /** Sets a field's value and expiry time, which is 0 for no TTL. Returns true if the field is new. */
   set(field: Uint8Array, value: Uint8Array, expiresAtMs: number): boolean {
     const exists = this.seek(field);
     const isNew = !exists || !this.isLive;
-    const beforeMs = exists ? this.expiresAtMs : 0;
+    const oldExpiryMs = exists ? this.expiresAtMs : 0;
     this.#write(field, value, expiresAtMs, exists);
-    this.#reindexExpiry(field, beforeMs, expiresAtMs);
+    this.#reindexExpiry(field, oldExpiryMs, expiresAtMs);
     return isNew;
   }
 
   /** Changes a field's expiry time. Call it after `has` has found the field. */
   setExpiry(field: Uint8Array, expiresAtMs: number): void {
-    const beforeMs = this.expiresAtMs;
-    if (beforeMs === expiresAtMs) return;
+    const oldExpiryMs = this.expiresAtMs;
+    if (oldExpiryMs === expiresAtMs) return;
     this.#write(field, this.fieldValue, expiresAtMs, true);
-    this.#reindexExpiry(field, beforeMs, expiresAtMs);
+    this.#reindexExpiry(field, oldExpiryMs, expiresAtMs);
   }
 
   #write(field: Uint8Array, value: Uint8Array, expiresAtMs: number, exists: boolean): void {
@@ -95,18 +97,18 @@ export class Hash extends Collection {
 
   /** Removes a field. Call it after `has` has found the field. */
   remove(field: Uint8Array): void {
-    const beforeMs = this.expiresAtMs;
+    const oldExpiryMs = this.expiresAtMs;
     this.isChanged = true;
     this.tree.remove();
-    this.#reindexExpiry(field, beforeMs, 0);
+    this.#reindexExpiry(field, oldExpiryMs, 0);
   }
 
-  #reindexExpiry(field: Uint8Array, beforeMs: number, afterMs: number): void {
-    if (beforeMs === afterMs) return;
+  #reindexExpiry(field: Uint8Array, oldExpiryMs: number, newExpiryMs: number): void {
+    if (oldExpiryMs === newExpiryMs) return;
     this.#expiriesChanged = true;
-    if (beforeMs !== 0 && this.#expiryIndex().seek(expiryKey(beforeMs), field)) this.#expiryIndex().remove();
-    if (afterMs === 0) return;
-    const key = expiryKey(afterMs);
+    if (oldExpiryMs !== 0 && this.#expiryIndex().seek(expiryKey(oldExpiryMs), field)) this.#expiryIndex().remove();
+    if (newExpiryMs === 0) return;
+    const key = expiryKey(newExpiryMs);
     this.#expiryIndex().seek(key, field);
     this.#expiryIndex().insert(key, field, new Uint8Array(0));
   }
@@ -117,7 +119,7 @@ export class Hash extends Collection {
     const expiries = this.#expiryIndex();
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
-      if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_BATCH_BYTES) break;
+      if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_FIELDS_BYTES_MAX) break;
       fields.push(expiries.name);
       bytes += expiries.name.length;
     }
@@ -138,8 +140,8 @@ export class Hash extends Collection {
     const expiries = this.#expiryIndex();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
-    // `isUnexpired` is called for its side effect: if the field has expired only by the leader's clock, the reply is
-    // held back until log time (the highest leader timestamp in the applied entries) has passed that expiry.
+    // The result treats the fields before this rank as expired. `isUnexpired` is called only to tell the context so,
+    // because the reply may then have to wait until log time has passed the last of their expiry times.
     if (expired > 0 && expiries.seekAt(expired - 1)) this.context.isUnexpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
   }

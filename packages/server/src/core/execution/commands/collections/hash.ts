@@ -1,3 +1,13 @@
+/**
+ * The commands on hashes, except those on the TTLs of fields. A hash is stored as a B+tree (`storage/btree/`), and
+ * there are two ways to use it:
+ * - `fastPath` reads fields, and changes one field in place. It allocates almost nothing.
+ * - `Hash`, the slow path, can make any change. A write uses it if the fast path declines, which happens before
+ *   anything has changed.
+ *
+ * Both throw to abort the command if a page is not in memory, and to reply with WRONGTYPE (`../abort.ts`).
+ */
+
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
@@ -24,13 +34,10 @@ const INFINITE = err("value is NaN or Infinity");
 
 type Args = readonly Uint8Array[];
 
-/**
- * Implements HSET and HMSET, and returns the number of new fields. A hash is stored as a B+tree of pages. A single
- * field is first tried on the fast path, which edits one page in place. Everything else takes the slow path through
- * `Hash`.
- */
+/** Implements HSET and HMSET, and returns the number of new fields. */
 function setFields(context: CommandContext, slot: Slot, args: Args): number {
-  if (args.length === 3 && fastPath.openForEdit(context, slot, arg(args, 0))) {
+  const isOneField = args.length === 3;
+  if (isOneField && fastPath.openForEdit(context, slot, arg(args, 0))) {
     const isNew = fastPath.set(arg(args, 1), arg(args, 2));
     if (isNew !== undefined) return isNew ? 1 : 0;
   }
@@ -70,8 +77,8 @@ function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
   if (fastPath.openForEdit(context, slot, arg(args, 0))) {
-    const short = fastPath.increment(arg(args, 1), parseShortInteger(arg(args, 2)));
-    if (short !== undefined) return integer(short);
+    const fastSum = fastPath.increment(arg(args, 1), parseShortInteger(arg(args, 2)));
+    if (fastSum !== undefined) return integer(fastSum);
   }
   const hash = Hash.open(context, slot, arg(args, 0));
   const exists = hash.has(arg(args, 1));
@@ -368,7 +375,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
   {
     name: "hscan",
     syntax: "HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
-    summary: "Returns a batch of fields with their values, and the cursor for the next batch.",
+    summary: "Returns some of the fields with their values, and the cursor for the next call.",
     since: "2.8.0",
     complexity: "O(N) for N returned fields",
     opcode: 315,

@@ -1,15 +1,16 @@
 import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
-import { CommandAborted, hasLegacyId, type InPlaceTree, type PageEdit } from "../../../storage/btree/index.ts";
+import { abortCommand, hasLegacyId, type InPlaceTree, type PageEdit } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
 /**
- * The fast path for writes to a collection. A collection (a hash, for example) is stored in one or more B+trees. This
- * class inserts, removes or updates one element in place, provided that no page has to split or merge. Most commands
- * need nothing more, and so avoid building a `Collection`.
+ * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
+ * has to be split or merged. Most writes need nothing more, and so avoid the allocations of the slow path,
+ * `Collection`.
  *
- * When an edit is not possible, the method says so before anything has changed. The caller must then fall back to the
- * slow path, `Collection`.
+ * A command calls `openForEdit`, seeks the element, gets an edit from a `plan` method, and passes it to `applyEdit`. If
+ * `openForEdit` returns false or the `plan` method returns undefined, nothing has changed, and the command must use the
+ * slow path.
  */
 export class InPlaceEditor extends CollectionReader {
   #slot: Slot = 0 as Slot;
@@ -21,8 +22,8 @@ export class InPlaceEditor extends CollectionReader {
    */
   openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // A collection's pages are stored under its value id. Version 2 of the storage format (format level 2) could give
-    // several collections the same id, and only the slow path repairs that (`btree/value-id.ts`).
+    // Format level 2 could give several collections the same value id. Only the slow path repairs such an id
+    // (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
@@ -31,25 +32,25 @@ export class InPlaceEditor extends CollectionReader {
   }
 
   /**
-   * Builds the edit that inserts a member into a tree that is ordered by the members' hash codes. Call it after a
-   * `seek` that did not find the member.
+   * Plans to insert a member into a tree that is ordered by hash codes. Call it after a `seek` that did not find the
+   * member.
    */
   planInsert(member: Uint8Array, value: Uint8Array, tree: InPlaceTree = this.tree): PageEdit | undefined {
-    return tree.planInsert(this.hashed, member, value);
+    return tree.planInsert(this.hashCode, member, value);
   }
 
-  /** Applies a command's only edit, which changes the element count of the collection's first B+tree by `delta`. */
+  /** Applies a command's only edit. `delta` is the change in the number of elements of the collection's first tree. */
   applyEdit(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();
   }
 
   /**
-   * Counts the recorded edits against the command's work limit, and applies them. The command has changed nothing
-   * before this call.
+   * Charges the command for the recorded edits, and applies them to the pages and the head row. This is the command's
+   * first write.
    */
   save(): void {
-    if (!this.context.charge(this.changedBytes)) throw new CommandAborted("the command changes too much");
+    if (!this.context.charge(this.changedBytes)) abortCommand();
     this.applyPageEdits();
     this.context.editRow?.(this.#slot, this.#key, this.headEdit);
   }

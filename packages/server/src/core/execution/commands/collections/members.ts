@@ -13,7 +13,7 @@ import { ReplyItems, type ReplyLimit } from "./reply-items.ts";
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
 const COUNT_DEFAULT = 10;
-/** Member hashes have 48 bits, so no member is at or after this cursor. */
+/** Hash codes have 48 bits, so no member is at or after this cursor. */
 const CURSOR_END = 2 ** 48;
 
 /** Parses a 64-bit integer and clamps it to the range of safe integers. */
@@ -86,9 +86,9 @@ export function scanOptions(args: readonly Uint8Array[], namesOnly: NamesOnlyOpt
 }
 
 /**
- * Returns a batch of members and the next cursor, which is the hash of the next member. Hashes never change, so a
- * member that exists throughout the scan is returned regardless of other writes. Members with the same hash are always
- * in the same batch.
+ * Runs one step of HSCAN, SSCAN or ZSCAN. The cursor is the hash code of the next member. A member's hash code never
+ * changes, so a member that exists throughout the scan is returned whatever else is written. Members with the same hash
+ * code are always returned in the same step.
  */
 export function scanMembers(
   value: Collection | undefined,
@@ -183,7 +183,10 @@ export function eachRandom(value: Collection, tree: Tree, count: number, visit: 
 
 const DRAWS_AHEAD_MIN = 1_024;
 
-/** Runs `step` for `count` indexes from `draw`. After a miss, it queues the pages of the following indexes, too. */
+/**
+ * Runs `step` for `count` ranks that `draw` returns. If a page is not in memory, this also queues the pages of the
+ * following ranks before the command aborts.
+ */
 export function eachDrawn(
   tree: Tree,
   count: number,
@@ -201,5 +204,5 @@ export function eachDrawn(
   }
 }
 
-/** More random members than this need not be drawn, because these already exceed the limits of a reply. */
+/** Returns how many random members are enough to exceed the limits of a reply. Drawing more would be wasted work. */
 export const randomCountMax = ({ replyBytesMax }: ReplyLimit): number => replyObjectsMax(replyBytesMax) + 1;

@@ -35,7 +35,7 @@ export const TOO_MANY_KEYS: ErrorReply = err("Number of keys can't be greater th
  * a key too.
  */
 export const numkeysLayout = (at: number, before = false): KeyLayout => ({
-  keyCount: at + 1,
+  numkeysAt: at + 1,
   keys: before ? { first: 1, last: 1, step: 1 } : NO_KEYS,
   keysIn: (args) => [...(before ? [arg(args, 0)] : []), ...args.slice(at + 1, at + 1 + parseInteger(arg(args, at)))],
 });

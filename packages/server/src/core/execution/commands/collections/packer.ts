@@ -25,8 +25,9 @@ const ONE = 0x31;
 const NOTHING: readonly Uint8Array[] = [];
 
 /**
- * Encodes the items of a reply as RESP directly from the pages, without allocating an object per item. Commands run one
- * at a time, so they share one instance. A command owns it from `begin` until it calls `items` or `entries`, or aborts.
+ * Builds a `Packed` reply: encodes its items as RESP2 straight from the pages, without allocating an object per item.
+ * Commands run one at a time, so they share one instance. A command owns it from `begin` until it calls `items` or
+ * `entries`, or aborts.
  */
 export class Packer {
   #raw: Uint8Array = new Uint8Array(BUFFER_BYTES);
@@ -46,6 +47,7 @@ export class Packer {
     this.#differsInResp3 = false;
   }
 
+  /** Finishes an array or a set of `count` items. */
   items(type: "array" | "set", count: number): Reply {
     return new PackedItems(type, count, this.#takeParts(), this.#finish(), this.#differsInResp3, this.#replyBytes);
   }
@@ -71,20 +73,20 @@ export class Packer {
   /** Ensures space for `bytes` at `#at`, and returns the buffer to write to. */
   #reserve(bytes: number): Uint8Array {
     if (this.#at + bytes <= this.#raw.length) return this.#raw;
-    this.#finishCurrent();
+    this.#finishPart();
     this.#raw = new Uint8Array(BUFFER_BYTES);
     this.#from = 0;
     this.#at = 0;
     return this.#raw;
   }
 
-  #finishCurrent(): void {
+  #finishPart(): void {
     if (this.#at === this.#from) return;
     this.#finishedParts ??= [];
     this.#finishedParts.push(this.#finish());
   }
 
-  #account(bytes: number): void {
+  #addToSize(bytes: number): void {
     this.#replyBytes += REPLY_OVERHEAD_BYTES + bytes;
     if (this.#replyBytes <= this.#replyBytesMax) return;
     this.#finishedParts = undefined;
@@ -104,7 +106,7 @@ export class Packer {
 
   /** Writes the header of a nested array. */
   array(length: number): void {
-    this.#account(0);
+    this.#addToSize(0);
     this.#header(this.#reserve(BULK_BYTES), STAR, length);
   }
 
@@ -118,7 +120,7 @@ export class Packer {
   }
 
   #nil(type: number): void {
-    this.#account(0);
+    this.#addToSize(0);
     const raw = this.#reserve(BULK_BYTES);
     const at = this.#at;
     raw[at] = type;
@@ -136,7 +138,7 @@ export class Packer {
   /** Writes the range [from, end) of a page as a bulk string. */
   bulkFromPage(page: Uint8Array, from: number, end: number): void {
     const length = end - from;
-    this.#account(length);
+    this.#addToSize(length);
     if (length > COPIED_BYTES_MAX) return this.#reference(page.subarray(from, end));
     const raw = this.#reserve(length + BULK_BYTES);
     this.#header(raw, DOLLAR, length);
@@ -148,7 +150,7 @@ export class Packer {
 
   #reference(bytes: Uint8Array): void {
     this.#header(this.#reserve(BULK_BYTES), DOLLAR, bytes.length);
-    this.#finishCurrent();
+    this.#finishPart();
     this.#finishedParts?.push(bytes);
     this.#endLine(this.#reserve(2));
   }
@@ -173,7 +175,7 @@ export class Packer {
 
   /** Writes a score as the shortest text that parses back to the same number. */
   score(score: number): void {
-    this.#account(0);
+    this.#addToSize(0);
     const size = Math.abs(score);
     if (Number.isSafeInteger(score)) {
       const digits = digitsOf(size);
@@ -201,7 +203,7 @@ export class Packer {
     const digits = digitsOf(one);
     const otherDigits = digitsOf(other);
     const length = digits + otherDigits + 1;
-    this.#account(length);
+    this.#addToSize(length);
     const raw = this.#reserve(length + BULK_BYTES);
     this.#header(raw, DOLLAR, length);
     const dash = putDigits(raw, this.#at, digits, one);

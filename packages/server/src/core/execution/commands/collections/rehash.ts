@@ -27,12 +27,12 @@ import { HASH, HASH_BYTES, SET, SORTED_SET } from "./types.ts";
 /** The work that is charged for hashing and sorting one member, in addition to its bytes. */
 const MEMBER_WORK_BYTES = 256;
 
-const hashed = new Uint8Array(HASH_BYTES);
+const hashCode = new Uint8Array(HASH_BYTES);
 
 function hashIn(context: CommandContext, slot: Slot, member: Uint8Array): Uint8Array {
   if (!context.charge(MEMBER_WORK_BYTES + member.length)) abortCommand();
-  hashMember(member, hashed, context.pages.seedsOf(slot));
-  return hashed;
+  hashMember(member, hashCode, context.pages.seedsOf(slot));
+  return hashCode;
 }
 
 function haveSameSeeds({ pages }: CommandContext, one: Slot, other: Slot): boolean {
@@ -73,8 +73,8 @@ function rehashSome(context: CommandContext, source: Members, to: Slot, wanted: 
     try {
       if (!tree.seek(hash, member)) continue;
       const value = hasScores ? tree.value : EMPTY_BYTES;
-      hashMember(member, hashed, context.pages.seedsOf(to));
-      batch.add(hashed, member, value);
+      hashMember(member, hashCode, context.pages.seedsOf(to));
+      batch.add(hashCode, member, value);
     } catch (error) {
       // Go on, so that the pages on the paths of all members are fetched together.
       if (!(error instanceof CommandAborted)) throw error;

@@ -5,7 +5,7 @@ import type { CommandContext, Reply } from "../types.ts";
 
 export type ReplyLimit = Pick<CommandContext, "replyBytesMax">;
 
-/** Collects the items of a reply, and aborts the command if the reply becomes too large. */
+/** Collects the items of a reply, and makes the command fail if the reply becomes too large. */
 export class ReplyItems {
   readonly items: Reply[] = [];
   readonly #bytesMax: number;

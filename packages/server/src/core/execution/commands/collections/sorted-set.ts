@@ -104,7 +104,7 @@ export class SortedSet {
       const removedMembers = new ElementBatch(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
         const { name } = this.tree;
-        removedMembers.add(this.value.hash(name), name);
+        removedMembers.add(this.value.hashCodeOf(name), name);
       });
       this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
     }
@@ -121,7 +121,7 @@ export class SortedSet {
       const hashed = new ElementBatch(HASH_BYTES, members.count);
       for (let at = 0; at < members.count; at += 1) {
         const member = members.nameOf(at);
-        hashed.add(this.value.hash(member), member);
+        hashed.add(this.value.hashCodeOf(member), member);
       }
       byMember.removeAll(hashed, hashed.sorted());
     }
@@ -141,7 +141,7 @@ export class SortedSet {
     const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       const { name } = tree;
-      members.add(this.value.hash(name), name, tree.key);
+      members.add(this.value.hashCodeOf(name), name, tree.key);
     }
     to.bulkLoad(members, members.sorted());
   }

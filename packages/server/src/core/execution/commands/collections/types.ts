@@ -1,17 +1,35 @@
+/**
+ * The B+trees of each collection type. `storage/btree/index.ts` explains the key, name and value of a tree's elements.
+ */
+
 import type { Shape } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 
+/** The storage layout of a collection type. */
+export interface CollectionType {
+  readonly kind: RowKind;
+  /** One shape for each tree. The first tree has one element for each element of the collection. */
+  readonly shapes: readonly Shape[];
+  /** True if the key continues to exist when its last element is removed, as a stream does. */
+  readonly persistsWhenEmpty?: boolean;
+}
+
+/** The length of the hash code of a field or member (`hashMember`). */
+export const HASH_BYTES = 6;
+
 /** Trees with random access get small leaves, because each change rewrites one leaf. */
 const RANDOM_LEAF_BYTES = 1024;
-/** Appends fill one leaf before they start the next. A collection with one such leaf still fits into a small row. */
-const SORTED_LEAF_BYTES = 4000;
+/**
+ * A list mostly changes at its ends, so its leaves can be larger. A head row with one such leaf is still a small row.
+ */
+const APPENDED_LEAF_BYTES = 4000;
 
-/** A tree ordered by the hash of each member. */
-const MEMBERS = { keyBytes: 6, leafBytes: RANDOM_LEAF_BYTES } as const;
+/** A tree that is ordered by the hash codes of fields or members. */
+const MEMBERS = { keyBytes: HASH_BYTES, leafBytes: RANDOM_LEAF_BYTES } as const;
 
 /**
- * The first tree holds the fields, each with a flag byte, an optional expiry time and its value. The second tree
- * indexes the fields that have a TTL by expiry time.
+ * The first tree holds the fields. A field's value starts with a header of up to 9 bytes for its TTL (`hash-field.ts`),
+ * which always stays in the leaf. The second tree indexes the fields that have a TTL by their expiry time.
  */
 export const HASH: CollectionType = {
   kind: RowKind.hash,
@@ -30,14 +48,4 @@ export const SORTED_SET: CollectionType = {
   shapes: [{ keyBytes: 8, leafBytes: RANDOM_LEAF_BYTES }, MEMBERS],
 };
 /** A single tree, ordered by position. */
-export const LIST: CollectionType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: SORTED_LEAF_BYTES }] };
-
-/** The storage layout of a collection type. */
-export interface CollectionType {
-  readonly kind: RowKind;
-  readonly shapes: readonly Shape[];
-  /** True if the key continues to exist when its last element is removed, as a stream does. */
-  readonly persistsWhenEmpty?: boolean;
-}
-
-export const HASH_BYTES = 6;
+export const LIST: CollectionType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: APPENDED_LEAF_BYTES }] };

@@ -1,3 +1,9 @@
+/**
+ * Format level 2 could give several collections the same value id. From level 3 on, these functions keep such a
+ * collection from overwriting the pages of another one. `btree/value-id.ts` explains legacy ids and how they are
+ * claimed.
+ */
+
 import { LEVEL_3, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
@@ -20,8 +26,6 @@ import { newRow, type Row, RowKind } from "../../../storage/store/index.ts";
 import type { CommandContext } from "../types.ts";
 import { allPages, copyValue } from "./copy.ts";
 
-// Level 3 makes sure that no value overwrites the pages of another one with the same legacy id (`btree/value-id.ts`).
-
 /** A collection as it was before the command. */
 interface Original {
   readonly context: CommandContext;
@@ -31,8 +35,8 @@ interface Original {
 }
 
 /**
- * Ends the command with an error if another value has overwritten a root page. The tree code could loop or throw on
- * such a value.
+ * Makes the command fail if another collection has overwritten one of this collection's root pages. The tree code could
+ * otherwise loop or throw.
  */
 export function checkRoots({ context, slot }: Original, payload: Uint8Array, shapes: readonly Shape[]): void {
   for (const [tree, { page, leaf, elementCount }] of rootsOf(payload).entries()) {
@@ -45,65 +49,66 @@ export function checkRoots({ context, slot }: Original, payload: Uint8Array, sha
 }
 
 /**
- * Returns what to store so that the value has an unshared id. Only a value that really shares its id is copied to a
- * new one, and replacing its head row then frees the old pages. The function has no effect on the store. It throws
- * CommandAborted if it needs pages that are not in memory, or if the copy exceeds the command's limits. `earlier` are the
- * values that the same command saves first, whose claims are not stored yet.
+ * Extends a collection's changes so that they leave it with an unshared id. A legacy id is claimed if possible.
+ * Otherwise the pages are copied to a new id, and replacing the head row later frees the old pages.
+ *
+ * This function does not change the store. It aborts the command if pages are not in memory, or if the copy exceeds the
+ * command's limits. `earlier` are the collections that the same command saves first, whose claims are not stored yet.
  */
-export function withUnsharedId(value: Original, saved: EncodedChanges, earlier: readonly Original[]): EncodedChanges {
-  if (saved.id === 0) return saved;
+export function withUnsharedId(value: Original, changes: EncodedChanges, earlier: readonly Original[]): EncodedChanges {
+  if (changes.id === 0) return changes;
   const { context, slot, key, row } = value;
   if (row === null || !hasLegacyId(row.payload)) {
-    markIdUnshared(saved.payload, row !== null && hasClaimPage(row.payload));
-    return saved;
+    markIdUnshared(changes.payload, row !== null && hasClaimPage(row.payload));
+    return changes;
   }
   const isContested = earlier.some(
-    (other) => other.slot === slot && other.row !== null && idOf(other.row.payload) === saved.id,
+    (other) => other.slot === slot && other.row !== null && idOf(other.row.payload) === changes.id,
   );
-  if (isContested || !(mayClaim(context, slot, row.payload) ?? abortCommand())) return underNewId(value, saved);
-  markIdUnshared(saved.payload, true);
-  return { ...saved, pages: new Map(saved.pages).set(CLAIM_PAGE, claimOf(key)) };
+  if (isContested || !(mayClaim(context, slot, row.payload) ?? abortCommand())) return copyToNewId(value, changes);
+  markIdUnshared(changes.payload, true);
+  return { ...changes, pages: new Map(changes.pages).set(CLAIM_PAGE, claimPageOf(key)) };
 }
 
 /**
- * Returns the head row for another key of the same slot, under the same rules as `copyValue`. A legacy id never moves
- * to another key.
+ * For RENAME within a slot: returns the head row for the new key. The pages normally stay where they are, but a legacy
+ * id must be claimed or replaced first. The result and the caller's obligations are those of `copyValue`.
  */
 export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
   if (context.level < LEVEL_3 || row.kind === RowKind.string || !hasLegacyId(row.payload)) return row;
   const isClaimable = mayClaim(context, slot, row.payload);
   if (isClaimable === undefined) return undefined;
   if (!isClaimable) return copyValue(context, slot, row, slot);
-  context.pages.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimOf(key));
+  context.pages.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimPageOf(key));
   const payload = withNextPage(row.payload, FIRST_UNSHARED_PAGE);
   markIdUnshared(payload, true);
   return newRow(row.kind, row.expiresAtMs, row.version, payload);
 }
 
 /**
- * The claim page names the key that had the legacy id, so that the state machine does not free its pages with its old
- * head row.
+ * The claim page holds the key that had the legacy id. From that, the state machine knows that it must not free the
+ * pages when the key's old head row is replaced.
  */
-function claimOf(key: Uint8Array): Uint8Array {
+function claimPageOf(key: Uint8Array): Uint8Array {
   const page = new Uint8Array(1 + key.length);
   page.set(key, 1);
   return page;
 }
 
 /**
- * Whether the claim page is free, and each root page is the value's own or free. Returns undefined if that is not in
- * memory.
+ * Returns true if the id is not claimed yet, and no other collection has a root page under it. Returns undefined if the
+ * answer needs pages that are not in memory.
  */
 function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
   const own = topPagesOf(payload).map(({ page }) => page);
-  // A value without pages may have an id that was never consumed, and moving it costs nothing.
+  // The id of a collection without pages may be allocated again later. Giving it a new id copies nothing.
   if (own.length === 0) return false;
   const others = [CLAIM_PAGE, rootNumber(0), rootNumber(1)].filter((page) => !own.includes(page));
   const exist = others.map((page) => pages.hasPage(slot, idOf(payload), page));
   return exist.includes(undefined) ? undefined : !exist.includes(true);
 }
 
-function underNewId({ context, slot }: Original, { id, payload, pages, edits }: EncodedChanges): EncodedChanges {
+function copyToNewId({ context, slot }: Original, { id, payload, pages, edits }: EncodedChanges): EncodedChanges {
   const all =
     allPages(payload, (number) => {
       let page = pages.get(number) ?? context.pages.page(slot, id, number);
@@ -114,7 +119,7 @@ function underNewId({ context, slot }: Original, { id, payload, pages, edits }: 
   for (const page of all.values()) bytes += page.length;
   if (!context.charge(bytes)) abortCommand();
   const newId = context.pages.allocateValueId();
-  const head = withId(payload, newId);
-  markIdUnshared(head, false);
-  return { id: newId, payload: head, pages: all, edits: [], unlinked: [] };
+  const newPayload = withId(payload, newId);
+  markIdUnshared(newPayload, false);
+  return { id: newId, payload: newPayload, pages: all, edits: [], unlinked: [] };
 }

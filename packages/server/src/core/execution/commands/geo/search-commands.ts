@@ -1,5 +1,5 @@
 import { toCheck } from "../abort.ts";
-import { withHeldMemory } from "../collections/budget.ts";
+import { withTemporaryMemory } from "../collections/budget.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
 import { stores } from "../events/rules.ts";
 import { type CommandSpec, ONE_KEY, TWO_KEYS } from "../types.ts";
@@ -23,7 +23,7 @@ const searching = (
   level: 3,
   isReplySelfContained: true,
   check: toCheck((args) => new Query(name, args)),
-  run: (context, slot, args) => withHeldMemory(context, () => search(context, slot, new Query(name, args))),
+  run: (context, slot, args) => withTemporaryMemory(context, () => search(context, slot, new Query(name, args))),
 });
 
 const READS: KeyLayout & Pick<ShardCommand, "flags" | "keyUses" | "replies"> = {

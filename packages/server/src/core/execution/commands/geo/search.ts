@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
 import { ReplyError } from "../abort.ts";
-import { chargeOrAbort, holdOrAbort } from "../collections/budget.ts";
+import { chargeForCopy, chargeOrAbort } from "../collections/budget.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../collections/score.ts";
 import { SortedSet } from "../collections/sorted-set.ts";
@@ -51,7 +51,7 @@ function collect(context: CommandContext, tree: Tree, shape: Shape, query: Query
       const distance = shape.distanceTo(positionOfScore(score));
       if (distance === undefined) continue;
       const member = tree.name;
-      holdOrAbort(context, 2 * SCORE_KEY_BYTES + member.length);
+      chargeForCopy(context, 2 * SCORE_KEY_BYTES + member.length);
       found.add(scoreKey(query.direction < 0 ? -distance : distance, distanceKey), member, key);
       if (found.count === countMax) return;
     }

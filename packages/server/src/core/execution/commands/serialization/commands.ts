@@ -179,6 +179,6 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     keyUses: ["RW access delete"],
     replies: ["simple"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    waits: true,
+    repliesAsync: true,
   },
 ]);

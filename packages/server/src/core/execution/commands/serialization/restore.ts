@@ -147,7 +147,7 @@ class ValueBuilder implements ValueVisitor {
     const key = score === undefined ? undefined : scoreKey(score);
     checkElementSize(this.#context.level, member, key ?? EMPTY_BYTES);
     if (this.#members === undefined) return this.#insertMember(member, score);
-    this.#members.add(this.#value.hash(member), member, key);
+    this.#members.add(this.#value.hashCodeOf(member), member, key);
     if (this.#members.count === BULK_MEMBERS_MAX) this.#loadMembers(this.#members);
   }
 

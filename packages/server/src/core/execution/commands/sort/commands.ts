@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import { toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
-import { chargeOrAbort, holdOrAbort, withHeldMemory } from "../collections/budget.ts";
+import { chargeForCopy, chargeOrAbort, withTemporaryMemory } from "../collections/budget.ts";
 import { insertAt } from "../collections/list-push-pop.ts";
 import { packer } from "../collections/packer.ts";
 import { openForOverwrite } from "../collections/sorted-set-store.ts";
@@ -51,7 +51,7 @@ function sort(context: CommandContext, slot: Slot, key: Uint8Array, options: Sor
   const list = openForOverwrite(context, slot, target, LIST);
   const count = eachResult(context, slot, key, options, (value = EMPTY_BYTES) => {
     chargeOrAbort(context, APPEND_WORK_BYTES);
-    holdOrAbort(context, value.length);
+    chargeForCopy(context, value.length);
     insertAt(list, list.tree.count, value);
   });
   if (count > 0) list.save();
@@ -76,7 +76,7 @@ const sorting = (
   derivedKeysIn: (args) => derivedKeysOf(sortOptions(args, mayStore)),
   check: toCheck((args) => sortOptions(args, mayStore)),
   run: (context, slot, args) =>
-    withHeldMemory(context, () => sort(context, slot, arg(args, 0), sortOptions(args, mayStore))),
+    withTemporaryMemory(context, () => sort(context, slot, arg(args, 0), sortOptions(args, mayStore))),
 });
 
 const OPTIONS = "[BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]";

@@ -4,7 +4,7 @@ import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { ReplyError } from "../abort.ts";
-import { holdOrAbort } from "../collections/budget.ts";
+import { chargeForCopy } from "../collections/budget.ts";
 import { Collection, rowsOf } from "../collections/collection.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
 import { eachFrom } from "../collections/sorted-set-ranks.ts";
@@ -21,7 +21,7 @@ const SORTABLE = [LIST, SET, SORTED_SET];
 const MISSING = Uint8Array.of(0);
 const PRESENT = Uint8Array.of(1);
 
-/** Half the memory of a `Uint8Array` that refers to other bytes, because `holdOrAbort` doubles it. */
+/** Half the memory of a `Uint8Array` that refers to other bytes, because `chargeForCopy` doubles it. */
 const VIEW_BYTES = 48;
 
 /** The elements are the suffixes of a batch, and `order` lists the indexes of the selected ones. */
@@ -44,7 +44,7 @@ function readElements(source: Collection, offset: number, count: number, isBackw
   const elements = new ElementBatch(0);
   eachFrom(tree, isBackward ? tree.count - 1 - offset : offset, count, isBackward ? -1 : 1, () => {
     const element = type.kind === RowKind.list ? tree.value : tree.name;
-    holdOrAbort(context, element.length);
+    chargeForCopy(context, element.length);
     elements.add(EMPTY_BYTES, element);
   });
   return elements;
@@ -56,7 +56,7 @@ function readWeights(source: Collection, elements: ElementBatch, { by }: SortOpt
   const weights = Array.from({ length: elements.count }, (_, at) => {
     const weight = reader.valueFor(by ?? "element", elements.nameOf(at));
     // A value in pages is charged once, but each read of it makes a copy.
-    holdOrAbort(source.context, VIEW_BYTES + (weight?.length ?? 0));
+    chargeForCopy(source.context, VIEW_BYTES + (weight?.length ?? 0));
     return weight;
   });
   return reader.hasMissed ? abortCommand() : weights;
@@ -73,7 +73,7 @@ function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOpt
     const element = elements.nameOf(at);
     const weight = weights === undefined ? element : weights[at];
     const suffix = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
-    holdOrAbort(source.context, keys.keyBytes + suffix.length);
+    chargeForCopy(source.context, keys.keyBytes + suffix.length);
     if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, suffix);
     else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), suffix);
   }

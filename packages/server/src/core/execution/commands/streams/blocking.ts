@@ -124,7 +124,7 @@ export const streamReadHooks = (
 ): KeyLayout & Pick<ShardCommand, "check" | "checkFromLevel3" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },
   keysIn: (args) => readOptions(args, isOfGroup).keys,
-  keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
+  keysAfterKeyword: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
   check: toCheck((args) => readOptions(args, isOfGroup)),
   checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
   blocks: (args, level = LEVEL_NEWEST) => blockingRequestOf(args, isOfGroup, level),

@@ -5,7 +5,7 @@
  *
  * Invariants
  * - Every command without an opcode has a handler, or the node does not start.
- * - A handler that cannot reply immediately returns an `AsyncReply`, and its command sets `waits` in the command table.
+ * - A handler that cannot reply immediately returns an `AsyncReply`, and its command is declared with `repliesAsync`.
  *
  * It does not: know about transactions, or decide when a command may run.
  */

@@ -195,16 +195,16 @@ export class Transactions implements TransactionState {
     }
     // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
     const named = copiedArgs[0] === undefined ? undefined : findSubcommand(spec, copiedArgs[0]);
-    const { flags, waits } = named ?? spec;
+    const { flags, repliesAsync } = named ?? spec;
     if (spec.name === "ssubscribe") return multi.addLocal(copiedArgs, () => SSUBSCRIBE_INSIDE);
-    if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_IN_TRANSACTION;
+    if ((flags.includes("noscript") && spec.family !== "pubsub") || repliesAsync === true) return NOT_IN_TRANSACTION;
     const countsAsExpensive = !flags.includes("fast");
     if (countsAsExpensive && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX)
       return TOO_MANY_LOCAL_COMMANDS;
     const { localBudget } = multi;
     const run = (): Reply => {
       const reply = this.#localCommands.execute(spec, copiedArgs, this.#client);
-      assert(!(reply instanceof PendingLocalCommand), "only commands that set `waits` defer their replies");
+      assert(!(reply instanceof PendingLocalCommand), "only commands that set `repliesAsync` defer their replies");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.

@@ -1,0 +1,21 @@
+/**
+ * The limits of a running command. Handlers run synchronously, so a long one would stall its whole node. Each command
+ * is therefore charged for its work, which is measured in bytes scanned or copied, and fails if the total exceeds a
+ * limit. The total does not depend on what is cached or on the host's speed, so all replicas agree on the outcome.
+ */
+export interface WorkLimits {
+  /**
+   * Charges the command for work that it is about to do. Lookups and writes of rows are charged automatically. If this
+   * returns false, the command has exceeded a limit, and the handler must return `ABORTED`.
+   */
+  charge(bytes: number): boolean;
+  /** The work that the command may still do. */
+  readonly workLeft: number;
+  /**
+   * Charges the command for memory that it holds, or releases that memory if `bytes` is negative. If the total exceeds
+   * the limit, the next `charge` returns false. A context without a memory limit lacks this method.
+   */
+  chargeBuffered?(bytes: number): void;
+  /** The maximum size of the reply, as measured by `replyBytes`. */
+  readonly replyBytesMax: number;
+}
