@@ -13,7 +13,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|caching",
       syntax: "CLIENT CACHING <YES | NO>",
-      summary: "Tracks the keys of the next command or transaction in OPTIN mode, or does not in OPTOUT mode.",
+      summary: "Turns tracking on (in OPTIN mode) or off (in OPTOUT mode) for the next command or transaction.",
       since: "6.0.0",
       arity: 3,
       flags: ["noscript", "loading", "stale"],
@@ -21,7 +21,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|capa",
       syntax: "CLIENT CAPA capability [capability ...]",
-      summary: "Accepts any capabilities. REDIRECT has no effect, because every node takes writes.",
+      summary: "Accepts any capabilities. REDIRECT has no effect, because every node accepts writes.",
       since: "8.0.0",
       arity: -3,
       flags: ["noscript", "loading", "stale", "allow_busy"],
@@ -38,7 +38,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       name: "client|getredir",
       syntax: "CLIENT GETREDIR",
       summary:
-        "Returns the ID of the connection that gets this one's invalidations: 0 for itself, and -1 without tracking.",
+        "Returns the ID of the connection that invalidations are redirected to, 0 if there is none, or -1 if tracking is off.",
       since: "6.0.0",
       arity: 2,
       flags: ["noscript", "loading", "stale"],

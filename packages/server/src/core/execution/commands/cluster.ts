@@ -7,7 +7,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
   {
     name: "asking",
     syntax: "ASKING",
-    summary: "Has no effect, because a range of slots changes its shard in one step, and no node replies with ASK.",
+    summary: "Has no effect. Slots move between shards atomically, so no node replies with ASK.",
     since: "3.0.0",
     arity: 1,
     flags: ["fast"],
@@ -24,7 +24,8 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       {
         name: "cluster|cancel-reshard",
         syntax: "CLUSTER CANCEL-RESHARD",
-        summary: "Stops moving slots. Those that have moved stay. Used by `sherd cluster reshard --cancel`.",
+        summary:
+          "Stops moving slots. Slots that have already moved stay in their new shard. Used by `sherd cluster reshard --cancel`.",
         since: "",
         arity: 2,
         flags: ["admin", "stale"],
@@ -197,8 +198,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|replace-node",
         syntax: "CLUSTER REPLACE-NODE node",
         summary:
-          "Declares a node's data directory lost, so that an empty one can take its name. Used by `sherd cluster " +
-          "replace`.",
+          "Declares a node's data lost, so that an empty node can take its name. Used by `sherd cluster " + "replace`.",
         since: "",
         arity: 3,
         flags: ["admin", "stale"],

@@ -29,11 +29,11 @@ export class CommonSubsequence {
     const rows = new Int32Array(withMatches ? (left.length + 1) * words : words);
     rows.fill(-1, 0, words);
     this.#rows = rows;
-    const places = placesOf(left, right, words);
+    const positions = positionsOf(left, right, words);
     const step = withMatches ? words : 0;
     let last = 0;
     for (const byte of left) {
-      nextRow(rows, last, last + step, places.get(byte) as Int32Array);
+      nextRow(rows, last, last + step, positions.get(byte) as Int32Array);
       last += step;
     }
     let ones = 0;
@@ -76,27 +76,30 @@ export class CommonSubsequence {
 }
 
 /** Returns, for each byte value in `left`, a bitmap of its positions in `right`. */
-function placesOf(left: Uint8Array, right: Uint8Array, words: number): Map<number, Int32Array> {
-  const places = new Map<number, Int32Array>();
-  for (const byte of left) if (!places.has(byte)) places.set(byte, new Int32Array(words));
-  const byByte = Array.from({ length: 256 }, (_, byte) => places.get(byte));
+function positionsOf(left: Uint8Array, right: Uint8Array, words: number): Map<number, Int32Array> {
+  const positions = new Map<number, Int32Array>();
+  for (const byte of left) if (!positions.has(byte)) positions.set(byte, new Int32Array(words));
+  const byByte = Array.from({ length: 256 }, (_, byte) => positions.get(byte));
   for (let at = 0; at < right.length; at += 1) {
     const bits = byByte[right[at] as number];
     if (bits !== undefined) bits[at >>> 5] = (bits[at >>> 5] as number) | (1 << (at & 31));
   }
-  return places;
+  return positions;
 }
 
-/** Computes the row at `to` from the row at `from`: (row + (row & places)) | (row & ~places), as one long number. */
-function nextRow(rows: Int32Array, from: number, to: number, places: Int32Array): void {
+/**
+ * Computes the row at `to` from the row at `from`. With each row as one long number, the result is (row + (row &
+ * positions)) | (row & ~positions).
+ */
+function nextRow(rows: Int32Array, from: number, to: number, positions: Int32Array): void {
   let carry = 0;
-  for (let at = 0; at < places.length; at += 1) {
+  for (let at = 0; at < positions.length; at += 1) {
     const row = rows[from + at] as number;
-    const place = places[at] as number;
-    const common = row & place;
+    const position = positions[at] as number;
+    const common = row & position;
     const sum = (row + common + carry) | 0;
     // This carry formula relies on `common` being a subset of `row`.
     carry = (common | (row & ~sum)) >>> 31;
-    rows[to + at] = sum | (row & ~place);
+    rows[to + at] = sum | (row & ~position);
   }
 }

@@ -65,7 +65,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     name: "sherd.forward",
     syntax: "SHERD.FORWARD",
     summary:
-      "Makes the cluster port treat this connection like the RESP port, which forwards commands and takes any keys.",
+      "Makes a connection to the cluster port work like one to the RESP port: commands are forwarded instead of redirected, and may use keys of any slots.",
     since: "",
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast"],
@@ -73,7 +73,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   {
     name: "sherd.option",
     syntax: "SHERD.OPTION <ATOMIC-MULTI-KEY-COMMANDS | ORDERED-PIPELINES> [YES | NO | DEFAULT]",
-    summary: "Overrides a setting of the cluster for this connection. Without a value, it returns the one in effect.",
+    summary: "Overrides a cluster setting for this connection. Without a value, it returns the current value.",
     since: "",
     arity: -2,
     flags: ["noscript", "loading", "stale", "fast"],
@@ -83,7 +83,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     syntax: "WAIT numreplicas milliseconds",
     summary:
       "Waits until that many followers have this connection's writes on disk, and returns their number. An " +
-      "acknowledged write is already on a majority.",
+      "acknowledged write is already on a quorum.",
     since: "3.0.0",
     arity: 3,
     flags: ["noscript", "skip_slowlog"],
@@ -93,7 +93,8 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   {
     name: "waitaof",
     syntax: "WAITAOF numlocal numreplicas milliseconds",
-    summary: "Works like WAIT, but first returns 1 if the leader of every shard has the writes on its own disk.",
+    summary:
+      "Works like WAIT, but returns two numbers: 1 if every shard's leader has the writes on its own disk, and the number of followers that have them.",
     since: "7.2.0",
     arity: 4,
     flags: ["noscript", "skip_slowlog"],

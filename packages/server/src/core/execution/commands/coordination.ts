@@ -2,9 +2,9 @@ import { type ErrorReply, errorReply } from "./errors.ts";
 import type { Reply } from "./types.ts";
 
 /**
- * A shard's escalation of a command that has had no effect and that only the coordinator can run now: it has met a locked
- * key, or it needs another shard. The client's node sends the command to the coordinator. Clients never see this reply.
- * The kind has a space, so that no script can return it as its own error.
+ * A shard's reply to a command that only the coordinator can run, because a key is locked or is in another shard. The
+ * command has had no effect. The client's node sends it to the coordinator, so clients never see this reply. The
+ * error's prefix contains a space, so that no script can return it as its own error.
  */
 export const NEEDS_COORDINATOR: ErrorReply = errorReply("NEEDS COORDINATOR", "the command has had no effect");
 

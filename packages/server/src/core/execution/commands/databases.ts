@@ -28,7 +28,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
     syntax: "MOVE key database",
     summary: "Moves a key to another database, unless the key already exists there.",
     since: "1.0.0",
-    complexity: "O(N) for a string of N bytes",
+    complexity: "O(N) for a value of N bytes",
     opcode: 199,
     level: 2,
     arity: 3,

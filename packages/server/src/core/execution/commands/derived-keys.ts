@@ -9,10 +9,10 @@ type ShardOf = (slot: Slot) => GroupId | undefined;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
-/** Puts all slots into one shard, as they are for the coordinator. */
+/** Maps all slots to the same shard. The coordinator uses this, because it can run a command on any keys. */
 export const ONE_SHARD: ShardOf = () => groupId(1);
 
-/** This may look at every slot, so a caller that asks repeatedly should keep the answer. */
+/** True if the slots belong to more than one shard. This may look at every slot, so callers should cache the result. */
 export function hasOtherShards(shardOf: ShardOf): boolean {
   if (shardOf === ONE_SHARD) return false;
   const last = shardOf(toSlot(SLOT_COUNT - 1));

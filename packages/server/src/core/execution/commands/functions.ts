@@ -33,15 +33,15 @@ const BAD_PAYLOAD = err("DUMP payload version or checksum are wrong");
 const BAD_POLICY = err("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
 const PATTERN_TOO_LONG = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
 const LIBRARIES_FULL = err(
-  `the function libraries would exceed ${LIBRARIES_BYTES_MAX} bytes; nothing was done. FUNCTION DELETE drops those that nobody uses any more.`,
+  `the function libraries would exceed ${LIBRARIES_BYTES_MAX} bytes; nothing was done. Remove unused libraries with FUNCTION DELETE.`,
 );
 const IMAGES_FULL = err(
-  `the loaded function libraries would need more than ${LIBRARY_IMAGES_BYTES_MAX} bytes of Lua's memory; nothing was done. FUNCTION DELETE drops those that nobody uses any more.`,
+  `the loaded function libraries would need more than ${LIBRARY_IMAGES_BYTES_MAX} bytes of Lua's memory; nothing was done. Remove unused libraries with FUNCTION DELETE.`,
 );
 
 /**
- * The first argument of a change says whether repeating it succeeds. Cluster clients send a change to every node, so
- * all but one of their copies find it already done.
+ * Encodes the first argument of a write, which says whether the write succeeds if its change has already been made.
+ * Cluster clients send such a write to every node, so all but one of their requests find that it has.
  */
 export const repetitionArgument = (isAllowed: boolean): Uint8Array => Uint8Array.of(isAllowed ? 1 : 0);
 

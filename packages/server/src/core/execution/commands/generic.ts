@@ -42,7 +42,10 @@ const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
   [RowKind.page]: "none",
 };
 
-/** Looks up all keys. A command must not change anything before they are all in memory, because it may be run again. */
+/**
+ * Looks up all keys, and returns true if they are in memory. A command must not write before that, because it may have
+ * to run again.
+ */
 function allCached(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): boolean {
   let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
@@ -227,7 +230,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     syntax: "RENAME key newkey",
     summary: "Renames a key. An existing key with the new name is overwritten.",
     since: "1.0.0",
-    complexity: "O(1)",
+    complexity: "O(1) within a slot, and otherwise O(N) for a value of N bytes",
     opcode: 76,
     level: 1,
     arity: 3,
@@ -244,7 +247,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     syntax: "RENAMENX key newkey",
     summary: "Renames a key, but only if the new name is unused.",
     since: "1.0.0",
-    complexity: "O(1)",
+    complexity: "O(1) within a slot, and otherwise O(N) for a value of N bytes",
     opcode: 77,
     level: 1,
     arity: 3,
@@ -261,7 +264,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     syntax: "COPY source destination [DB database] [REPLACE]",
     summary: "Copies a value and its TTL to another key. REPLACE overwrites an existing key.",
     since: "6.2.0",
-    complexity: "O(N) for a string of N bytes",
+    complexity: "O(N) for a value of N bytes",
     opcode: 78,
     level: 1,
     arity: -3,

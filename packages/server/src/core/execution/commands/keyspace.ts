@@ -20,7 +20,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       name: "scan",
       syntax: "SCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SHARDS ALL]",
       summary:
-        "Returns a batch of keys and the cursor for the next batch. `SHARDS ALL` covers the whole cluster on the cluster port too.",
+        "Returns some keys, and the cursor for the next call. With SHARDS ALL, it scans the whole cluster even on the cluster port.",
       since: "2.8.0",
       arity: -2,
       flags: ["readonly"],

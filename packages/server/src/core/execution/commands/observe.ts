@@ -1,3 +1,8 @@
+/**
+ * The reads with which a node makes MGET and EXISTS atomic over several shards without locks. Each shard reports when
+ * its keys last changed, and the node reads again to confirm that they have not changed in between.
+ */
+
 import { defineInternalCommand } from "./define.ts";
 import { err } from "./errors.ts";
 import { NO_EVENTS } from "./events/rules.ts";
@@ -22,15 +27,15 @@ export interface Observation {
 export type ObservingCommands = {
   readonly exists: CommandSpec;
   readonly values: CommandSpec;
-  /** Like `exists`, but its look-ups do not count as keyspace hits or misses. */
+  /** Like `exists`, but its lookups do not count as keyspace hits or misses. */
   readonly confirm: CommandSpec;
 };
 
 const NO_HISTORY = err("only a shard can observe keys, and only outside a transaction");
 
-/** Looks every key up through the context, so that the read waits for locks and for log time like any other. */
+/** Looks every key up through the context, so that locks and expiry are handled as for any other read. */
 const observe =
-  (then: Handler | undefined, isCounted: boolean): Handler =>
+  (readValues: Handler | undefined, isCounted: boolean): Handler =>
   (context, slot, keys) => {
     const { history } = context;
     if (history === undefined) return NO_HISTORY;
@@ -44,7 +49,7 @@ const observe =
       if (row) existing += 1;
     }
     if (!isCounted) history.forgetLookups();
-    const values = then?.(context, slot, keys);
+    const values = readValues?.(context, slot, keys);
     if (!isComplete || values === ABORTED) return ABORTED;
     if (values?.type === "error") return values;
     const numbers = [history.lsn, lastChange, existing].map((number) => integer(number));

@@ -53,7 +53,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
       {
         name: "commandlog|get",
         syntax: "COMMANDLOG GET count <SLOW | LARGE-REQUEST | LARGE-REPLY>",
-        summary: "Returns the latest entries of a log. The log SLOW is that of SLOWLOG.",
+        summary: "Returns the latest entries of a log. SLOW is the same log that SLOWLOG shows.",
         since: "8.1.0",
         arity: 4,
         flags: ["admin", "loading", "stale"],

@@ -16,56 +16,56 @@ interface ChangedValue {
 
 /** Buffers the page writes of a transaction or a script until it commits. */
 export class OverlayPages implements CollectionPages {
-  readonly #under: Pick<CommandContext, "pages" | "chargeBuffered">;
-  /** False below level 3, where collections with the same id count as one even if they are in different slots. */
+  readonly #base: Pick<CommandContext, "pages" | "chargeBuffered">;
+  /** True if a collection is identified by its slot and its value id. Below format level 3, only the id counts. */
   readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
   /** The total length of the buffered pages. */
   bytes = 0;
 
-  constructor(under: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
-    this.#under = under;
-    this.#isBySlot = under.level >= LEVEL_3;
+  constructor(base: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
+    this.#base = base;
+    this.#isBySlot = base.level >= LEVEL_3;
   }
 
   get meter(): CollectionPages["meter"] {
-    return this.#under.pages.meter;
+    return this.#base.pages.meter;
   }
 
   get paging(): Paging {
-    return this.#under.pages.paging;
+    return this.#base.pages.paging;
   }
 
   charge(bytes: number): boolean {
-    return this.#under.pages.charge(bytes);
+    return this.#base.pages.charge(bytes);
   }
 
   seedsOf(slot: Slot): readonly [number, number] {
-    return this.#under.pages.seedsOf(slot);
+    return this.#base.pages.seedsOf(slot);
   }
 
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {
-    return this.#find(slot, valueId)?.pages.get(page) ?? this.#under.pages.page(slot, valueId, page);
+    return this.#find(slot, valueId)?.pages.get(page) ?? this.#base.pages.page(slot, valueId, page);
   }
 
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {
-    return this.#find(slot, valueId)?.pages.get(page) ?? this.#under.pages.peekPage(slot, valueId, page, bytes);
+    return this.#find(slot, valueId)?.pages.get(page) ?? this.#base.pages.peekPage(slot, valueId, page, bytes);
   }
 
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined {
     const changed = this.#find(slot, valueId)?.pages.get(page);
-    return changed === undefined ? this.#under.pages.hasPage(slot, valueId, page) : changed !== null;
+    return changed === undefined ? this.#base.pages.hasPage(slot, valueId, page) : changed !== null;
   }
 
   failOnLostPage(valueId: number): void {
-    this.#under.pages.failOnLostPage(valueId);
+    this.#base.pages.failOnLostPage(valueId);
   }
 
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
     const { pages } = this.#findOrAdd(slot, valueId);
     const growth = (bytes?.length ?? 0) - (pages.get(page)?.length ?? 0);
     this.bytes += growth;
-    this.#under.chargeBuffered?.(growth);
+    this.#base.chargeBuffered?.(growth);
     pages.set(page, bytes);
   }
 
@@ -96,28 +96,28 @@ export class OverlayPages implements CollectionPages {
   }
 
   allocateValueId(): number {
-    return this.#under.pages.allocateValueId();
+    return this.#base.pages.allocateValueId();
   }
 
   random(): number {
-    return this.#under.pages.random();
+    return this.#base.pages.random();
   }
 
   /**
-   * Writes the pages of the values that these rows hold. Any other changed value has been deleted: its new pages exist
-   * only here, and its stored pages are freed with the stored head row.
+   * Writes the buffered pages of the values that these rows hold. Any other value with buffered pages has been deleted
+   * by the transaction. Its new pages are simply dropped, and its stored pages are freed with its stored head row.
    */
   commit(changes: readonly RowChange[]): void {
     if (this.#changed.size === 0) return;
-    const { pages: under } = this.#under;
+    const { pages: base } = this.#base;
     for (const { slot, key, row } of changes) {
       if (row === null || row.kind === RowKind.string) continue;
       const id = this.#isBySlot ? unsharedIdOf(row.payload) : idOf(row.payload);
       const changed = this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;
-      for (const [page, bytes] of changed.pages) under.putPage(changed.slot, id, page, bytes);
-      under.unlink(changed.slot, id, changed.unlinked);
+      for (const [page, bytes] of changed.pages) base.putPage(changed.slot, id, page, bytes);
+      base.unlink(changed.slot, id, changed.unlinked);
     }
   }
 }

@@ -27,15 +27,18 @@ const CHANGE_BYTES = 256;
 /** The work of visiting one buffered change. */
 const CHANGE_VISIT_WORK_BYTES = 64;
 
-/** The chunks are small, because each changed row may keep one alive until the command ends. */
-const pieces = new BumpAllocator(2_048);
+/** Its buffers are small, because one changed row can keep a whole buffer alive until the command ends. */
+const payloadCopies = new BumpAllocator(2_048);
 
 interface Change extends RowChange {
   /** True if the transaction has written a value to the key, even if it deleted the key afterwards. */
   readonly isPut: boolean;
 }
 
-/** Buffers the writes of a transaction or script on top of another context, so that all or none of them are applied. */
+/**
+ * The context of a transaction or script. It buffers the writes on top of a base context, so that later commands see
+ * them, and so that all or none of them are applied.
+ */
 export class Overlay implements TransactionRows {
   readonly nowMs: number;
   readonly version: number;
@@ -43,7 +46,7 @@ export class Overlay implements TransactionRows {
   readonly pages: OverlayPages;
   readonly databases: OverlayDatabases | undefined;
   readonly events: EventRecorder | undefined;
-  readonly #under: CommandContext;
+  readonly #base: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
   /** Indexed by `#nameOf`. */
   readonly #changes: Map<string, Change> = new Map();
@@ -56,14 +59,14 @@ export class Overlay implements TransactionRows {
   /** The memory that the command has been charged for the buffered rows. */
   #chargedBytes = 0;
 
-  constructor(under: CommandContext) {
-    this.#under = under;
-    this.nowMs = under.nowMs;
-    this.version = under.version;
-    this.level = under.level;
-    this.events = under.events?.nested();
-    this.pages = new OverlayPages(under);
-    this.databases = under.databases && new OverlayDatabases(under, (database) => this.#discard(database));
+  constructor(base: CommandContext) {
+    this.#base = base;
+    this.nowMs = base.nowMs;
+    this.version = base.version;
+    this.level = base.level;
+    this.events = base.events?.nested();
+    this.pages = new OverlayPages(base);
+    this.databases = base.databases && new OverlayDatabases(base, (database) => this.#discard(database));
   }
 
   /** DBSIZE, KEYS and FLUSHDB visit all changes, and a script can call them in a loop. */
@@ -81,11 +84,12 @@ export class Overlay implements TransactionRows {
   }
 
   escalate(): boolean {
-    return this.#under.escalate?.() === true;
+    return this.#base.escalate?.() === true;
   }
 
   /**
-   * Returns the key as Latin-1 text. Outside database 0, a character above 0xff is prepended to identify the database.
+   * Returns the key under which `#changes` holds a Redis key: its bytes as Latin-1 text. Outside database 0, a first
+   * character above 0xff identifies the database.
    */
   #mapKeyOf(slot: Slot, key: Uint8Array): string {
     if (key === this.#lastKey && slot === this.#lastSlot) return this.#lastMapKey;
@@ -99,7 +103,7 @@ export class Overlay implements TransactionRows {
 
   get(slot: Slot, key: Uint8Array, isForUpdate = false): Row | null | undefined {
     const changed = this.#changes.get(this.#mapKeyOf(slot, key));
-    if (changed === undefined) return this.#isCleared(slot) ? null : this.#under.get(slot, key);
+    if (changed === undefined) return this.#isCleared(slot) ? null : this.#base.get(slot, key);
     if (changed.row !== null && !isForUpdate) this.mutablePayloads.delete(changed.row.payload);
     return changed.row;
   }
@@ -107,7 +111,7 @@ export class Overlay implements TransactionRows {
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row;
-    return this.#isCleared(slot) ? null : this.#under.metadata(slot, key);
+    return this.#isCleared(slot) ? null : this.#base.metadata(slot, key);
   }
 
   accessCountOf(): undefined {
@@ -116,17 +120,21 @@ export class Overlay implements TransactionRows {
 
   exists(slot: Slot, key: Uint8Array): boolean | undefined {
     const changed = this.#changes.get(this.#mapKeyOf(slot, key));
-    return changed === undefined ? !this.#isCleared(slot) && this.#under.exists(slot, key) : changed.row !== null;
+    return changed === undefined ? !this.#isCleared(slot) && this.#base.exists(slot, key) : changed.row !== null;
   }
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
     const { payload } = row;
-    this.#under.charge(payload.length);
+    this.#base.charge(payload.length);
     // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
     // outlives the entry. A payload with a buffer of its own is not such a view.
-    const isWhole =
+    const needsNoCopy =
       this.mutablePayloads.has(payload) || (payload.length >= COPIED_BYTES_MAX && canRetainWithoutCopy(payload));
-    this.#buffer(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
+    this.#buffer(
+      slot,
+      key,
+      needsNoCopy ? row : newRow(row.kind, row.expiresAtMs, row.version, payloadCopies.copy(payload)),
+    );
   }
 
   #buffer(slot: Slot, key: Uint8Array, row: Row | null): void {
@@ -160,47 +168,47 @@ export class Overlay implements TransactionRows {
   }
 
   isUnexpired(expiresAtMs: number): boolean {
-    return this.#under.isUnexpired(expiresAtMs);
+    return this.#base.isUnexpired(expiresAtMs);
   }
 
   slotIn(database: number, slot: Slot): Slot {
-    return (this.databases ?? this.#under).slotIn(database, slot);
+    return (this.databases ?? this.#base).slotIn(database, slot);
   }
 
   lastSwapOf(slot: Slot): number {
-    return this.#under.lastSwapOf(slot);
+    return this.#base.lastSwapOf(slot);
   }
 
   latin1(bytes: Uint8Array): string {
-    return this.#under.latin1(bytes);
+    return this.#base.latin1(bytes);
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
     const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row?.payload.length ?? 0;
-    return this.#isCleared(slot) ? 0 : this.#under.lengthOf(slot, key);
+    return this.#isCleared(slot) ? 0 : this.#base.lengthOf(slot, key);
   }
 
   presenceOf(slot: Slot, key: Uint8Array): Presence | undefined {
     const changed = this.#changes.get(this.#mapKeyOf(slot, key));
     if (changed !== undefined) return changed.row === null ? "absent" : "present";
-    return this.#isCleared(slot) ? "absent" : this.#under.presenceOf?.(slot, key);
+    return this.#isCleared(slot) ? "absent" : this.#base.presenceOf?.(slot, key);
   }
 
   charge(bytes: number): boolean {
-    return this.#under.charge(bytes);
+    return this.#base.charge(bytes);
   }
 
   chargeBuffered(bytes: number): void {
-    this.#under.chargeBuffered?.(bytes);
+    this.#base.chargeBuffered?.(bytes);
   }
 
   get replyBytesMax(): number {
-    return this.#under.replyBytesMax;
+    return this.#base.replyBytesMax;
   }
 
   get workLeft(): number {
-    return this.#under.workLeft;
+    return this.#base.workLeft;
   }
 
   #changesIn(database: number): readonly RowChange[] {
@@ -209,23 +217,23 @@ export class Overlay implements TransactionRows {
   }
 
   keysOf(slot: Slot): readonly ScannedKey[] | undefined {
-    const under = this.#isCleared(slot) ? [] : this.#under.keysOf(slot);
+    const base = this.#isCleared(slot) ? [] : this.#base.keysOf(slot);
     const changes = this.#changesIn(databaseOf(slot));
-    if (under === undefined || changes.length === 0) return under;
+    if (base === undefined || changes.length === 0) return base;
     const changed = new Set(changes.map(({ key }) => mapKeyOf(this.latin1(key))));
-    const keys = under.filter(({ key }) => !changed.has(mapKeyOf(key)));
-    for (const { slot: given, key, row } of changes) {
+    const keys = base.filter(({ key }) => !changed.has(mapKeyOf(key)));
+    for (const { slot: changeSlot, key, row } of changes) {
       if (row === null) continue;
-      keys.push({ slot: hashSlotOf(slotFor(given, key)), key: this.latin1(key), expiresAtMs: row.expiresAtMs });
+      keys.push({ slot: hashSlotOf(slotFor(changeSlot, key)), key: this.latin1(key), expiresAtMs: row.expiresAtMs });
     }
     return keys;
   }
 
   keyCount(slot: Slot): number | undefined {
     const isCleared = this.#isCleared(slot);
-    let count = isCleared ? 0 : this.#under.keyCount(slot);
+    let count = isCleared ? 0 : this.#base.keyCount(slot);
     for (const { slot: at, key, row } of this.#changesIn(databaseOf(slot))) {
-      const before = !isCleared && this.#under.exists(at, key);
+      const before = !isCleared && this.#base.exists(at, key);
       if (count === undefined || before === undefined) return undefined;
       count += (row === null ? 0 : 1) - (before ? 1 : 0);
     }
@@ -233,7 +241,7 @@ export class Overlay implements TransactionRows {
   }
 
   get scripts(): Scripts {
-    return this.#under.scripts;
+    return this.#base.scripts;
   }
 
   get changes(): Iterable<RowChange> {
@@ -244,9 +252,9 @@ export class Overlay implements TransactionRows {
     const changes = [...this.#changes.values()];
     // The overlay of an enclosing transaction charges the changes again.
     this.chargeBuffered(-this.#chargedBytes - this.pages.bytes);
-    if (this.#under.databases !== undefined) this.databases?.commit(this.#under.databases);
+    if (this.#base.databases !== undefined) this.databases?.commit(this.#base.databases);
     this.pages.commit(changes);
-    this.#under.change(changes);
-    if (this.events !== undefined) this.#under.events?.append(this.events);
+    this.#base.change(changes);
+    if (this.events !== undefined) this.#base.events?.append(this.events);
   }
 }

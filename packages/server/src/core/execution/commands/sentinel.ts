@@ -1,7 +1,9 @@
 import { defineCommand, helpCommand, type NodeCommand } from "./define.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Unlike in Redis Sentinel these are not administrative commands, because applications send them with their own user. */
+/**
+ * Unlike in Redis Sentinel, these are not administrative commands, because applications send them with their own user.
+ */
 function subcommand(syntax: string, since: string, summary: string): NodeCommand {
   const words = syntax.toLowerCase().split(" ");
   return {
@@ -32,8 +34,8 @@ export const sentinelCommand: CommandSpec = defineCommand("connection", {
     subcommand("GET-PRIMARY-ADDR-BY-NAME name", "8.0.0", "Works like SENTINEL GET-MASTER-ADDR-BY-NAME."),
     helpCommand("sentinel", "6.2.0"),
     subcommand("MASTER name", "2.8.4", "Describes the node that clients should use."),
-    subcommand("MASTERS", "2.8.4", "Lists that node under the name mymaster."),
-    subcommand("MYID", "6.2.0", "Returns the id of this node."),
+    subcommand("MASTERS", "2.8.4", "Lists the node that clients should use, under the name mymaster."),
+    subcommand("MYID", "6.2.0", "Returns the ID of this node."),
     subcommand("PRIMARIES", "8.0.0", "Works like SENTINEL MASTERS."),
     subcommand("PRIMARY name", "8.0.0", "Works like SENTINEL MASTER."),
     subcommand("REPLICAS name", "5.0.0", "Returns an empty list, because no node has the role of a replica."),

@@ -96,7 +96,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         name: "config|rewrite",
         syntax: "CONFIG REWRITE",
-        summary: "Returns an error. Give permanent settings when the node starts.",
+        summary: "Returns an error. Put permanent settings into the node's flags or configuration file.",
         since: "2.8.0",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
@@ -105,7 +105,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
         name: "config|set",
         syntax: "CONFIG SET parameter value [parameter value ...]",
         summary:
-          "Changes settings atomically. Those of the cluster are permanent; the others last until this node stops.",
+          "Changes settings atomically. Cluster settings are permanent, and other settings last until this node stops.",
         since: "2.0.0",
         arity: -4,
         repliesAsync: true,

@@ -14,8 +14,8 @@ import type { CommandContext, CommandSpec } from "./types.ts";
 export const slotOfKey = (key: Uint8Array): Slot => toSlot(keySlot(key));
 
 /**
- * Returns the slot of one of a command's keys. `slot` is the command's slot, which is that of all its keys unless it
- * has the flag `isInAnySlots`.
+ * Returns the slot of one of a command's keys. `slot` is the command's slot. Unless it has the multi-slot flag, all of
+ * the command's keys are in it.
  */
 export const slotFor = (slot: Slot, key: Uint8Array): Slot =>
   hasMultiSlotFlag(slot) ? withDatabaseNumber(databaseOf(slot), slotOfKey(key)) : slot;

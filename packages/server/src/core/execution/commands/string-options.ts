@@ -24,7 +24,7 @@ export interface StringOptions {
   nx: boolean;
   /** SET: only if the key exists. */
   xx: boolean;
-  /** SET: only if the present value meets this condition. */
+  /** SET: only if the current value meets this condition. */
   condition: Condition | undefined;
   /** SET: return the previous value. */
   get: boolean;

@@ -60,7 +60,7 @@ export function writablePayload(context: CommandContext, row: Row | null, length
   return payload;
 }
 
-/** Stores a payload that `toChange` returned for this row. */
+/** Stores a payload that `writablePayload` returned for this row. */
 export function putWritablePayload(
   context: CommandContext,
   slot: Slot,

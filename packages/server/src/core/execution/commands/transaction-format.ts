@@ -1,3 +1,14 @@
+/**
+ * A transaction is encoded as the single argument of an internal EXEC command (docs/formats/entry.md). A block is a u32
+ * length followed by that many bytes.
+ *
+ *   u8 format version
+ *   u32 number of watched keys, and for each: block key | u64 version of its row, or 0 if the key was missing
+ *   u32 number of commands, and for each: u16 opcode | u32 number of arguments | a block for each argument
+ *   in versions 2 and 3: u8 database of each watched key, and then of each command
+ *   in version 3: u64 time at which a field of a watched hash expires
+ */
+
 import {
   ByteReader,
   ByteWriter,
@@ -10,14 +21,6 @@ import {
 import type { CommandSpec, QueuedCommand, TransactionBody, TransactionCosts } from "./types.ts";
 import { lastKeyIndex } from "./validate.ts";
 
-/**
- * The encoding of a transaction as the single argument of an internal command (docs/formats/entry.md):
- *
- *   u8 version · u32 count · count × (block key · u64 version of its row, or 0 if the key is missing)
- *              · u32 count · count × (u16 opcode · u32 count · count × block argument)
- *              · versions 2 and 3: u8 database of each key, then of each command
- *              · version 3: u64 time at which a field of a watched hash expires
- */
 const VERSION = 1;
 /** The transaction uses more than one database. */
 const VERSION_DATABASES = 2;
@@ -26,7 +29,7 @@ const VERSION_EXPIRY = 3;
 const BLOCK_HEADER_BYTES = 4;
 const COMMAND_HEADER_BYTES = 6;
 const WATCHED_HEADER_BYTES = 12;
-/** The version, the two counts and the deadline. */
+/** The format version, the two counts and the expiry time. */
 const FIXED_BYTES = 17;
 
 /** A watched key and the version that its row had at the time of WATCH. */
@@ -78,8 +81,8 @@ export class TransactionEncoder {
   }
 
   /**
-   * Returns the argument of the internal EXEC command. Unless `namesDatabases` is set, commands that all use one
-   * database run in that of the EXEC command.
+   * Returns the argument of the internal EXEC command. If all keys and commands use one database, the encoding omits
+   * the databases, and the transaction runs in that of the EXEC command. `namesDatabases` includes them anyway.
    */
   finish(watched: readonly Watched[], watchedUntilMs = 0, namesDatabases = false): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];

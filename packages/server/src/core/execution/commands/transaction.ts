@@ -59,13 +59,13 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
     return spec?.run === undefined || spec.commandsIn !== undefined ? undefined : spec;
   };
   // Caches the last decoded transaction while its bytes are alive. It is needed for the keys, the costs and the level.
-  let last: WeakMap<Uint8Array, Transaction> = new WeakMap();
+  let lastDecoded: WeakMap<Uint8Array, Transaction> = new WeakMap();
   const decodeMaybe = (args: readonly Uint8Array[]): Transaction | undefined => {
     const bytes = args[0] as Uint8Array;
-    const known = last.get(bytes);
+    const known = lastDecoded.get(bytes);
     if (known !== undefined) return known;
     const transaction = decodeTransaction(bytes, inner);
-    if (transaction !== undefined) last = new WeakMap([[bytes, transaction]]);
+    if (transaction !== undefined) lastDecoded = new WeakMap([[bytes, transaction]]);
     return transaction;
   };
   const decode = (args: readonly Uint8Array[]): Transaction => {
@@ -118,15 +118,15 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
     isEmpty = false;
     if (!arityFits(spec, args.length)) return wrongArity(spec.name);
     if (!writes && spec.flags.includes("write")) return MALFORMED;
-    const refusal = spec.check?.(args);
-    if (refusal !== undefined) return refusal;
+    const error = spec.check?.(args);
+    if (error !== undefined) return error;
     costs.add(spec, args);
   }
   commands.costs = costs;
   return isEmpty ? MALFORMED : undefined;
 }
 
-/** From level 3 on, the work of a command of a transaction and of each of its arguments. */
+/** From format level 3 on, each command of a transaction is charged this much work, plus some for each argument. */
 const COMMAND_WORK_BYTES = 1_024;
 const ARGUMENT_WORK_BYTES = 256;
 
@@ -136,28 +136,28 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
 
 /**
  * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
- * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
- * together.
+ * take effect. If a command needs a row that is not in memory, the remaining commands still run, so that all missing
+ * rows are fetched together. The transaction then aborts without committing.
  */
 function run(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {
-    const found = isUnchanged(context, slot, transaction);
-    if (found === false) return NIL_ARRAY;
+    const areWatchedUnchanged = isUnchanged(context, slot, transaction);
+    if (areWatchedUnchanged === false) return NIL_ARRAY;
     progress = {
       rows: new Overlay(context),
       items: [],
       bytes: 0,
       objects: 0,
-      isComplete: found === true,
+      isComplete: areWatchedUnchanged === true,
       next: undefined,
       remaining: transaction.commands[Symbol.iterator](),
     };
   }
   const { rows, items, remaining } = progress;
   const objectsMax = replyObjectsMax(context.replyBytesMax);
-  // Where a command can swap databases, each later one has to look up its database again.
+  // On the coordinator, SWAPDB can run inside the transaction, so each command must look up its database again.
   const ownDatabase = context.databases === undefined ? undefined : selectedDatabase(context, slot);
   for (progress.next ??= remaining.next(); progress.next.done !== true; progress.next = remaining.next()) {
     if (slices?.shouldSuspend(rows.workLeft) === true) {
@@ -167,9 +167,14 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Han
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
     if (!rows.charge(fixedWorkOf(args, context.level))) return ABORTED;
-    const named = database ?? ownDatabase;
-    const reply = runCommand(spec, rows, named === undefined ? slot : rows.slotIn(named, slot), args);
-    // The command has exceeded the work limit, possibly through its writes.
+    const commandDatabase = database ?? ownDatabase;
+    const reply = runCommand(
+      spec,
+      rows,
+      commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot),
+      args,
+    );
+    // The command's writes are charged too, and may have exceeded the work limit.
     if (!rows.charge(0)) return ABORTED;
     if (reply === ABORTED) progress.isComplete = false;
     if (reply === ABORTED || !progress.isComplete) continue;

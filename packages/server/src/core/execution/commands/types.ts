@@ -39,7 +39,7 @@ export type HandlerResult = Reply | typeof ABORTED;
  * - A key is locked or in another shard. The command is sent to the coordinator (see `escalate`).
  * - The command has used up its time slice, and continues later (`TransactionSlices`).
  */
-export const ABORTED: unique symbol = Symbol("cache miss");
+export const ABORTED: unique symbol = Symbol("aborted");
 
 /**
  * A handler's view of its shard. The state machine implements it on the store. Transactions and scripts use `Overlay`,
@@ -48,8 +48,9 @@ export const ABORTED: unique symbol = Symbol("cache miss");
  */
 export interface CommandContext extends RowAccess, WorkLimits {
   /**
-   * The time by which keys expire. In a write it is log time, the highest leader timestamp in the applied entries,
-   * which is the same on every replica. Handlers must never read a clock.
+   * The current time for the command. In a write it is log time, the highest leader timestamp in the applied entries,
+   * which is the same on every replica. A read also uses the leader's clock. Handlers must never read a clock
+   * themselves.
    */
   readonly nowMs: number;
   /** The version to store in the rows that the command writes. WATCH compares versions to detect writes. */
@@ -59,8 +60,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   readonly pages: CollectionPages;
   readonly scripts: Scripts;
   /**
-   * Returns true if a hash field with this expiry time has not expired. 0 means no TTL. Handlers must use this instead
-   * of comparing with `nowMs`: if a read sees an expiry by the leader's clock, the context holds its reply back until
+   * Returns true if a hash field with this expiry time has not expired. 0 means no TTL. A read must use this instead of
+   * comparing with `nowMs`: if the field has expired only by the leader's clock, the context holds the reply back until
    * log time has caught up.
    */
   isUnexpired(expiresAtMs: number): boolean;

@@ -78,7 +78,7 @@ const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
 
 /**
  * Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. If the keys
- * are in several slots of one shard, the result has the flag that `inAnySlots` sets.
+ * are in several slots of one shard, the result has the multi-slot flag.
  */
 function slotOfKeys(
   args: readonly Uint8Array[],

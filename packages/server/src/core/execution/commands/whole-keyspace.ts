@@ -139,9 +139,9 @@ export function checkFlushMode([mode, ...rest]: Args): Reply | undefined {
 
 /** Parses the two arguments of SWAPDB. */
 export function databasesToSwap(args: Args): readonly [number, number] | Reply {
-  const numberOf = (arg: Uint8Array | undefined, place: "first" | "second"): number | Reply => {
+  const numberOf = (arg: Uint8Array | undefined, position: "first" | "second"): number | Reply => {
     const database = databaseNamed(arg as Uint8Array);
-    return database === NOT_AN_INTEGER ? err(`invalid ${place} DB index`) : database;
+    return database === NOT_AN_INTEGER ? err(`invalid ${position} DB index`) : database;
   };
   const [one, other] = [numberOf(args[0], "first"), numberOf(args[1], "second")];
   if (typeof one !== "number") return one;
@@ -164,7 +164,11 @@ function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Hand
 }
 
 /** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
-function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Keys | ErrorReply | undefined {
+function keysMatching(
+  context: CommandContext,
+  keys: Keys,
+  pattern: Uint8Array | undefined,
+): Keys | ErrorReply | undefined {
   if (pattern === undefined) return keys;
   if (pattern.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
   const glob = new Glob(latin1(pattern));
@@ -180,12 +184,12 @@ function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefi
 const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Bytes(key))));
 
 function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): HandlerResult {
-  const matches = found(context, keys, pattern);
+  const matches = keysMatching(context, keys, pattern);
   if (matches === undefined) return ABORTED;
   return "type" in matches ? matches : names(matches);
 }
 
-/** Returns all matching keys in one batch with cursor 0. That is allowed, because COUNT is only a hint. */
+/** Returns all matching keys at once, with the cursor 0. That is allowed, because COUNT is only a hint. */
 function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): HandlerResult {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
@@ -202,20 +206,20 @@ function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...optio
       if (count < 1n) return SYNTAX_ERROR;
     }
   }
-  const matches = found(context, keys, pattern);
+  const matches = keysMatching(context, keys, pattern);
   if (matches === undefined) return ABORTED;
   if ("type" in matches) return matches;
-  const those = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
-  return those === undefined ? ABORTED : array([bulkText("0"), names(those)]);
+  const selected = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
+  return selected === undefined ? ABORTED : array([bulkText("0"), names(selected)]);
 }
 
 function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {
-  const those: Keys[number][] = [];
+  const selected: Keys[number][] = [];
   let missed = false;
   for (const one of keys) {
     const type = TYPE.run?.(context, withDatabaseNumber(database, one.slot), [latin1Bytes(one.key)]);
     if (type === ABORTED) missed = true;
-    else if (type?.type === "simple" && type.text === kind) those.push(one);
+    else if (type?.type === "simple" && type.text === kind) selected.push(one);
   }
-  return missed ? undefined : those;
+  return missed ? undefined : selected;
 }

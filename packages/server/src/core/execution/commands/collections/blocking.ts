@@ -9,15 +9,15 @@ import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_
 import { type BlockingRequest, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
 import { arg } from "./arguments.ts";
 import {
-  parseMultiPop as manyElements,
   moveElement,
   moveOf,
+  parseMultiPop as parseListPop,
   popAndPush,
+  popFromMany as popFromLists,
   type Side,
-  popFromMany as takeFromMany,
 } from "./list-push-pop.ts";
 import { numkeysLayout } from "./numkeys.ts";
-import { parseMultiPop as manyMembers, popFromMany } from "./sorted-set-pop.ts";
+import { parseMultiPop as parseSortedSetPop, popFromMany } from "./sorted-set-pop.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -43,7 +43,7 @@ const keysBefore = (args: Args): Args => args.slice(0, -1);
 const popFirst =
   (side: Side): Handler =>
   (context, slot, args) => {
-    const taken = takeFromMany(context, slot, { keys: keysBefore(args), side, count: 1 });
+    const taken = popFromLists(context, slot, { keys: keysBefore(args), side, count: 1 });
     const [key, items] = itemsOf(taken);
     return key === undefined || items === undefined ? NIL_ARRAY : array([key, ...itemsOf(items)]);
   };
@@ -68,13 +68,17 @@ const blocksForOne =
 
 const LIST_KEYS = blocksForOne(RowKind.list);
 const SORTED_KEYS = blocksForOne(RowKind.sortedSet);
+/** For BLMOVE and BRPOPLPUSH, which wait only for their source. */
 const FIRST_KEY = (args: Args): BlockingRequest => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
 type Blocks = NonNullable<CommandSpec["blocks"]>;
-type BlockingHooks = Pick<ShardCommand, "blocks" | "check" | "checkFromLevel3">;
+type BlockingFields = Pick<ShardCommand, "blocks" | "check" | "checkFromLevel3">;
 
-/** The hooks of a blocking command. From level 3 on, the timeout must be in range. As in Valkey, it is checked last. */
-function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingHooks {
+/**
+ * Returns the fields that make a command a blocking one. From format level 3 on, the timeout must also be in range. As
+ * in Valkey, that is checked last.
+ */
+function blockingFields(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingFields {
   const check = toCheck(parse);
   const checkFromLevel3 = (args: Args): Reply | undefined => {
     const failure = check(args);
@@ -87,11 +91,14 @@ function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, 
 const ONE = latin1Bytes("1");
 const COUNT = latin1Bytes("COUNT");
 
-/** The hooks of BLMPOP and BZMPOP, whose arguments are `timeout numkeys key [key ...] side [COUNT count]`. */
+/**
+ * Works like `blockingFields` for BLMPOP and BZMPOP, whose arguments are `timeout numkeys key [key ...] side [COUNT
+ * count]`.
+ */
 const timeoutFirst = (
   kind: RowKind,
   parse: (args: Args) => { readonly keys: Args; readonly count: number },
-): BlockingHooks & KeyLayout => {
+): BlockingFields & KeyLayout => {
   const blocks: Blocks = (args) => {
     const { keys, count } = parse(args);
     const end = arg(args, 2 + keys.length);
@@ -105,7 +112,7 @@ const timeoutFirst = (
     ];
     return { kind, keys, timeoutMs: parseTimeout(arg(args, 0)), countMax: count, from };
   };
-  return { ...numkeysLayout(1), ...blockingHooks(blocks, blocks, (args) => arg(args, 0)) };
+  return { ...numkeysLayout(1), ...blockingFields(blocks, blocks, (args) => arg(args, 0)) };
 };
 
 const listCommands: readonly CommandSpec[] = defineCommands("list", [
@@ -123,7 +130,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: emits("lpop"),
-    ...blockingHooks(LIST_KEYS),
+    ...blockingFields(LIST_KEYS),
     run: popFirst("left"),
   },
   {
@@ -140,7 +147,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: emits("rpop"),
-    ...blockingHooks(LIST_KEYS),
+    ...blockingFields(LIST_KEYS),
     run: popFirst("right"),
   },
   {
@@ -157,7 +164,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil", "nilArray"],
     events: RPOPLPUSH,
-    ...blockingHooks(FIRST_KEY),
+    ...blockingFields(FIRST_KEY),
     run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
   },
   {
@@ -174,7 +181,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil", "nilArray"],
     events: LMOVE,
-    ...blockingHooks(FIRST_KEY, (args) => [moveOf(args), FIRST_KEY(args)]),
+    ...blockingFields(FIRST_KEY, (args) => [moveOf(args), FIRST_KEY(args)]),
     run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
   },
   {
@@ -190,8 +197,8 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: LMPOP,
-    ...timeoutFirst(RowKind.list, (args) => manyElements(args, 1)),
-    run: (context, slot, args) => takeFromMany(context, slot, manyElements(args, 1)),
+    ...timeoutFirst(RowKind.list, (args) => parseListPop(args, 1)),
+    run: (context, slot, args) => popFromLists(context, slot, parseListPop(args, 1)),
   },
 ]);
 
@@ -210,7 +217,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: emits("zpopmin"),
-    ...blockingHooks(SORTED_KEYS),
+    ...blockingFields(SORTED_KEYS),
     run: popByScore(false),
   },
   {
@@ -227,7 +234,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: emits("zpopmax"),
-    ...blockingHooks(SORTED_KEYS),
+    ...blockingFields(SORTED_KEYS),
     run: popByScore(true),
   },
   {
@@ -243,10 +250,13 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     events: ZMPOP,
-    ...timeoutFirst(RowKind.sortedSet, (args) => manyMembers(args, 1)),
-    run: (context, slot, args) => popFromMany(context, slot, manyMembers(args, 1)),
+    ...timeoutFirst(RowKind.sortedSet, (args) => parseSortedSetPop(args, 1)),
+    run: (context, slot, args) => popFromMany(context, slot, parseSortedSetPop(args, 1)),
   },
 ]);
 
-/** Blocking pops. The handlers never block: they return null, and the client's node waits (`keyspace/blocking.ts`). */
+/**
+ * Blocking pops. The handlers never block: they reply with null, and the client's node then waits
+ * (`service/keyspace/blocking.ts`).
+ */
 export const blockingCommands: readonly CommandSpec[] = [...listCommands, ...sortedSetCommands];

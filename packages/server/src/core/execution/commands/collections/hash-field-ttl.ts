@@ -107,7 +107,7 @@ function expireOptions(args: Args): { readonly conditions: Conditions; readonly 
   return { conditions, fields: parseFields(args, at) };
 }
 
-function expireHooks(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
+function expireCommand(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
     check: toCheck((args) => {
       expireOptions(args);
@@ -283,12 +283,12 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW update"],
     replies: ["array"],
     events: NOTED,
-    ...expireHooks("hexpire", EX),
+    ...expireCommand("hexpire", EX),
   },
   {
     name: "hpexpire",
     syntax: "HPEXPIRE key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-    summary: "Sets the TTL of fields in milliseconds. The reply is that of HEXPIRE.",
+    summary: "Sets the TTL of fields in milliseconds. It replies like HEXPIRE.",
     since: "7.4.0",
     complexity: "O(M log N) for M given fields in a hash of N",
     opcode: 317,
@@ -299,12 +299,12 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW update"],
     replies: ["array"],
     events: NOTED,
-    ...expireHooks("hpexpire", PX),
+    ...expireCommand("hpexpire", PX),
   },
   {
     name: "hexpireat",
     syntax: "HEXPIREAT key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-    summary: "Makes fields expire at a Unix time in seconds. The reply is that of HEXPIRE.",
+    summary: "Makes fields expire at a Unix time in seconds. It replies like HEXPIRE.",
     since: "7.4.0",
     complexity: "O(M log N) for M given fields in a hash of N",
     opcode: 318,
@@ -315,12 +315,12 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW update"],
     replies: ["array"],
     events: NOTED,
-    ...expireHooks("hexpireat", EXAT),
+    ...expireCommand("hexpireat", EXAT),
   },
   {
     name: "hpexpireat",
     syntax: "HPEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-    summary: "Makes fields expire at a Unix time in milliseconds. The reply is that of HEXPIRE.",
+    summary: "Makes fields expire at a Unix time in milliseconds. It replies like HEXPIRE.",
     since: "7.4.0",
     complexity: "O(M log N) for M given fields in a hash of N",
     opcode: 319,
@@ -331,7 +331,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keyUses: ["RW update"],
     replies: ["array"],
     events: NOTED,
-    ...expireHooks("hpexpireat", PXAT),
+    ...expireCommand("hpexpireat", PXAT),
   },
   {
     name: "httl",

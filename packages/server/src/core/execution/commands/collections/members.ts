@@ -91,44 +91,44 @@ export function scanOptions(args: readonly Uint8Array[], namesOnly: NamesOnlyOpt
  * code are always returned in the same step.
  */
 export function scanMembers(
-  value: Collection | undefined,
+  collection: Collection | undefined,
   { cursor, pattern, count }: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
-  if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
-  const found = new ReplyItems(value.context);
+  if (collection === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
+  const reply = new ReplyItems(collection.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   tree.seek(cursorKey(cursor), new Uint8Array(0));
   let exists = tree.moveToElement();
   let last = -1;
   for (let examined = 0; exists; examined += 1) {
     const hash = hashAt(tree.key);
-    if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
+    if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(reply.items)]);
     last = hash;
-    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, found);
-    if (glob !== undefined) value.context.charge(glob.steps);
+    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, reply);
+    if (glob !== undefined) collection.context.charge(glob.steps);
     if (glob !== undefined) glob.steps = 0;
     exists = tree.next();
   }
-  return array([bulkText("0"), array(found.items)]);
+  return array([bulkText("0"), array(reply.items)]);
 }
 
 /** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
 export function scanWhole(
-  value: Collection | undefined,
+  collection: Collection | undefined,
   { pattern }: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
-  if (value === undefined) return array([bulkText("0"), array([])]);
-  const found = new ReplyItems(value.context);
+  if (collection === undefined) return array([bulkText("0"), array([])]);
+  const reply = new ReplyItems(collection.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
-    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.name))) visit(tree, reply);
   }
-  if (glob !== undefined) value?.context.charge(glob.steps);
-  return array([bulkText("0"), array(found.items)]);
+  if (glob !== undefined) collection.context.charge(glob.steps);
+  return array([bulkText("0"), array(reply.items)]);
 }
 
 function cursorKey(cursor: number): Uint8Array {
@@ -147,9 +147,9 @@ function hashAt(key: Uint8Array): number {
  * Returns `wanted` distinct indexes below `size` in ascending order, sampled uniformly with Floyd's algorithm. Returns
  * all indexes if `wanted` is at least `size`.
  */
-function drawIndexes(value: Collection, size: number, wanted: number): Uint32Array {
+function drawIndexes(collection: Collection, size: number, wanted: number): Uint32Array {
   if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
-  const { pages } = value.context;
+  const { pages } = collection.context;
   const drawn = new Set<number>();
   for (let top = size - wanted; top < size; top += 1) {
     const index = Math.floor(pages.random() * (top + 1));
@@ -162,15 +162,15 @@ function drawIndexes(value: Collection, size: number, wanted: number): Uint32Arr
  * Calls `visit` with the cursor at each of `count` random members. A positive count selects distinct members, in tree
  * order. A negative count samples with replacement.
  */
-export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
+export function eachRandom(collection: Collection, tree: Tree, count: number, visit: () => void): void {
   if (count < 0) {
-    const draw = (): number => Math.floor(value.context.pages.random() * tree.count);
-    return eachDrawn(tree, Math.min(-count, randomCountMax(value.context)), draw, (index) => {
+    const draw = (): number => Math.floor(collection.context.pages.random() * tree.count);
+    return eachDrawn(tree, Math.min(-count, randomCountMax(collection.context)), draw, (index) => {
       tree.seekAt(index);
       visit();
     });
   }
-  const indexes = drawIndexes(value, tree.count, count);
+  const indexes = drawIndexes(collection, tree.count, count);
   let before: number | undefined;
   const step = (index: number): void => {
     if (before === undefined) tree.seekAt(index);

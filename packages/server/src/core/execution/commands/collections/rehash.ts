@@ -1,4 +1,10 @@
 /**
+ * Members are ordered by a hash code whose seeds belong to the key's slot. All slots of a shard have the same seeds. So
+ * do all shards of a cluster that was created at format level 3, but an older cluster can have different seeds on each
+ * shard. A command that combines or copies collections with different seeds must therefore hash their members again.
+ */
+
+/**
  * Members are ordered by a hash whose seeds belong to the key's slot. All slots of a shard have the same seeds, and so
  * have all shards of a cluster that was created at format level 3. Between shards with different seeds, commands that
  * combine or copy collections hash the members again.
@@ -129,7 +135,7 @@ export function copyRehashed(context: CommandContext, from: Location, row: Row, 
   const copy = abortable(() => {
     const type = TYPES.find(({ kind }) => kind === row.kind) ?? abortCommand();
     const id = idOf(row.payload);
-    // This fetches the missing pages of each tree level together.
+    // This fetches the missing pages at each height of the tree together.
     if (allPages(row.payload, (page) => context.pages.page(slotFor(from.slot, from.key), id, page)) === undefined)
       abortCommand();
     const source = new Collection(context, from.slot, from.key, type, row);

@@ -363,7 +363,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
   {
     name: "sscan",
     syntax: "SSCAN key cursor [MATCH pattern] [COUNT count]",
-    summary: "Returns a batch of members and the cursor for the next batch.",
+    summary: "Returns some of the members, and the cursor for the next call.",
     since: "2.8.0",
     complexity: "O(N) for N returned members",
     opcode: 439,

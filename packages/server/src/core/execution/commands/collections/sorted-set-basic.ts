@@ -121,7 +121,7 @@ export function addToSortedSet(context: CommandContext, slot: Slot, args: Args):
   const given = addOptions(args);
   const set = SortedSet.open(context, slot, arg(args, 0));
   const { added, changed, score } = addScores(set, given);
-  if (added + changed > 0) set.value.save();
+  if (added + changed > 0) set.collection.save();
   if (given.options.has("incr")) return score === undefined ? NIL : double(score);
   return integer(given.options.has("ch") ? added + changed : added);
 }
@@ -140,7 +140,7 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
     scores: [by],
     members: [arg(args, 2)],
   });
-  if (added + changed > 0) set.value.save();
+  if (added + changed > 0) set.collection.save();
   return double(score as number);
 }
 
@@ -160,7 +160,7 @@ function remove(context: CommandContext, slot: Slot, args: Args): Reply {
     removed += 1;
   };
   set.changeEach(args.slice(1), step);
-  if (removed > 0) set.value.save();
+  if (removed > 0) set.collection.save();
   return integer(removed);
 }
 
@@ -197,7 +197,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
   const entries: Pair[] = [];
-  eachRandom(set.value, set.tree, count ?? 1, () => {
+  eachRandom(set.collection, set.tree, count ?? 1, () => {
     const { name } = set.tree;
     found.bulk(name);
     if (withScores) entries.push([bulk(name), double(scoreOfKey(set.tree.key))]);
@@ -215,8 +215,8 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
     if (!options.isNamesOnly) items.add(scoreText(scoreOfKey(tree === byMember ? tree.value : tree.key)));
   };
   return byMember === undefined
-    ? scanWhole(set?.value, options, set?.tree, visit)
-    : scanMembers(set?.value, options, byMember, visit);
+    ? scanWhole(set?.collection, options, set?.tree, visit)
+    : scanMembers(set?.collection, options, byMember, visit);
 }
 
 export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
@@ -378,7 +378,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zscan",
     syntax: "ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
-    summary: "Returns a batch of members with their scores, and the cursor for the next batch.",
+    summary: "Returns some of the members with their scores, and the cursor for the next call.",
     since: "2.8.0",
     complexity: "O(N) for N returned members",
     opcode: 352,

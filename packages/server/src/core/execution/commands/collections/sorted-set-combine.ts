@@ -118,8 +118,8 @@ function combined(one: number, other: number, how: Aggregate): number {
   return Number.isNaN(sum) ? 0 : sum;
 }
 
-/** Creates an empty result batch. Results are in hash order and have score keys as values. */
-const found = (): ElementBatch => new ElementBatch(HASH_BYTES, 8, SCORE_KEY_BYTES);
+/** Creates an empty result. Its members will be in hash order, and have score keys as values. */
+const newResult = (): ElementBatch => new ElementBatch(HASH_BYTES, 8, SCORE_KEY_BYTES);
 
 interface WeightedSource {
   readonly source: Source;
@@ -133,19 +133,19 @@ const withWeights = (sources: readonly Source[], weights: readonly number[]): We
 const smallestFirst = (one: WeightedSource, other: WeightedSource): number => one.source.count - other.source.count;
 
 function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): ElementBatch {
-  const members = found();
+  const members = newResult();
   const order = withWeights(sources, weights);
   // Level 2 is frozen: it adds scores in the order of the keys.
   if (level >= LEVEL_3) order.sort(smallestFirst);
   const trees = order.map(({ source }) => source.tree);
-  forEachMerged(trees, (having) => {
+  forEachMerged(trees, (indexes) => {
     let sum: number | undefined;
-    for (const at of having) {
+    for (const at of indexes) {
       const { source, weight } = order[at] as WeightedSource;
       const score = weighted(source.score(), weight);
       sum = sum === undefined ? score : combined(sum, score, aggregate);
     }
-    const { key, name } = trees[having[0] as number] as Tree;
+    const { key, name } = trees[indexes[0] as number] as Tree;
     members.add(key, name, scoreKey(sum as number));
   });
   return members;
@@ -153,7 +153,7 @@ function union(sources: readonly Source[], { weights, aggregate }: Combination, 
 
 /** Stops after `limit` members, unless `limit` is 0. */
 function intersect(sources: readonly Source[], { weights, aggregate }: Combination, limit = 0): ElementBatch {
-  const members = found();
+  const members = newResult();
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
@@ -167,7 +167,7 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
 }
 
 function subtract([first, ...others]: readonly Source[]): ElementBatch {
-  const members = found();
+  const members = newResult();
   const { tree, score } = first as Source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
     if (!others.some((other) => other.tree.advanceTo(tree))) members.add(tree.key, tree.name, scoreKey(score()));

@@ -25,7 +25,7 @@ export type Pair = readonly [Reply, Reply];
 function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
-  const found = new ReplyItems(set.value.context);
+  const found = new ReplyItems(set.collection.context);
   const entries: Pair[] = [];
   const { tree } = set;
   eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
@@ -34,7 +34,7 @@ function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
     entries.push([bulk(name), double(scoreOfKey(tree.key))]);
   });
   set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);
-  if (taken > 0) set.value.save();
+  if (taken > 0) set.collection.save();
   return entries;
 }
 

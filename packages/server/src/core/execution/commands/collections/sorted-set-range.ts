@@ -216,7 +216,7 @@ const removeHandler =
     const set = SortedSet.find(context, slot, arg(args, 0));
     if (set === undefined) return ZERO;
     const count = removeIn(set, bounds, context.level);
-    if (count > 0) set.value.save();
+    if (count > 0) set.collection.save();
     return integer(count);
   };
 

@@ -22,7 +22,7 @@ export function storeSet(context: CommandContext, slot: Slot, key: Uint8Array, f
   const set = new SortedSet(openForOverwrite(context, slot, key, SORTED_SET));
   fill(set);
   const { count } = set.tree;
-  if (count > 0) set.value.save();
+  if (count > 0) set.collection.save();
   else context.delete(slot, key);
   return integer(count);
 }

@@ -8,7 +8,7 @@ import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { eachFrom } from "./sorted-set-ranks.ts";
 import { HASH_BYTES, SORTED_SET } from "./types.ts";
 
-/** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
+/** Takes members whose values are score keys, and returns them with those scores as their keys, still unsorted. */
 export function inOrderOfScores(members: ElementBatch): ElementBatch {
   const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
   for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.nameOf(at));
@@ -20,17 +20,17 @@ export function inOrderOfScores(members: ElementBatch): ElementBatch {
  * tree, the member index, maps members to scores.
  */
 export class SortedSet {
-  readonly value: Collection;
+  readonly collection: Collection;
   /** The score tree. */
   readonly tree: Tree;
 
-  constructor(value: Collection) {
-    this.value = value;
-    this.tree = value.tree;
+  constructor(collection: Collection) {
+    this.collection = collection;
+    this.tree = collection.tree;
   }
 
   #memberIndex(): Tree {
-    return this.value.buffered.tree(1);
+    return this.collection.buffered.tree(1);
   }
 
   static open(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet {
@@ -38,22 +38,25 @@ export class SortedSet {
   }
 
   static find(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet | undefined {
-    const value = findCollection(context, slot, key, SORTED_SET);
-    return value === undefined ? undefined : new SortedSet(value);
+    const collection = findCollection(context, slot, key, SORTED_SET);
+    return collection === undefined ? undefined : new SortedSet(collection);
   }
 
   /** The member index, or undefined if the set is too small to have one. */
   get byMember(): Tree | undefined {
-    return this.value.buffered.countOf(1) > 0 ? this.#memberIndex() : undefined;
+    return this.collection.buffered.countOf(1) > 0 ? this.#memberIndex() : undefined;
   }
 
   scoreOf(member: Uint8Array): number | undefined {
     const { byMember } = this;
     if (byMember === undefined) return this.tree.seekName(member) ? scoreOfKey(this.tree.key) : undefined;
-    return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
+    return this.collection.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
   }
 
-  /** Like `eachMember`, for a `step` that changes members. It also prefetches their old and new places by score. */
+  /**
+   * Works like `eachMember`, for a `step` that changes members. It also prefetches the pages of their old and new
+   * positions in the score tree.
+   */
   changeEach(
     members: readonly Uint8Array[],
     step: (member: Uint8Array, at: number) => void,
@@ -61,7 +64,7 @@ export class SortedSet {
   ): void {
     const prefetch = (member: Uint8Array, tree: Tree, at: number): void => {
       if (scores !== undefined) this.tree.prefetchPath(scoreKey(scores[at] as number), member);
-      if (this.value.seek(member, tree) && tree !== this.tree) this.tree.prefetchPath(tree.value, member);
+      if (this.collection.seek(member, tree) && tree !== this.tree) this.tree.prefetchPath(tree.value, member);
     };
     eachMember({ tree: this.byMember ?? this.tree, prefetch }, members, step);
   }
@@ -73,7 +76,7 @@ export class SortedSet {
     const { byMember } = this;
     if (byMember !== undefined) {
       if (before !== undefined) byMember.replace(key);
-      else this.value.insert(member, key, byMember);
+      else this.collection.insert(member, key, byMember);
     }
     if (before !== undefined) this.#removeFromTree(member, before);
     this.tree.seek(key, member);
@@ -104,7 +107,7 @@ export class SortedSet {
       const removedMembers = new ElementBatch(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
         const { name } = this.tree;
-        removedMembers.add(this.value.hashCodeOf(name), name);
+        removedMembers.add(this.collection.hashCodeOf(name), name);
       });
       this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
     }
@@ -113,7 +116,7 @@ export class SortedSet {
     return count;
   }
 
-  /** Removes members, which must exist. The batch must be keyed by score and be in the set's order. */
+  /** Removes members, which must exist. They must have their scores as keys, and be in the set's order. */
   removeAll(members: ElementBatch): void {
     if (members.count === 0) return;
     const { byMember } = this;
@@ -121,7 +124,7 @@ export class SortedSet {
       const hashed = new ElementBatch(HASH_BYTES, members.count);
       for (let at = 0; at < members.count; at += 1) {
         const member = members.nameOf(at);
-        hashed.add(this.value.hashCodeOf(member), member);
+        hashed.add(this.collection.hashCodeOf(member), member);
       }
       byMember.removeAll(hashed, hashed.sorted());
     }
@@ -141,7 +144,7 @@ export class SortedSet {
     const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       const { name } = tree;
-      members.add(this.value.hashCodeOf(name), name, tree.key);
+      members.add(this.collection.hashCodeOf(name), name, tree.key);
     }
     to.bulkLoad(members, members.sorted());
   }
@@ -149,19 +152,19 @@ export class SortedSet {
   /** A read-only tree of all members in hash order, with their scores as values. */
   get inHashOrder(): Tree {
     if (this.byMember !== undefined) return this.byMember;
-    const tree = new BufferedCollection(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
+    const tree = new BufferedCollection(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.collection.slot).tree(0);
     this.#fillMemberIndex(tree);
     return tree;
   }
 
-  /** Fills an empty set from a batch that is in hash order and has scores as values. */
+  /** Fills an empty set with members that are in hash order and have their scores as values. */
   fill(members: ElementBatch): void {
     const byScore = inOrderOfScores(members);
     this.tree.bulkLoad(byScore, byScore.sorted());
     if (!this.tree.isLeaf) this.#memberIndex().bulkLoad(members, members.insertionOrder());
   }
 
-  /** Fills an empty set from a batch that is keyed by score and may be in any order. */
+  /** Fills an empty set with members that have their scores as keys, in any order. */
   fillByScore(members: ElementBatch): void {
     this.tree.bulkLoad(members, members.sorted());
     this.#syncMemberIndex();

@@ -1,4 +1,4 @@
-/** The rules of the commands on collections that fit none of `rules.ts`. */
+/** The event rules of those commands on collections that fit none of the usual rules in `rules.ts`. */
 
 import { word } from "../keywords.ts";
 import { emitChange, emits, firstKeyOf, hasWord, NOTED } from "./rules.ts";

@@ -1,4 +1,6 @@
-/** The rules of the commands on strings and on keys of any type that fit none of `rules.ts`. */
+/**
+ * The event rules of those commands on strings, or on keys of any type, that fit none of the usual rules in `rules.ts`.
+ */
 
 import { latin1, mapKeyOf } from "../../../base/index.ts";
 import { parseStringOptions } from "../string-options.ts";
@@ -9,7 +11,10 @@ import type { EventRule, RanCommand } from "./types.ts";
 export const SET_WITHOUT_TTL: EventRule = expires("set");
 export const SET_WITH_TTL: EventRule = expires("set", "expire");
 
-/** Unlike SET, Valkey's MSETEX stores its keys even if their time is in the past. They expire when they are next used. */
+/**
+ * Unlike SET, Valkey's MSETEX stores its keys even if their expiry time has passed, and they expire at their next use.
+ * This emits the events of both steps.
+ */
 export function emitExpiredAtOnce(command: RanCommand, keys: readonly Uint8Array[]): void {
   const seen = new Set<string>();
   for (const key of keys) {

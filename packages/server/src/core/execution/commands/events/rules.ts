@@ -1,3 +1,8 @@
+/**
+ * The usual rules by which a command's keyspace notifications are derived from what its handler has done. A handler can
+ * also record events itself with `EventRecorder.note`; those are called noted events.
+ */
+
 import { word } from "../keywords.ts";
 import type { EventName } from "./classes.ts";
 import type { EventRule, KeyChange, RanCommand } from "./types.ts";
@@ -26,7 +31,10 @@ export const DELETES: EventRule = (command) => {
   for (const change of command.changes) emitChange(command, change);
 };
 
-/** For a command that edits keys. Each changed key gets the event, then the noted ones, and `del` if it is now empty. */
+/**
+ * For a command that edits keys. Each changed key gets the event `name`, then the noted events, and then `del` if the
+ * key is now empty.
+ */
 export const emits =
   (name: Names): EventRule =>
   (command) => {

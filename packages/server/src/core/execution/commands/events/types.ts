@@ -9,10 +9,10 @@ export interface KeyEvent {
   readonly key: Uint8Array;
 }
 
-/** An expired key still has its row. */
+/** "expired" means that the key has expired, but its row has not been deleted yet. */
 export type Presence = "present" | "expired" | "absent";
 
-/** One write or deletion of a key. An expired key has not existed. */
+/** One write or deletion of a key. For a key that had expired, `existed` is false. */
 export interface KeyChange {
   readonly slot: Slot;
   readonly key: Uint8Array;

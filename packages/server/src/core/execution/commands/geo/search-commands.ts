@@ -66,7 +66,8 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
   {
     ...searching("geosearchstore"),
     syntax: `GEOSEARCHSTORE destination source ${PLACE} ${ORDER} [STOREDIST]`,
-    summary: "Works like GEOSEARCH, but stores the members with their positions, or with STOREDIST their distances.",
+    summary:
+      "Works like GEOSEARCH, but stores the members in a sorted set. With STOREDIST, their scores are the distances.",
     since: "6.2.0",
     opcode: 488,
     arity: -8,

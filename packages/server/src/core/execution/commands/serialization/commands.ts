@@ -139,7 +139,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     ...DUMP,
     name: "sherd.dump",
     syntax: "SHERD.DUMP key <REDIS | VALKEY | ANY>",
-    summary: "Works like DUMP, with the encodings of Redis, of Valkey, or with those that Redis 7.0 accepts too.",
+    summary: "Works like DUMP, for a given target. ANY encodes a stream so that Redis 7.0 accepts it too.",
     since: "",
     opcode: 624,
     arity: 3,

@@ -62,7 +62,7 @@ function stringSource(context: CommandContext, slot: Slot, key: Uint8Array, row:
 }
 
 function collectionSource(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): ValueSource {
-  // This fetches the missing pages of each tree level together.
+  // This fetches the missing pages at each height of the tree together.
   const pages = allPages(row.payload, (page) => context.pages.page(slotFor(slot, key), idOf(row.payload), page));
   for (const page of (pages ?? abortCommand()).values()) charge(context, page.length * WORK_PER_BYTE);
   if (row.kind === RowKind.hash) return hashSource(new Hash(context, slot, key, row));
@@ -100,7 +100,7 @@ function hashSource(hash: Hash): ValueSource {
 
 function streamSource(stream: Stream): ValueSource {
   const { entries } = stream;
-  charge(stream.value.context, stream.groups.count * ELEMENT_WORK_BYTES);
+  charge(stream.collection.context, stream.groups.count * ELEMENT_WORK_BYTES);
   return {
     type: "stream",
     entries: () => each(entries, () => ({ id: idOfBytes(entries.key), fields: decodeFields(entries.value) })),

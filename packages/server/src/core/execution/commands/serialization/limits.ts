@@ -6,9 +6,12 @@ import { sizeOfPlainPayload } from "../../../rdb/index.ts";
  * when it applies the command, so they are part of format level 3.
  */
 
-/** Every replica builds the value in memory. That takes several seconds for this many elements, while its shard waits. */
+/**
+ * Every replica builds the value in memory. For this many elements that takes several seconds, during which the shard
+ * applies no other write.
+ */
 export const RESTORED_ELEMENTS_MAX = 2_500_000;
-/** The bytes of all elements. The same limit applies to all that is decompressed. */
+/** The maximum total size of the elements. The same limit applies to the total of all decompressed strings. */
 export const RESTORED_BYTES_MAX: number = STRING_BYTES_MAX;
 /** The work that is charged for encoding or inserting an element, in addition to its bytes. */
 export const ELEMENT_WORK_BYTES = 512;
@@ -21,8 +24,8 @@ const STRING_OVERHEAD_BYTES = 32;
 const PACKED_RATIO = 16;
 
 /**
- * Estimates the size of the value in a payload. A crafted listpack can expand much more, but the limits above stop it, and
- * the command yields meanwhile.
+ * Estimates the size of the value in a payload. A crafted listpack can expand much more, but the limits above stop it,
+ * and the command pauses regularly until then.
  */
 export function estimatedRestoredBytes(payload: Uint8Array): number {
   const plain = sizeOfPlainPayload(payload);

@@ -84,7 +84,10 @@ export function parseMigrate(args: Args): MigrateOptions | ErrorReply {
 }
 
 export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
-  /** Takes a key and an `RdbTarget`. Replies with the payload, the TTL in milliseconds or 0, and the version, or with nil. */
+  /**
+   * Takes a key and an `RdbTarget`. Replies with the payload, the TTL in milliseconds (0 for none) and the key's
+   * version, or with null if the key does not exist.
+   */
   read: defineInternalCommand({
     name: "migrate.read",
     opcode: 622,
@@ -103,7 +106,10 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
       return array([bulk(payload), integer(ttlMs), integer(versionOf(context, slotFor(slot, key), row))]);
     }),
   }),
-  /** Takes a key and a version, and deletes the key if it still has that version. Replies with 1, 0, or nil if it is gone. */
+  /**
+   * Takes a key and a version, and deletes the key if it still has that version. Replies with 1 if it did, with 0 if
+   * the key has changed, and with null if the key does not exist.
+   */
   delete: defineInternalCommand({
     name: "migrate.delete",
     opcode: 623,

@@ -47,9 +47,9 @@ function badFormat(what: string): never {
 }
 
 /**
- * Overwrites a key with the value in a payload, or deletes it if that value has expired. The caller must have looked
- * the key up. It yields where the command may pause, and changes nothing before its last step. Throws `CommandAborted` or
- * `ReplyError`, and has then changed nothing.
+ * Overwrites a key with the value in a payload, or deletes the key if that value has expired. The caller must have
+ * looked the key up. The generator yields where the command may pause, and changes nothing before its last step. If it
+ * throws `CommandAborted` or `ReplyError`, it has changed nothing.
  */
 export function* restoreValue(
   context: CommandContext,
@@ -198,7 +198,7 @@ class ValueBuilder implements ValueVisitor {
     const [stream, value] = [this.#stream, this.#value];
     if (stream !== undefined) {
       for (const group of this.#groups) yield* this.#addGroup(stream, group);
-      stream.prepare();
+      stream.storeMetadata();
     } else if (this.#elements === 0 && this.#type !== "string") badFormat("the value is empty");
     if (this.#members !== undefined) this.#loadMembers(this.#members);
     for (const name of this.#expired) {
@@ -233,7 +233,7 @@ class ValueBuilder implements ValueVisitor {
     return this.#records % STEP_RECORDS === 0;
   }
 
-  /** This is the command's only effect. */
+  /** This is the command's only write. */
   save(expiresAtMs: number): void {
     const [context, value] = [this.#context, this.#value];
     if (this.#type === "string")

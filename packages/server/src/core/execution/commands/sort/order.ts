@@ -24,7 +24,7 @@ const PRESENT = Uint8Array.of(1);
 /** Half the memory of a `Uint8Array` that refers to other bytes, because `chargeForCopy` doubles it. */
 const VIEW_BYTES = 48;
 
-/** The elements are the suffixes of a batch, and `order` lists the indexes of the selected ones. */
+/** `elements` holds each element as a name, and `order` lists the indexes of the selected ones. */
 export interface Selection {
   readonly elements: ElementBatch;
   readonly order: Uint32Array;
@@ -62,7 +62,10 @@ function readWeights(source: Collection, elements: ElementBatch, { by }: SortOpt
   return reader.hasMissed ? abortCommand() : weights;
 }
 
-/** Returns a batch that has a sort key for each element, at the same index. Equal numbers are ordered by element. */
+/**
+ * Returns a sort key for each element, at the element's index. Elements with equal numeric weights are ordered as
+ * bytes.
+ */
 function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOptions): ElementBatch {
   const { by, isAlphabetic } = options;
   if (by === undefined && isAlphabetic) return elements;
@@ -72,10 +75,10 @@ function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOpt
   for (let at = 0; at < elements.count; at += 1) {
     const element = elements.nameOf(at);
     const weight = weights === undefined ? element : weights[at];
-    const suffix = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
-    chargeForCopy(source.context, keys.keyBytes + suffix.length);
-    if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, suffix);
-    else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), suffix);
+    const name = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
+    chargeForCopy(source.context, keys.keyBytes + name.length);
+    if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, name);
+    else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), name);
   }
   return keys;
 }

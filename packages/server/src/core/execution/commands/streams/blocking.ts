@@ -118,8 +118,11 @@ function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
   return id && waitCondition(AFTER_ID, id);
 }
 
-/** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
-export const streamReadHooks = (
+/**
+ * The fields that the declarations of XREAD and XREADGROUP share. The keys are the first half of the arguments after
+ * STREAMS.
+ */
+export const streamReadFields = (
   isOfGroup: boolean,
 ): KeyLayout & Pick<ShardCommand, "check" | "checkFromLevel3" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },

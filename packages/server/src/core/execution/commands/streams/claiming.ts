@@ -88,7 +88,7 @@ class Claim {
     this.group = group;
     this.consumer = consumer;
     this.onlyIds = onlyIds;
-    this.items = new ReplyItems(stream.value.context);
+    this.items = new ReplyItems(stream.collection.context);
   }
 
   /** Claims an entry. Call it after `stream.seek` has found the entry. */

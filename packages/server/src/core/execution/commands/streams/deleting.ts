@@ -77,7 +77,7 @@ function deleteEach(stream: Stream, { policy, ids }: DeletionOptions, group: Gro
     },
   );
   if (isChanged) stream.save();
-  if (stream.entries.count < count) stream.value.noteEvent("xdel");
+  if (stream.entries.count < count) stream.collection.noteEvent("xdel");
   return array(replies);
 }
 

@@ -2,8 +2,8 @@ import type { Cursor } from "../../../storage/btree/index.ts";
 import { packer } from "../collections/packer.ts";
 import { array, bulk, REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
-import type { Batch } from "./batch.ts";
 import { type EntryId, idReply, packId } from "./id.ts";
+import type { ReadReply } from "./read-reply.ts";
 
 /**
  * An entry is stored as its fields and values, each prefixed by its length as a varint. This is the continuation bit.
@@ -71,8 +71,8 @@ export const entryReply = (id: EntryId, value: Uint8Array): Reply =>
 /** The size that an entry adds to a reply in addition to its fields, for two arrays and an ID. */
 const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;
 
-/** Appends the entry at the cursor to the reply. Returns false if it does not fit into `batch`. */
-export function packEntry(entries: Cursor, batch?: Batch): boolean {
+/** Appends the entry at the cursor to the reply. Returns false if it does not fit into `readReply`. */
+export function packEntry(entries: Cursor, readReply?: ReadReply): boolean {
   const isInline = entries.locate();
   const { page, keyFrom } = entries;
   const value = isInline ? page : entries.value;
@@ -80,7 +80,7 @@ export function packEntry(entries: Cursor, batch?: Batch): boolean {
   const end = isInline ? entries.valueEnd : value.length;
   let fields = 0;
   for (let at = from; at < end; fields += 1) at = lengthAt(value, at) + afterLength;
-  if (batch?.take(ENTRY_BYTES + fields * REPLY_OVERHEAD_BYTES + end - from) === false) return false;
+  if (readReply?.take(ENTRY_BYTES + fields * REPLY_OVERHEAD_BYTES + end - from) === false) return false;
   packer.array(2);
   packId(page, keyFrom);
   packer.array(fields);
@@ -93,8 +93,8 @@ export function packEntry(entries: Cursor, batch?: Batch): boolean {
 }
 
 /** Like `packEntry`, for a pending entry that has been deleted from the stream. */
-export function packDeleted(id: EntryId, batch: Batch): boolean {
-  if (!batch.take(ENTRY_BYTES)) return false;
+export function packDeleted(id: EntryId, readReply: ReadReply): boolean {
+  if (!readReply.take(ENTRY_BYTES)) return false;
   packer.array(2);
   packId(id, 0);
   packer.nilArray();

@@ -70,7 +70,7 @@ const inGroup =
 const create: Handler = (context, slot, args) => {
   const { createsStream, read } = groupOptions(args, true);
   const stream = Stream.open(context, slot, arg(args, 1));
-  if (stream.value.row === null && !createsStream) throw new ReplyError(NO_KEY);
+  if (stream.collection.row === null && !createsStream) throw new ReplyError(NO_KEY);
   const id = lastDeliveredId(arg(args, 3), stream, parseId);
   if (Group.find(stream, arg(args, 2)) !== undefined) return BUSY;
   Group.create(stream, arg(args, 2), id, read);
@@ -103,7 +103,7 @@ const createConsumer: RunInGroup = (stream, group, args, nowMs) => {
 
 const deleteConsumer: RunInGroup = (stream, group, args) => {
   const consumer = group.consumer(arg(args, 3));
-  if (consumer !== undefined) stream.value.noteEvent("xgroup-delconsumer");
+  if (consumer !== undefined) stream.collection.noteEvent("xgroup-delconsumer");
   return consumer === undefined ? ZERO : integer(group.deleteConsumer(consumer));
 };
 

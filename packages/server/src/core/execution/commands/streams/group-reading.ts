@@ -8,13 +8,13 @@ import { err, errorReply, quoted } from "../errors.ts";
 import { NO_EVENTS, NOTED, readsFirstKey } from "../events/rules.ts";
 import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
-import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
-import { streamReadHooks } from "./blocking.ts";
+import { streamReadFields } from "./blocking.ts";
 import { packDeleted, packEntry } from "./entry.ts";
 import { type Consumer, Group } from "./groups.ts";
 import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
 import { lagRulesOf } from "./lag.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
+import { REPLY_ENTRIES_MAX, ReadReply } from "./read-reply.ts";
 import { eachEntry, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
@@ -47,7 +47,7 @@ function advance({ stream, group }: Source, id: EntryId): void {
 class GroupReader {
   readonly #options: ReadOptions;
   readonly #nowMs: number;
-  readonly batch: Batch = new Batch();
+  readonly readReply: ReadReply = new ReadReply();
 
   constructor(options: ReadOptions, nowMs: number) {
     this.#options = options;
@@ -62,10 +62,11 @@ class GroupReader {
     const { group: asked, isNoAck } = this.#options;
     const name = (asked as NonNullable<ReadOptions["group"]>).consumer;
     const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
-    packer.begin(stream.value.context);
+    packer.begin(stream.collection.context);
     const entries = id === undefined ? this.#deliverNew(source, consumer) : this.#deliverPending(source, consumer, id);
     // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
-    if (entries > 0 || (id !== undefined && !this.batch.isFull)) this.batch.add(key, packer.items("array", entries));
+    if (entries > 0 || (id !== undefined && !this.readReply.isFull))
+      this.readReply.add(key, packer.items("array", entries));
     const isActive = id === undefined && entries > 0 && !isNoAck;
     group.saveConsumer({ ...consumer, seenMs: this.#nowMs, activeMs: isActive ? this.#nowMs : consumer.activeMs });
   }
@@ -78,7 +79,7 @@ class GroupReader {
     const from = nextId(group.lastId);
     if (from === undefined) return 0;
     eachEntry(entries, from, ID_MAX, false, () => {
-      if (!packEntry(entries, this.batch)) return false;
+      if (!packEntry(entries, this.readReply)) return false;
       return ids.push(entries.key.slice()) !== this.#options.count;
     });
     for (const id of ids) {
@@ -96,12 +97,12 @@ class GroupReader {
     let entries = 0;
     const from = nextId(after);
     const { count } = this.#options;
-    const most = count === 0 ? BATCH_ENTRIES_MAX : Math.min(count, BATCH_ENTRIES_MAX);
+    const most = count === 0 ? REPLY_ENTRIES_MAX : Math.min(count, REPLY_ENTRIES_MAX);
     const ids = from === undefined ? [] : group.pendingOf(number, from, most);
     const step = (id: EntryId): void => {
-      if (this.batch.isFull) return;
+      if (this.readReply.isFull) return;
       const exists = stream.seek(id);
-      if (!(exists ? packEntry(stream.entries, this.batch) : packDeleted(id, this.batch))) return;
+      if (!(exists ? packEntry(stream.entries, this.readReply) : packDeleted(id, this.readReply))) return;
       entries += 1;
       const pending = group.pending(id);
       if (!exists || pending === undefined) return;
@@ -136,8 +137,8 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
   });
   const reader = new GroupReader(options, context.nowMs);
   for (const [at, key] of keys.entries()) reader.read(key, sources.get(mapKeyOf(latin1(key))) as Source, ids[at]);
-  saveAll(Array.from(sources.values(), ({ stream }) => stream.prepare()));
-  return reader.batch.reply;
+  saveAll(Array.from(sources.values(), ({ stream }) => stream.storeMetadata()));
+  return reader.readReply.reply;
 }
 
 function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
@@ -174,7 +175,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     keyUses: ["RO access"],
     replies: ["named", "nilArray"],
     events: NOTED,
-    ...streamReadHooks(true),
+    ...streamReadFields(true),
     run: readGroup,
   },
   {

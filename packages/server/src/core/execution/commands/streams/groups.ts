@@ -37,7 +37,7 @@ export interface Pending {
 
 const out = new ByteWriter(64);
 
-function name(first: number, rest: Uint8Array): Uint8Array {
+function withPrefix(first: number, rest: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + rest.length);
   bytes[0] = first;
   bytes.set(rest, 1);
@@ -46,13 +46,13 @@ function name(first: number, rest: Uint8Array): Uint8Array {
 
 /** Builds the name of one of a group's records, or a prefix of such names, in the layout shown above. */
 function inGroup(group: number, part: number, consumer?: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
-  const head = consumer === undefined ? 6 : 10;
-  const bytes = new Uint8Array(head + id.length);
+  const prefixBytes = consumer === undefined ? 6 : 10;
+  const bytes = new Uint8Array(prefixBytes + id.length);
   bytes[0] = OF_GROUPS;
   putNumber(bytes, 1, group);
   bytes[5] = part;
   if (consumer !== undefined) putNumber(bytes, 6, consumer);
-  bytes.set(id, head);
+  bytes.set(id, prefixBytes);
   return bytes;
 }
 
@@ -69,23 +69,23 @@ function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   return true;
 }
 
-function rankOf(tree: Tree, suffix: Uint8Array): number {
-  tree.seek(EMPTY_BYTES, suffix);
+function rankOf(tree: Tree, recordName: Uint8Array): number {
+  tree.seek(EMPTY_BYTES, recordName);
   return tree.rank();
 }
 
 /** Inserts or updates a record. */
-function set(tree: Tree, suffix: Uint8Array, value: Uint8Array): void {
-  if (tree.seek(EMPTY_BYTES, suffix)) tree.replace(value);
+function set(tree: Tree, recordName: Uint8Array, value: Uint8Array): void {
+  if (tree.seek(EMPTY_BYTES, recordName)) tree.replace(value);
   else {
     // The names of groups and consumers have the same limit at every format level.
-    checkElementSize(LEVEL_2, suffix, value);
-    tree.insert(EMPTY_BYTES, suffix, value);
+    checkElementSize(LEVEL_2, recordName, value);
+    tree.insert(EMPTY_BYTES, recordName, value);
   }
 }
 
-function remove(tree: Tree, suffix: Uint8Array): void {
-  const found = tree.seek(EMPTY_BYTES, suffix);
+function remove(tree: Tree, recordName: Uint8Array): void {
+  const found = tree.seek(EMPTY_BYTES, recordName);
   assert(found, "a group's records and their index entries are consistent");
   tree.remove();
 }
@@ -126,7 +126,7 @@ export class Group {
   }
 
   static find({ groups }: Stream, given: Uint8Array): Group | undefined {
-    return groups.seek(EMPTY_BYTES, name(GROUP_NAMES, given)) ? Group.#at(groups, given) : undefined;
+    return groups.seek(EMPTY_BYTES, withPrefix(GROUP_NAMES, given)) ? Group.#at(groups, given) : undefined;
   }
 
   /** Creates a group. The caller must have checked that the name is unused. */
@@ -157,7 +157,7 @@ export class Group {
     out.u32(this.number);
     out.bytes(this.lastId);
     out.u64(this.read === undefined ? 0 : Math.min(this.read, Number.MAX_SAFE_INTEGER - 1) + 1);
-    set(this.#tree, name(GROUP_NAMES, this.name), out.copy());
+    set(this.#tree, withPrefix(GROUP_NAMES, this.name), out.copy());
   }
 
   /** Deletes the group with its consumers and pending entries. */
@@ -165,7 +165,7 @@ export class Group {
     const tree = this.#tree;
     const end = rankOf(tree, inGroup(this.number + 1, 0));
     tree.removeRange(rankOf(tree, inGroup(this.number, 0)), end);
-    remove(tree, name(GROUP_NAMES, this.name));
+    remove(tree, withPrefix(GROUP_NAMES, this.name));
   }
 
   #count(part: number, consumer?: number): number {
@@ -199,7 +199,7 @@ export class Group {
   createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
     const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
     stream.nextNumber += 1;
-    stream.value.noteEvent("xgroup-createconsumer");
+    stream.collection.noteEvent("xgroup-createconsumer");
     this.saveConsumer(consumer);
     set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
     return consumer;
@@ -343,15 +343,15 @@ export type GroupRecord = { readonly group: number } & (
  * Decodes a record of the tree, or returns undefined for one that only indexes others. In the tree's order, a group
  * precedes its consumers, and they precede its pending entries.
  */
-export function decodeGroupRecord(suffix: Uint8Array, value: Uint8Array): GroupRecord | undefined {
+export function decodeGroupRecord(recordName: Uint8Array, value: Uint8Array): GroupRecord | undefined {
   const input = new ByteReader(value);
-  if (suffix[0] === GROUP_NAMES) {
+  if (recordName[0] === GROUP_NAMES) {
     const [group, lastId, read] = [input.u32(), input.take(ID_BYTES), input.u64()];
-    return { kind: "group", group, name: suffix.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
+    return { kind: "group", group, name: recordName.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
   }
-  const group = new DataView(suffix.buffer, suffix.byteOffset).getUint32(1);
-  const rest = suffix.subarray(6);
-  if (suffix[5] === Part.consumers)
+  const group = new DataView(recordName.buffer, recordName.byteOffset).getUint32(1);
+  const rest = recordName.subarray(6);
+  if (recordName[5] === Part.consumers)
     return { kind: "consumer", group, name: rest, consumer: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
-  return suffix[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
+  return recordName[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
 }

@@ -40,7 +40,7 @@ const known = (value: number | undefined): Reply => (value === undefined ? NIL :
 const lag = (stream: Stream, group: Group): Reply => known(lagRulesOf(stream).lag(stream, group));
 
 const groups: RunOnStream = (stream) => {
-  const found = new ReplyItems(stream.value.context);
+  const found = new ReplyItems(stream.collection.context);
   for (const group of Group.all(stream)) {
     found.add(
       mapOf([
@@ -59,7 +59,7 @@ const groups: RunOnStream = (stream) => {
 const consumers: RunOnStream = (stream, args, nowMs) => {
   const group = Group.find(stream, arg(args, 2));
   if (group === undefined) throw new ReplyError(noGroupOf(arg(args, 1), arg(args, 2)));
-  const found = new ReplyItems(stream.value.context);
+  const found = new ReplyItems(stream.collection.context);
   for (const { name, number, seenMs, activeMs } of group.consumers()) {
     found.add(
       mapOf([
@@ -84,7 +84,7 @@ function fullCount(args: Args): number | undefined {
 }
 
 function entries(stream: Stream, count: number): Reply {
-  const found = new ReplyItems(stream.value.context);
+  const found = new ReplyItems(stream.collection.context);
   eachEntry(stream.entries, ID_ZERO, ID_MAX, false, () => {
     found.add(entryReply(stream.entries.key, stream.entries.value));
     return found.items.length !== count;
@@ -99,7 +99,7 @@ function pendingOfGroup(stream: Stream, group: Group, count: number): Reply {
     return found.length !== count;
   });
   const names = new ConsumerNames(group);
-  const items = new ReplyItems(stream.value.context);
+  const items = new ReplyItems(stream.collection.context);
   for (const [id, consumer, deliveredMs, deliveries] of found)
     items.add(array([id, bulk(names.of(consumer)), integer(deliveredMs), integer(deliveries)]));
   return array(items.items);
@@ -111,7 +111,7 @@ function fullConsumer(
   { name, number, seenMs, activeMs }: Consumer,
   count: number,
 ): Reply {
-  const items = new ReplyItems(stream.value.context);
+  const items = new ReplyItems(stream.collection.context);
   for (const id of group.pendingOf(number, ID_ZERO, count === 0 ? Number.POSITIVE_INFINITY : count)) {
     const pending = group.pending(id);
     if (pending !== undefined)
@@ -127,7 +127,7 @@ function fullConsumer(
 }
 
 function fullGroup(stream: Stream, group: Group, count: number): Reply {
-  const found = new ReplyItems(stream.value.context);
+  const found = new ReplyItems(stream.collection.context);
   for (const consumer of group.consumers()) found.add(fullConsumer(stream, group, consumer, count));
   return mapOf([
     ["name", bulk(group.name)],
@@ -162,7 +162,7 @@ const streamInfo: RunOnStream = (stream, args) => {
       ["last-entry", tree.count === 0 ? NIL : entryAt(tree.count - 1)],
     ]);
   }
-  const found = new ReplyItems(stream.value.context);
+  const found = new ReplyItems(stream.collection.context);
   for (const group of Group.all(stream)) found.add(fullGroup(stream, group, count));
   return mapOf([...summary, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
 };

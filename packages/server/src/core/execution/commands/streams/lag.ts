@@ -74,4 +74,4 @@ const LEVEL_2_RULES: LagRules = {
 };
 
 export const lagRulesOf = (stream: Stream): LagRules =>
-  stream.value.context.level >= LEVEL_3 ? CURRENT_RULES : LEVEL_2_RULES;
+  stream.collection.context.level >= LEVEL_3 ? CURRENT_RULES : LEVEL_2_RULES;

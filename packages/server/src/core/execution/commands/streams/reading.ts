@@ -8,11 +8,11 @@ import { err } from "../errors.ts";
 import { isWord } from "../keywords.ts";
 import { array, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
-import { Batch } from "./batch.ts";
-import { streamReadHooks } from "./blocking.ts";
+import { streamReadFields } from "./blocking.ts";
 import { packEntry } from "./entry.ts";
 import { type EntryId, ID_MAX, nextId, parseEnd, parseId, parseStart, previousId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
+import { ReadReply } from "./read-reply.ts";
 import { eachEntry, fastPath, prefetchRows } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
@@ -36,11 +36,17 @@ function rangeOf(args: Args, isReverse: boolean): Range {
 }
 
 /** Appends entries of the currently open stream to the reply, and returns their number. */
-function packEntries(from: EntryId, to: EntryId, isReverse: boolean, count: number | undefined, batch?: Batch): number {
+function packEntries(
+  from: EntryId,
+  to: EntryId,
+  isReverse: boolean,
+  count: number | undefined,
+  readReply?: ReadReply,
+): number {
   const { tree } = fastPath;
   let packed = 0;
   eachEntry(tree, from, to, isReverse, () => {
-    if (!packEntry(tree, batch)) return false;
+    if (!packEntry(tree, readReply)) return false;
     packed += 1;
     return packed !== count;
   });
@@ -62,8 +68,8 @@ const ONLY_OF_GROUPS = err(
 );
 
 /**
- * Parses the ID after which XREAD starts. `$` means the stream's last ID, and `+` the one before it. Returns undefined if
- * the stream has no such ID.
+ * Parses the ID after which XREAD starts. `$` means the stream's last ID, and `+` the ID before that. Returns undefined
+ * if the stream has no such ID.
  */
 function parseAfterId(text: Uint8Array, exists: boolean, level: Level): EntryId | undefined {
   const sign = text.length === 1 ? latin1(text) : "";
@@ -78,16 +84,16 @@ function read(context: CommandContext, slot: Slot, args: Args): Reply {
   prefetchRows(context, slot, keys);
   // Check each key and its ID in argument order, so that the first error is the one that is reported.
   const afterIds = keys.map((key, at) => parseAfterId(arg(ids, at), fastPath.find(context, slot, key), context.level));
-  const batch = new Batch();
+  const readReply = new ReadReply();
   for (const [at, key] of keys.entries()) {
     const id = afterIds[at];
     const from = id === undefined ? undefined : nextId(id);
     if (from === undefined || !fastPath.find(context, slot, key) || compareBytes(fastPath.lastId, from) < 0) continue;
     packer.begin(context);
-    const packed = packEntries(from, ID_MAX, false, count, batch);
-    if (packed > 0) batch.add(key, packer.items("array", packed));
+    const packed = packEntries(from, ID_MAX, false, count, readReply);
+    if (packed > 0) readReply.add(key, packer.items("array", packed));
   }
-  return batch.reply;
+  return readReply.reply;
 }
 
 export const readingCommands: readonly CommandSpec[] = defineCommands("stream", [
@@ -153,7 +159,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     flags: ["readonly", "blocking"],
     keyUses: ["RO access"],
     replies: ["named", "nilArray"],
-    ...streamReadHooks(false),
+    ...streamReadFields(false),
     run: read,
   },
 ]);

@@ -13,7 +13,7 @@ export type DeletionPolicy = "keepref" | "delref" | "acked";
 export const isDeletionPolicy = (option: string): option is DeletionPolicy =>
   option === "keepref" || option === "delref" || option === "acked";
 
-/** The work of one look-up in one group's pending entries. */
+/** The work of one lookup in one group's pending entries. */
 const LOOKUP_WORK_BYTES = 1_024;
 
 /** The references that the consumer groups of a stream have to its entries. */
@@ -31,7 +31,7 @@ export class References {
   }
 
   #chargeLookups(): void {
-    chargeOrAbort(this.#stream.value.context, LOOKUP_WORK_BYTES * this.#groups.length);
+    chargeOrAbort(this.#stream.collection.context, LOOKUP_WORK_BYTES * this.#groups.length);
   }
 
   /** Returns true if a group has not received the entry yet, or has not acknowledged it. */
@@ -74,7 +74,7 @@ export class References {
   }
 
   /** Removes the references to the stream's first `count` entries. */
-  removeToFirst(count: number): void {
+  removeForFirstEntries(count: number): void {
     const stream = this.#stream;
     for (let id = this.#nextPending(stream.firstId); id !== undefined && stream.rankOf(id) < count; ) {
       // A reference to an entry that was deleted earlier stays, as in Redis.
@@ -85,8 +85,9 @@ export class References {
   }
 
   /**
-   * Deletes up to `countMax` entries without references among the stream's first `candidates`, and returns their number.
-   * The entries between two pending ones are removed as a range, and a run of pending ones is skipped as a whole.
+   * Looks at the stream's first `candidates` entries, deletes up to `countMax` of those that no group refers to, and
+   * returns their number. The entries between two pending ones are removed as a range, and a run of pending entries is
+   * skipped as a whole.
    */
   deleteUnreferenced(candidates: number, countMax: number): number {
     const stream = this.#stream;
@@ -106,7 +107,10 @@ export class References {
     return deleted;
   }
 
-  /** The entry at `rank` must be pending. Returns for how many entries from there on that holds in one group. */
+  /**
+   * The entry at `rank` must be pending in some group. Returns how many consecutive entries from there on are pending
+   * in that group.
+   */
   #pendingRun(rank: number, countMax: number): number {
     const { entries, maxDeletedId } = this.#stream;
     entries.seekAt(rank);
@@ -130,9 +134,9 @@ export class References {
    * of the stream and of the pending entries are then equal if their last IDs are.
    */
   #searchRun(group: Group, id: EntryId, rank: number, countMax: number): number {
-    const { entries, value } = this.#stream;
+    const { entries, collection } = this.#stream;
     const isPendingUpTo = (count: number): boolean => {
-      chargeOrAbort(value.context, LOOKUP_WORK_BYTES);
+      chargeOrAbort(collection.context, LOOKUP_WORK_BYTES);
       const last = count > countMax ? undefined : group.pendingAfter(id, count - 1);
       return last !== undefined && entries.seekAt(rank + count - 1) && bytesEqual(entries.key, last);
     };

@@ -7,7 +7,7 @@ import type { CollectionType } from "../collections/types.ts";
 import type { CommandContext } from "../types.ts";
 import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 
-/** Appends fill one leaf before they start the next. */
+/** Entries are only appended, so their leaves can be large. */
 const ENTRY_LEAF_BYTES = 4000;
 /** Consumer group state is updated at random positions, so its leaves are small. */
 const GROUP_LEAF_BYTES = 1024;
@@ -65,7 +65,7 @@ export function eachEntry(entries: Cursor, from: EntryId, to: EntryId, isReverse
 /** The fast path for reading a stream's entries and for appending one. `Stream` is the slow path. */
 class StreamEditor extends InPlaceEditor {
   /** A scratch copy of the head row's metadata: the last ID, the highest deleted ID and the entries-added counter. */
-  readonly #added = new Uint8Array(2 * ID_BYTES + 8);
+  readonly #metadata = new Uint8Array(2 * ID_BYTES + 8);
 
   /** The ID of the last entry ever added. */
   get lastId(): EntryId {
@@ -78,12 +78,12 @@ class StreamEditor extends InPlaceEditor {
     tree.seekAt(tree.count);
     const edit = tree.planInsert(id, EMPTY_BYTES, fields);
     if (edit === undefined) return false;
-    const added = this.#added;
-    added.set(this.head.subarray(typeDataAt, typeDataAt + added.length));
-    added.set(id);
-    addOne(added, 2 * ID_BYTES);
+    const metadata = this.#metadata;
+    metadata.set(this.head.subarray(typeDataAt, typeDataAt + metadata.length));
+    metadata.set(id);
+    addOne(metadata, 2 * ID_BYTES);
     this.recordEdit(0, edit, 1);
-    this.headEdit.replaceTypeData(typeDataAt, added);
+    this.headEdit.replaceTypeData(typeDataAt, metadata);
     this.save();
     return true;
   }
@@ -100,7 +100,7 @@ export const fastPath: StreamEditor = new StreamEditor(STREAM);
 
 /** The slow path for streams. The stream's metadata is stored in the head row, after the trees. */
 export class Stream {
-  readonly value: Collection;
+  readonly collection: Collection;
   /** Maps each entry's ID to its encoded fields. */
   readonly entries: Tree;
   /** The ID of the last entry ever added. */
@@ -112,11 +112,11 @@ export class Stream {
   /** The number that identifies the next group or consumer to be created. */
   nextNumber = 1;
 
-  constructor(value: Collection) {
-    this.value = value;
-    this.entries = value.tree;
-    if (value.row === null) return;
-    const input = new ByteReader(value.buffered.typeData);
+  constructor(collection: Collection) {
+    this.collection = collection;
+    this.entries = collection.tree;
+    if (collection.row === null) return;
+    const input = new ByteReader(collection.buffered.typeData);
     this.lastId = input.take(ID_BYTES);
     this.maxDeletedId = input.take(ID_BYTES);
     this.added = input.u64();
@@ -124,7 +124,7 @@ export class Stream {
   }
 
   get groups(): Tree {
-    return this.value.buffered.tree(1);
+    return this.collection.buffered.tree(1);
   }
 
   static open(context: CommandContext, slot: Slot, key: Uint8Array): Stream {
@@ -132,8 +132,8 @@ export class Stream {
   }
 
   static find(context: CommandContext, slot: Slot, key: Uint8Array): Stream | undefined {
-    const value = findCollection(context, slot, key, STREAM);
-    return value === undefined ? undefined : new Stream(value);
+    const collection = findCollection(context, slot, key, STREAM);
+    return collection === undefined ? undefined : new Stream(collection);
   }
 
   /** The ID of the first existing entry, or 0-0 if the stream is empty. */
@@ -142,7 +142,7 @@ export class Stream {
   }
 
   /** The ID of the last existing entry, or 0-0 if the stream is empty. */
-  get topId(): EntryId {
+  get lastExistingId(): EntryId {
     return this.entries.count > 0 && this.entries.seekAt(this.entries.count - 1) ? this.entries.key.slice() : ID_ZERO;
   }
 
@@ -158,7 +158,7 @@ export class Stream {
   }
 
   append(id: EntryId, fields: Uint8Array): void {
-    checkElementSize(this.value.context.level, EMPTY_BYTES, fields);
+    checkElementSize(this.collection.context.level, EMPTY_BYTES, fields);
     this.entries.seekAt(this.entries.count);
     this.entries.insert(id, EMPTY_BYTES, fields);
     this.lastId = id;
@@ -173,18 +173,18 @@ export class Stream {
     return true;
   }
 
-  /** Serializes the metadata, and returns the collection for the caller to pass to `saveAll`. */
-  prepare(): Collection {
+  /** Puts the metadata into the collection, and returns the collection for the caller to save. */
+  storeMetadata(): Collection {
     out.reset();
     out.bytes(this.lastId);
     out.bytes(this.maxDeletedId);
     out.u64(this.added);
     out.u32(this.nextNumber);
-    this.value.buffered.typeData = out.copy();
-    return this.value;
+    this.collection.buffered.typeData = out.copy();
+    return this.collection;
   }
 
   save(): void {
-    this.prepare().save();
+    this.storeMetadata().save();
   }
 }

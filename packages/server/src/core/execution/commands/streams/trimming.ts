@@ -122,10 +122,10 @@ export function trim(stream: Stream, trimming: TrimPolicy): number {
   const { threshold, policy } = trimming;
   const excess = typeof threshold === "number" ? Math.max(0, count - threshold) : stream.rankOf(threshold);
   const removals = countToRemove(entries, count, excess, trimming);
-  // MAXLEN goes on past the entries that it must keep, until the stream is short enough.
+  // ACKED keeps the entries that groups still refer to. With MAXLEN, later entries are deleted in their place.
   if (policy === "acked" && removals > 0)
     return new References(stream).deleteUnreferenced(typeof threshold === "number" ? count : excess, removals);
-  if (policy === "delref" && removals > 0) new References(stream).removeToFirst(removals);
+  if (policy === "delref" && removals > 0) new References(stream).removeForFirstEntries(removals);
   entries.removeRange(0, removals);
   return removals;
 }

@@ -58,10 +58,10 @@ const add: Handler = (context, slot, args) => {
     if (fastPath.append(id, encodeFields(fields))) return idReply(id);
   }
   const stream = Stream.open(context, slot, arg(args, 0));
-  if (mustExist && stream.value.row === null) return NIL;
+  if (mustExist && stream.collection.row === null) return NIL;
   const id = idFor(stream, given, context.nowMs);
   stream.append(id, encodeFields(fields));
-  if (trimming !== undefined && trim(stream, trimming) > 0) stream.value.noteEvent("xtrim");
+  if (trimming !== undefined && trim(stream, trimming) > 0) stream.collection.noteEvent("xtrim");
   stream.save();
   return idReply(id);
 };
@@ -125,7 +125,7 @@ const setId: Handler = (context, slot, args): Reply => {
   if (stream === undefined) throw new ReplyError(NO_SUCH_KEY);
   if (compareBytes(id, stream.maxDeletedId) < 0) throw new ReplyError(BELOW_DELETED);
   if (stream.entries.count > 0) {
-    if (compareBytes(id, stream.topId) < 0) throw new ReplyError(BELOW_TOP);
+    if (compareBytes(id, stream.lastExistingId) < 0) throw new ReplyError(BELOW_TOP);
     if (added !== undefined && added < stream.entries.count) throw new ReplyError(BELOW_LENGTH);
   }
   stream.lastId = id;

@@ -5,21 +5,21 @@ import { NIL_ARRAY, type Reply } from "../types.ts";
 /**
  * The maximum number of entries per reply, regardless of COUNT. A consumer group has to record each delivered entry.
  */
-export const BATCH_ENTRIES_MAX = 10_000;
-const BATCH_BYTES_MAX: number = REPLY_BYTES_MAX / 2;
+export const REPLY_ENTRIES_MAX = 10_000;
+const REPLY_ENTRIES_BYTES_MAX: number = REPLY_BYTES_MAX / 2;
 
 /**
  * Collects the entries of one or more streams for a reply, up to a limit. Stopping early is safe, because a reader
  * continues after the last entry that it received.
  */
-export class Batch {
+export class ReadReply {
   readonly #streams: (readonly [Reply, Reply])[] = [];
   #bytes = 0;
   #entries = 0;
 
   /** True if no further entry fits. */
   get isFull(): boolean {
-    return this.#entries >= BATCH_ENTRIES_MAX || this.#bytes > BATCH_BYTES_MAX;
+    return this.#entries >= REPLY_ENTRIES_MAX || this.#bytes > REPLY_ENTRIES_BYTES_MAX;
   }
 
   /**
@@ -29,7 +29,7 @@ export class Batch {
   take(entryBytes: number): boolean {
     if (this.isFull) return false;
     const bytes = this.#bytes + entryBytes;
-    const fits = this.#entries === 0 || bytes <= BATCH_BYTES_MAX;
+    const fits = this.#entries === 0 || bytes <= REPLY_ENTRIES_BYTES_MAX;
     this.#entries += 1;
     this.#bytes = bytes;
     return fits;
