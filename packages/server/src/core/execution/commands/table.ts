@@ -13,6 +13,7 @@ import { hashCommands } from "./collections/hash.ts";
 import { hashFieldTtlCommands } from "./collections/hash-field-ttl.ts";
 import { listCommands } from "./collections/list.ts";
 import { setCommands } from "./collections/set.ts";
+import { setCombineCommands } from "./collections/set-combine.ts";
 import { sortedSetCommands } from "./collections/sorted-set-commands.ts";
 import { connectionCommands } from "./connection.ts";
 import { counterCommands } from "./counter.ts";
@@ -66,6 +67,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...blockingCommands,
   ...listCommands,
   ...setCommands,
+  ...setCombineCommands,
   ...sortedSetCommands,
   ...streamCommands,
   ...hyperloglogCommands,
