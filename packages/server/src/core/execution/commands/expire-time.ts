@@ -1,6 +1,8 @@
 import { err } from "./errors.ts";
 import type { Reply } from "./types.ts";
 
+/** The expiry time of a key or field that has no TTL. */
+export const NO_TTL = 0;
 /** The latest expiry that a row can store without rounding, about 285,000 years after 1970. */
 const EXPIRES_AT_MS_MAX: bigint = BigInt(Number.MAX_SAFE_INTEGER);
 

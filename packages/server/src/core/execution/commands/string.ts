@@ -12,7 +12,7 @@ import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { GETEX, SET, SET_WITH_TTL } from "./events/key-rules.ts";
 import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
-import { EX, type ExpireForm, PX } from "./expire-time.ts";
+import { EX, type ExpireForm, NO_TTL, PX } from "./expire-time.ts";
 import { isWord } from "./keywords.ts";
 import { meetsCondition } from "./string-conditions.ts";
 import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
@@ -31,9 +31,6 @@ import {
   type Reply,
   ZERO,
 } from "./types.ts";
-
-/** The expiry time of a row without a TTL. */
-const NO_TTL = 0;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
@@ -181,7 +178,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
-      // SET does not need the old value, but every write must look its key up first.
+      // The old value is not needed. But `put` must know whether the key exists, to count keys and to free old pages.
       if (context.exists(slot, key) === undefined) return ABORTED;
       // The argument is valid only during this call. That is enough, because `put` copies it.
       const payload = args[1] as Uint8Array;

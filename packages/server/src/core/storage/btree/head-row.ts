@@ -24,22 +24,19 @@ import { pagesBelow, type UnlinkedPage } from "./unlinked-pages.ts";
 
 /** The flags in the first byte. A collection gets its value id with its first page, and then keeps the id. */
 export const HAS_VALUE_ID = 1;
-
 export const HAS_OVERFLOW_PAGES = 2;
-
 export const HAS_EXPIRIES = 4;
-
 /**
  * No other collection in the slot has pages under this value id. Only `markIdUnshared` sets this flag and the next one
  * for a collection (`value-id.ts`).
  */
 export const HAS_UNSHARED_ID = 8;
-
 /** The collection has stored the page CLAIM_PAGE to reserve its value id. */
 export const HAS_CLAIM_PAGE = 16;
 
 export const CLAIM_PAGE = 0;
 
+/** The combined size of the value id and the number of the next page. */
 export const ID_AND_NEXT_PAGE_BYTES = 12;
 
 /** Lower page numbers are reserved for CLAIM_PAGE and the roots. */

@@ -112,11 +112,11 @@ export class InPlaceTree extends Cursor {
   collectEdits(edit: PageEdit, delta: number, to: PageEdit[]): void {
     to.push(edit);
     if (delta === 0) return;
-    for (let parentDepth = this.depth - 1; parentDepth >= 0; parentDepth -= 1) {
-      const number = this.pathNumbers[parentDepth] as number;
-      const entry = this.pathEntries[parentDepth] as number;
+    for (let depth = this.depth - 1; depth >= 0; depth -= 1) {
+      const number = this.pathNumbers[depth] as number;
+      const entry = this.pathEntries[depth] as number;
       const counts = pendingCountsOf(number, to);
-      if (counts === undefined) to.push(PageEdit.ofCount(number, this.path[parentDepth] as Uint8Array, entry, delta));
+      if (counts === undefined) to.push(PageEdit.ofCount(number, this.path[depth] as Uint8Array, entry, delta));
       else counts.push(entry, delta);
     }
   }

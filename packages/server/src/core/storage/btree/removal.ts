@@ -255,7 +255,7 @@ export abstract class TreeWithRemoval extends BufferedTree {
     const elementCount = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
     this.put(left, joinPages(first, second));
     this.pages.delete(right);
-    // The separator of inner pages has moved down with its overflow pages. That of leaves is dropped.
+    // A merged inner page has taken over the parent's separator, and with it the separator's overflow pages.
     if (!isInner) this.pages.deleteOverflowPages(page, entry + 1, entry + 2);
     const changed = splice(page, entry + 1, 1, undefined);
     setSubtreeCount(changed, entry, elementCount);

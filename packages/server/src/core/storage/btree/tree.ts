@@ -21,14 +21,14 @@ import { TreeBuilder } from "./tree-builder.ts";
 
 /**
  * One tree of a `BufferedCollection`, which a command can change in any way. This class inserts elements and splits
- * pages. It inherits removal from `TreeWithRemoval`, and searches from `Cursor`.
+ * pages. It inherits removal from `TreeWithRemoval`, and seeking from `Cursor`.
  *
  * The tree is a counted B+tree: each entry of an inner page stores the number of elements in its subtree, so an element
  * can also be found by its rank.
  *
- * The key and name of an inner entry, its separator, are a lower bound for its subtree. The separator of a page's first
- * entry is ignored, because the parent holds that bound. A page's first children can therefore be unlinked without
- * updating a separator.
+ * The key and name of an inner entry are its separator, which is a lower bound for its subtree. The separator of a
+ * page's first entry is ignored, because the parent holds that bound. A page's first children can therefore be unlinked
+ * without updating a separator.
  */
 export class Tree extends TreeWithRemoval {
   /** Replaces the value of the current element. */
@@ -63,7 +63,7 @@ export class Tree extends TreeWithRemoval {
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
   bulkLoad(elements: ElementBatch, order: Uint32Array): void {
-    assert(this.count === 0, "only an empty tree is filled");
+    assert(this.count === 0, "only an empty tree is bulk-loaded");
     this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(elements, order));
     this.count = elements.count;
   }

@@ -1,4 +1,5 @@
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { NO_TTL } from "../expire-time.ts";
 import { parseShortInteger } from "../integer-text.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
@@ -41,7 +42,7 @@ class FastHash extends InPlaceEditor {
 
   /** Implements `set`. The cursor must be at the field or, if it does not exist, at its place in the order. */
   #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
-    const bytes = encodeField(value, 0);
+    const bytes = encodeField(value, NO_TTL);
     const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
     if (edit === undefined) return undefined;
     this.applyEdit(edit, exists ? 0 : 1);

@@ -5,8 +5,8 @@
  *   u8 1 | u64 expiry time | value     a field with a TTL
  */
 
-const NO_TTL = 0;
-const HAS_TTL = 1;
+const FLAG_NO_TTL = 0;
+const FLAG_HAS_TTL = 1;
 export const FLAG_BYTES = 1;
 const TTL_HEADER_BYTES = 9;
 
@@ -25,10 +25,12 @@ export function expiryAt(bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the length of the header that precedes a field's value, given the header's first byte. */
-export const headerBytesOf = (flag: number | undefined): number => (flag === HAS_TTL ? TTL_HEADER_BYTES : FLAG_BYTES);
+export const headerBytesOf = (flag: number | undefined): number =>
+  flag === FLAG_HAS_TTL ? TTL_HEADER_BYTES : FLAG_BYTES;
 
 /** Returns a field's expiry time, or 0 if it has no TTL. `start` is the stored value, or at least its header. */
-export const expiryOfField = (start: Uint8Array): number => (start[0] === HAS_TTL ? expiryAt(start, FLAG_BYTES) : 0);
+export const expiryOfField = (start: Uint8Array): number =>
+  start[0] === FLAG_HAS_TTL ? expiryAt(start, FLAG_BYTES) : 0;
 
 /**
  * A buffer that all short values reuse. That is safe, because the slow path copies a value at once, and the fast path
@@ -42,7 +44,7 @@ export function encodeField(value: Uint8Array, expiresAtMs: number): Uint8Array 
   const headerBytes = expiresAtMs === 0 ? FLAG_BYTES : TTL_HEADER_BYTES;
   const length = headerBytes + value.length;
   const bytes = length <= scratch.length ? new Uint8Array(scratchBuffer, 0, length) : new Uint8Array(length);
-  bytes[0] = expiresAtMs === 0 ? NO_TTL : HAS_TTL;
+  bytes[0] = expiresAtMs === 0 ? FLAG_NO_TTL : FLAG_HAS_TTL;
   if (expiresAtMs !== 0) bytes.set(expiryKey(expiresAtMs), FLAG_BYTES);
   bytes.set(value, headerBytes);
   return bytes;

@@ -14,6 +14,7 @@ import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "..
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
 import { emits } from "../events/rules.ts";
+import { NO_TTL } from "../expire-time.ts";
 import { isInt64, parseInt64, parseShortInteger, toNumberIfSafe } from "../integer-text.ts";
 import { bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
@@ -46,7 +47,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   const fields = args.filter((_, at) => at % 2 === 1);
   if (fields.length > 1) hash.tree.editLeavesInPlace();
   eachMember(hash, fields, (field, at) => {
-    if (hash.set(field, arg(args, 2 + at * 2), 0)) added += 1;
+    if (hash.set(field, arg(args, 2 + at * 2), NO_TTL)) added += 1;
   });
   hash.save();
   return added;
@@ -86,7 +87,7 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
   if (before === undefined) throw new ReplyError(HASH_NOT_AN_INTEGER);
   const sum = before + integerOf(arg(args, 2));
   if (!isInt64(sum)) throw new ReplyError(WOULD_OVERFLOW);
-  hash.set(arg(args, 1), latin1Bytes(String(sum)), exists ? hash.expiresAtMs : 0);
+  hash.set(arg(args, 1), latin1Bytes(String(sum)), exists ? hash.expiresAtMs : NO_TTL);
   hash.save();
   return { type: "integer", value: toNumberIfSafe(sum) };
 }
@@ -113,7 +114,7 @@ function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Repl
   const sum = before === "infinite" ? undefined : decimalText(addDecimals(before, by));
   if (sum === undefined) throw new ReplyError(NOT_FINITE);
   const bytes = latin1Bytes(sum);
-  hash.set(arg(args, 1), bytes, exists ? hash.expiresAtMs : 0);
+  hash.set(arg(args, 1), bytes, exists ? hash.expiresAtMs : NO_TTL);
   hash.save();
   return bulk(bytes);
 }
@@ -173,7 +174,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     run(context, slot, args) {
       const hash = Hash.open(context, slot, arg(args, 0));
       if (hash.has(arg(args, 1))) return ZERO;
-      hash.set(arg(args, 1), arg(args, 2), 0);
+      hash.set(arg(args, 1), arg(args, 2), NO_TTL);
       hash.save();
       return ONE;
     },
