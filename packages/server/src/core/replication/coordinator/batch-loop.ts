@@ -11,12 +11,13 @@ import {
 import { type BatchId, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import type { PendingRequest, Replica } from "../replica/index.ts";
 import { type AttemptOutcome, BatchAttempt } from "./batch-attempt.ts";
+import type { BatchLoopServices } from "./batch-loop-services.ts";
 import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
 import { CommitProposal } from "./commit-proposal.ts";
+import { MapUpdater } from "./map-updater.ts";
 import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
 import { SlotMover } from "./slot-mover.ts";
-import type { BatchLoopServices } from "./slot-transfer.ts";
 import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
@@ -47,6 +48,7 @@ export class BatchLoop {
   readonly #queue: RequestQueue;
   readonly #shards: Participants;
   readonly #batchDeps: BatchDependencies;
+  readonly #mapUpdater: MapUpdater;
   readonly #clusterSnapshots: ClusterSnapshotTaker;
   /** Batches of requests, handovers of slots and snapshots take turns. */
   readonly #mutex: TaskMutex;
@@ -97,7 +99,8 @@ export class BatchLoop {
       nextId: () => this.#nextId(),
       commit: (id, participants) => this.#commitWithoutRequests(id, participants),
     };
-    this.mover = new SlotMover(services);
+    this.#mapUpdater = new MapUpdater(services);
+    this.mover = new SlotMover(services, this.#mapUpdater);
     this.#clusterSnapshots = new ClusterSnapshotTaker(services);
     this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run()].map(
       (task) => new TaskRunner(env, task),
@@ -122,7 +125,7 @@ export class BatchLoop {
   tick(): void {
     this.#shards.resendFinishes();
     this.#proposal?.propose();
-    this.mover.updateMap();
+    this.#mapUpdater.update();
   }
 
   /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */

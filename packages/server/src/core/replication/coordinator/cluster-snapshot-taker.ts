@@ -10,7 +10,7 @@ import {
   SnapshotAction,
 } from "../../execution/state-machine/index.ts";
 import type { PendingRequest } from "../replica/index.ts";
-import type { BatchLoopServices } from "./slot-transfer.ts";
+import type { BatchLoopServices } from "./batch-loop-services.ts";
 import type { Task } from "./tasks.ts";
 
 /** The snapshots that may wait to be taken. Each stops all writes for a moment. */

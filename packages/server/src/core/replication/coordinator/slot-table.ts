@@ -1,6 +1,21 @@
 import { type GroupId, hashSlotOf, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { OwnedRange, SlotReport } from "../../execution/state-machine/index.ts";
+import type { SlotAssignment } from "../cluster/index.ts";
 
+/**
+ * The maximum number of slots in one move. A failed move starts again, which favours small moves. But released clients
+ * open a session for each range of slots that they see, which favours few moves.
+ */
+const MOVE_SLOTS_MAX = 2_048;
+
+/** A range of slots that has to go from one shard to another. */
+interface Move {
+  readonly range: { readonly from: number; to: number };
+  readonly from: GroupId;
+  readonly to: GroupId;
+}
+
+/** A shard's statement that it owns a range of slots. */
 export interface SlotClaim extends OwnedRange {
   readonly group: GroupId;
 }
@@ -26,5 +41,18 @@ export class SlotTable {
 
   claimOf(slot: Slot): SlotClaim | undefined {
     return this.#claimBySlot[hashSlotOf(slot)];
+  }
+
+  /** Returns the moves that would give `wanted.group` all slots of `wanted`. */
+  movesTo(wanted: SlotAssignment): Move[] {
+    const moves: Move[] = [];
+    for (let slot = wanted.from; slot <= wanted.to; slot += 1) {
+      const [owner, last] = [this.claimOf(slot as Slot)?.group, moves.at(-1)];
+      if (owner === undefined || owner === wanted.group) continue;
+      const extendsLast = last?.from === owner && last.range.to === slot - 1 && slot - last.range.from < MOVE_SLOTS_MAX;
+      if (extendsLast) last.range.to = slot;
+      else moves.push({ range: { from: slot, to: slot }, from: owner, to: wanted.group });
+    }
+    return moves;
   }
 }
