@@ -1,3 +1,5 @@
+/** Turns a complete batch into a `prepare` for each shard, and updates the coordinator's cache after the commit. */
+
 import type { GroupId, Slot } from "../../base/index.ts";
 import { NEVER_MS, newRow, type Row } from "../../storage/store/index.ts";
 import { type KeyEvent, type RowChange, slotOfKey } from "../commands/index.ts";
@@ -14,16 +16,17 @@ import { valueName } from "./batch-rows.ts";
 import { type CachedKey, valueIdOf } from "./remote-row-cache.ts";
 import type { RequestResult } from "./types.ts";
 
-/** The version of a committed row until its shard has reported the real one. No stored row has it. */
+/** The version of a committed row in the cache, until its shard has reported the real one. No stored row has it. */
 const UNKNOWN_VERSION: number = Number.MAX_SAFE_INTEGER;
 
-/** What one shard has to prepare. */
+/** The part of a batch that concerns one shard. */
 export interface ShardPart {
+  /** The keys that the batch has read, with the versions that the shard must validate. */
   readonly reads: readonly KeyVersion[];
   readonly changes: ShardChanges;
   /** For each of `changes.replies`, the index of its request. */
   readonly replyRequestIndexes: readonly number[];
-  /** A command that may need more disk space has written to the shard. */
+  /** Whether a command that may need more disk space has written to the shard. */
   readonly mayGrow: boolean;
 }
 
@@ -38,11 +41,11 @@ class PartBuilder {
   mayGrow = false;
 }
 
-/** The shard adds the marker NEVER_MS itself. */
-const withoutMarker = (row: Row | null): Row | null =>
+/** A row that has pages but no TTL has the expiry time NEVER_MS. The shard sets that itself, and expects 0. */
+const withoutSentinelExpiry = (row: Row | null): Row | null =>
   row?.expiresAtMs === NEVER_MS ? newRow(row.kind, 0, row.version, row.payload) : row;
 
-/** Divides a complete batch among the shards. A shard that was only read is a participant too. */
+/** Returns the part of each participant. A shard that the batch has only read from is a participant too. */
 export function splitByShard(
   { shards }: Pick<BatchDependencies, "shards">,
   batch: CrossShardBatch,
@@ -54,7 +57,7 @@ export function splitByShard(
   for (const { group, slot, key, version } of rows.used) builderOf(group).reads.push({ slot, key, version });
   for (const [cachedKey, row] of rows.written) {
     if (row === null && cachedKey.row === null) continue;
-    builderOf(cachedKey.group).rows.push({ slot: cachedKey.slot, key: cachedKey.key, row: withoutMarker(row) });
+    builderOf(cachedKey.group).rows.push({ slot: cachedKey.slot, key: cachedKey.key, row: withoutSentinelExpiry(row) });
     if (rows.writers.size > 0) builderOf(cachedKey.group).writers.push(rows.writers.get(cachedKey) ?? NO_WRITER);
   }
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
@@ -71,19 +74,19 @@ export function splitByShard(
   }
 
   const parts = new Map<GroupId, ShardPart>();
-  for (const [group, { reads, replyRequestIndexes, mayGrow, ...own }] of builders) {
+  for (const [group, { reads, replyRequestIndexes, mayGrow, ...built }] of builders) {
     const scripts = batch.scripts.changesFor(group);
     const libraries = batch.libraries.updateFor(group);
-    const changes = { ...own, scripts, libraries, clearedDatabases: rows.clearedDatabases, swaps: context.swaps };
-    const takesPart = batch.whole.isLocked || reads.length + scripts.length + own.replies.length > 0;
+    const changes = { ...built, scripts, libraries, clearedDatabases: rows.clearedDatabases, swaps: context.swaps };
+    const takesPart = batch.wholeKeyspace.isLocked || reads.length + scripts.length + built.replies.length > 0;
     if (takesPart) parts.set(group, { reads, changes, replyRequestIndexes, mayGrow });
   }
   return parts;
 }
 
 /**
- * Puts the writes of a committed batch into the cache. Returns the written keys of each shard, which the caller must
- * pass to `setVersions` when the shard has applied them.
+ * Puts the writes of a committed batch into the cache. Returns the written keys of each shard. The caller must pass
+ * them to `setVersions` once the shard has applied the batch.
  */
 export function cacheWrites(
   { cache }: Pick<BatchDependencies, "cache">,
@@ -112,6 +115,7 @@ export function cacheWrites(
   return byShard;
 }
 
+/** Returns the known pages of a written row: the value's cached pages, updated with the batch's writes. */
 function pagesOf({ rows }: CrossShardBatch, { slot }: CachedKey, row: Row | null): CachedKey["pages"] {
   const valueId = valueIdOf(row);
   if (valueId === 0) return undefined;

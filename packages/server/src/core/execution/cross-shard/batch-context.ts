@@ -17,15 +17,15 @@ interface Dependencies {
   readonly running: RunningRequest;
   readonly undo: UndoLog;
   readonly rows: BatchRows;
-  readonly whole: WholeKeyspace;
+  readonly wholeKeyspace: WholeKeyspace;
   /** The counter of the coordinator's own range of value ids. */
   readonly valueIds: { next: number };
 }
 
-/** The work of visiting one key that the batch has written. */
+/** The work that a command is charged for visiting one key that the batch has written. */
 const WRITTEN_KEY_WORK_BYTES = 128;
 
-/** The shards count their keys when they apply the changes. */
+/** The coordinator keeps no key counts. Each shard updates its own when it applies the changes. */
 const NO_COUNTS = {
   change: (): void => undefined,
   changeExpiring: (): void => undefined,
@@ -33,7 +33,10 @@ const NO_COUNTS = {
   keysIn: (): number => 0,
 };
 
-/** The pages of all shards. Unlinked pages are reported to their shard, which has the garbage collection queue. */
+/**
+ * Gives commands access to the pages of large values in any shard. Pages that a command unlinks are passed on to their
+ * shard, which frees them in its garbage collection.
+ */
 class BatchPages extends ShardPages {
   readonly #deps: Dependencies;
 
@@ -58,8 +61,11 @@ class BatchPages extends ShardPages {
 }
 
 /**
- * The context of commands on the coordinator. It is a shard's context over the rows of the whole cluster, so commands
- * have the same code and the same limits. Its "store" numbers databases as clients did when the batch began.
+ * The `CommandContext` of commands on the coordinator. It extends a shard's context, so commands run the same code
+ * under the same limits, but on `BatchRows`.
+ *
+ * SWAPDB is recorded in a table of database numbers that starts as the identity in each batch. `BatchRows` therefore
+ * always uses the database numbers that clients saw when the batch began.
  */
 export class BatchContext extends RowContext implements DatabaseChanges {
   override readonly databases: DatabaseChanges = this;
@@ -68,21 +74,22 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   readonly #databaseNumbers: Databases;
 
   constructor(deps: Dependencies, scripts: Scripts) {
-    const numbers = new Databases();
+    const databaseNumbers = new Databases();
     super(
       deps.env,
       deps.rows,
       NO_COUNTS,
-      numbers,
+      databaseNumbers,
       scripts,
       deps.scripts.meter,
       (budget) => new BatchPages(deps, budget),
     );
     this.#deps = deps;
-    this.#databaseNumbers = numbers;
+    this.#databaseNumbers = databaseNumbers;
     this.level = LEVEL_NEWEST;
   }
 
+  /** Also records how the request's result depends on expiry. */
   override isUnexpired(expiresAtMs: number): boolean {
     const isUnexpired = super.isUnexpired(expiresAtMs);
     const { running } = this.#deps;
@@ -92,39 +99,39 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   }
 
   override keyCount(slot: Slot): number | undefined {
-    return this.#deps.whole.keyCount(databaseOf(slot));
+    return this.#deps.wholeKeyspace.keyCount(databaseOf(slot));
   }
 
   override keysOf(slot: Slot): readonly ScannedKey[] | undefined {
-    if (!this.#chargeWritten()) return undefined;
-    const keys = this.#deps.whole.keysOf(databaseOf(slot));
+    if (!this.#chargeForWrittenKeys()) return undefined;
+    const keys = this.#deps.wholeKeyspace.keysOf(databaseOf(slot));
     return keys === null ? this.failOnLongKeys() : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
   clear(database: number | undefined): void {
-    if (!this.#changeAllShards()) return;
-    for (let number = 0; number < DATABASES; number += 1) {
-      if (database !== undefined && number !== this.#databaseNumbers.physicalNumberOf(database)) continue;
-      this.#chargeWritten();
-      this.#deps.rows.clearDatabase(number);
+    if (!this.#lockAllShardsForWrite()) return;
+    for (let physical = 0; physical < DATABASES; physical += 1) {
+      if (database !== undefined && physical !== this.#databaseNumbers.physicalNumberOf(database)) continue;
+      this.#chargeForWrittenKeys();
+      this.#deps.rows.clearDatabase(physical);
     }
   }
 
-  #chargeWritten(): boolean {
+  #chargeForWrittenKeys(): boolean {
     return this.charge(this.#deps.rows.written.size * WRITTEN_KEY_WORK_BYTES);
   }
 
   swap(one: number, other: number): void {
-    if (!this.#changeAllShards()) return;
+    if (!this.#lockAllShardsForWrite()) return;
     const exchange = (): void => this.#databaseNumbers.swap(one, other, 0, this.level);
     exchange();
     this.#deps.undo.add(exchange);
     this.#deps.undo.push(this.swaps, [one, other]);
   }
 
-  #changeAllShards(): boolean {
-    const { whole, shards, running } = this.#deps;
+  #lockAllShardsForWrite(): boolean {
+    const { wholeKeyspace, shards, running } = this.#deps;
     for (const group of shards.all) running.writtenShards.add(group);
-    return whole.requireLock();
+    return wholeKeyspace.requireLock();
   }
 }

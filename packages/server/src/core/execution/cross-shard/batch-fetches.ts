@@ -6,7 +6,9 @@ import { BatchScripts, type ScriptSearch } from "./batch-scripts.ts";
 import { prefetchPages } from "./page-prefetch.ts";
 import type { CachedKey } from "./remote-row-cache.ts";
 
-/** The keys of one fetch, and the pages of one key in it. They bound the time for which a fetch occupies a shard. */
+/**
+ * The maximum number of keys in a fetch, and of pages per key. They bound the time for which a fetch occupies a shard.
+ */
 const FETCH_KEYS_MAX = 4_096;
 const FETCH_PAGES_MAX = 1_024;
 
@@ -18,13 +20,17 @@ export interface ShardFetch {
   readonly searches: readonly ScriptSearch[];
 }
 
-/** Decides what a batch must fetch after each pass, and puts the replies into the cache. */
+/**
+ * Decides what a batch must fetch after each pass, and puts the replies into the cache. A fetch is conditional: it
+ * carries the cached version of each key, and the shard does not send a row that is already cached. If a cached row was
+ * stale, the requests that have used it are invalidated.
+ */
 export class BatchFetches {
   readonly #deps: BatchDependencies;
   readonly #batch: CrossShardBatch;
-  /** A number that no earlier attempt had, so that no row counts as confirmed at first. */
+  /** A number that no earlier attempt has had, so that no cached row counts as confirmed at first. */
   readonly #attempt: number;
-  /** The keys of this round that may still need something. */
+  /** The keys that this round still has to confirm or fetch, by shard. */
   #keysToFetch: Map<GroupId, CachedKey[]> = new Map();
 
   constructor(deps: BatchDependencies, batch: CrossShardBatch, attempt: number) {
@@ -50,8 +56,8 @@ export class BatchFetches {
   /** The next fetches of the round, at most one for each shard. The round is over when there are none. */
   nextFetches(): ShardFetch[] {
     const fetches: ShardFetch[] = [];
-    for (const [group, open] of this.#keysToFetch) {
-      const cachedKeys = open.splice(-FETCH_KEYS_MAX);
+    for (const [group, remaining] of this.#keysToFetch) {
+      const cachedKeys = remaining.splice(-FETCH_KEYS_MAX);
       const searches = this.#deps.shards.isDown(group) ? [] : this.#batch.scripts.searchesAt(group);
       if (cachedKeys.length === 0 && searches.length === 0) continue;
       const message = {
@@ -63,7 +69,10 @@ export class BatchFetches {
     return fetches;
   }
 
-  /** Returns false if a row has changed that the shard had confirmed earlier in this attempt. */
+  /**
+   * Processes a shard's reply, which may cover only some of the keys. Returns false if a row has changed since the
+   * shard confirmed it earlier in this attempt, which means that another writer is using the key.
+   */
   acceptReply({ group, cachedKeys, searches }: ShardFetch, reply: FetchReply): boolean {
     const batch = this.#batch;
     for (const [at, search] of searches.entries()) {
@@ -79,7 +88,9 @@ export class BatchFetches {
     return isStable;
   }
 
-  /** The reply's bytes are copied, because a view would keep the whole reply in memory. */
+  /**
+   * The return value is that of `acceptReply`. The bytes are copied, because a view would keep the whole reply alive.
+   */
   #acceptKey(cachedKey: CachedKey, { row, pages }: FetchedKey): boolean {
     const { cache } = this.#deps;
     const wasConfirmed = cachedKey.confirmedInAttempt === this.#attempt;

@@ -11,12 +11,13 @@ import type { UndoLog } from "./undo-log.ts";
 import type { WholeKeyspace } from "./whole-keyspace.ts";
 
 /**
- * The coordinator's copy of the libraries, which lasts for one term. It needs no validation: a shard has sent it through
- * its log, only the coordinator changes libraries, and a batch cannot commit once there is a successor.
+ * The coordinator's copy of the function libraries, which it keeps for one Raft term. Unlike a cached row, the copy
+ * needs no validation. It was current when a shard sent it, and only the coordinator changes libraries. If another node
+ * has become the coordinator since, this one cannot commit a batch anyway.
  */
 export interface LibraryCache {
   current?: VersionedLibraries | undefined;
-  /** All shards had the version of `current` when they were last locked. */
+  /** Whether all shards had the version of `current` when they were last locked. */
   areShardsEqual?: boolean;
 }
 
@@ -25,15 +26,15 @@ interface Dependencies {
   readonly shards: Shards;
   readonly running: RunningRequest;
   readonly undo: UndoLog;
-  readonly whole: WholeKeyspace;
+  readonly wholeKeyspace: WholeKeyspace;
 }
 
 /** The function libraries as the requests of a batch see and change them. */
 export class BatchLibraries implements LibraryStore {
-  /** The shard that must be asked for its libraries before the next pass. */
+  /** Set after a cache miss. The caller must fetch this shard's libraries before the next pass. */
   shardToAsk: GroupId | undefined;
   readonly #deps: Dependencies;
-  /** The libraries after each change of the batch. */
+  /** The libraries after each change that the batch has made. */
   readonly #changes: Libraries[] = [];
 
   constructor(deps: Dependencies) {
@@ -46,24 +47,29 @@ export class BatchLibraries implements LibraryStore {
   }
 
   /**
-   * Shards differ only if one has been recreated after a loss. A change starts from the newest version, and repairs that.
-   * Once all shards are known to have the same version, a change that fails or alters nothing needs no lock.
+   * Returns the libraries for a command that is going to change them. The shards' libraries differ only if a shard was
+   * lost and has been recreated. A change repairs that, because it starts from the newest version of any shard.
+   *
+   * Finding that version locks all shards. Once they are known to be equal, the lock is left to `replace`, so that a
+   * command that fails or changes nothing takes no lock.
    */
   readToReplace(): Libraries | undefined {
-    const { whole, libraryCache } = this.#deps;
-    if (libraryCache.areShardsEqual === true && !whole.isLocked) return this.read();
-    if (!whole.requireLock()) return undefined;
-    const [group, version] = [...whole.libraryVersions].reduce((newest, one) => (one[1] > newest[1] ? one : newest));
+    const { wholeKeyspace, libraryCache } = this.#deps;
+    if (libraryCache.areShardsEqual === true && !wholeKeyspace.isLocked) return this.read();
+    if (!wholeKeyspace.requireLock()) return undefined;
+    const [group, version] = [...wholeKeyspace.libraryVersions].reduce((newest, one) =>
+      one[1] > newest[1] ? one : newest,
+    );
     const cached = libraryCache.current?.version ?? -1;
     if (cached < version) return this.#miss(group);
-    libraryCache.areShardsEqual = [...whole.libraryVersions.values()].every((one) => one === cached);
+    libraryCache.areShardsEqual = [...wholeKeyspace.libraryVersions.values()].every((one) => one === cached);
     return this.read();
   }
 
   replace(libraries: Libraries): boolean {
-    const { shards, running, undo, whole, libraryCache } = this.#deps;
+    const { shards, running, undo, wholeKeyspace, libraryCache } = this.#deps;
     if (libraryCache.areShardsEqual === true && this.read()?.equals(libraries) === true) return true;
-    if (!whole.requireLock()) return false;
+    if (!wholeKeyspace.requireLock()) return false;
     for (const group of shards.all) running.writtenShards.add(group);
     undo.push(this.#changes, libraries);
     return true;
@@ -75,10 +81,10 @@ export class BatchLibraries implements LibraryStore {
     return undefined;
   }
 
-  /** Takes the reply of the shard `shardToAsk`. */
-  acceptLibraries(all: LibraryUpdate): void {
+  /** Stores the reply of `shardToAsk`. */
+  acceptLibraries(update: LibraryUpdate): void {
     this.shardToAsk = undefined;
-    this.#deps.libraryCache.current = applyLibraryUpdate(Libraries.NONE, all);
+    this.#deps.libraryCache.current = applyLibraryUpdate(Libraries.NONE, update);
   }
 
   /** The libraries after the batch, if it changes them. */
@@ -87,11 +93,15 @@ export class BatchLibraries implements LibraryStore {
     return libraries && base && { version: base.version + 1, libraries };
   }
 
+  /** Returns the update for a shard's `prepare`. A shard with the expected version gets only the new libraries. */
   updateFor(group: GroupId): LibraryUpdate | undefined {
-    const { whole, libraryCache } = this.#deps;
+    const { wholeKeyspace, libraryCache } = this.#deps;
     const [result, base] = [this.#result, libraryCache.current];
     if (result === undefined) return undefined;
-    return libraryUpdateTo(result, whole.libraryVersions.get(group) === base?.version ? base?.libraries : undefined);
+    return libraryUpdateTo(
+      result,
+      wholeKeyspace.libraryVersions.get(group) === base?.version ? base?.libraries : undefined,
+    );
   }
 
   /** Call this once, when the batch has committed. */

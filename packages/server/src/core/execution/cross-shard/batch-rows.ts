@@ -21,7 +21,7 @@ export interface WrittenValue {
   readonly unlinked: (readonly UnlinkedPage[])[];
 }
 
-/** Value ids are unique only within a shard, so the slot is part of a value's name. */
+/** Identifies a value with pages. Value ids are unique only within a shard, so the result includes the slot. */
 export const valueName = (slot: Slot, valueId: number): string => `${slot} ${valueId}`;
 
 interface Dependencies {
@@ -29,49 +29,50 @@ interface Dependencies {
   readonly shards: Shards;
   readonly running: RunningRequest;
   readonly undo: UndoLog;
-  /** Beyond this size of the cache, no further key is added to it. */
+  /** When the cache exceeds this size, looking up an uncached key is a miss and does not add the key. */
   readonly cacheBytesMax: number;
 }
 
 /**
- * The keyspace on which the coordinator runs commands: the batch's own writes on top of the cached rows of all shards.
- * It records which keys the batch has used, and what must be fetched. Cached bytes are never changed in place.
+ * The keyspace on which the coordinator runs commands: an overlay of the batch's own writes on the cached rows of all
+ * shards. It records the batch's read set and write set, and what must be fetched. Cached bytes are never changed in
+ * place.
+ *
+ * As in a shard's keyspace, a lookup returns null if the row does not exist, and undefined on a cache miss.
  */
 export class BatchRows implements CommandKeyspace {
   readonly lastAddress = 0;
-  /** The keys whose stored rows the batch depends on, in the order of their first use. */
+  /** The read set: the keys whose stored rows the batch has looked up, in the order of their first use. */
   readonly used: CachedKey[] = [];
+  /** The write set: the new row of each key, or null if the batch has deleted the key. */
   readonly written: Map<CachedKey, Row | null> = new Map();
-  /** See `ShardChanges.writers`. */
+  /** The client that has written each key, if it is the only one and does not want invalidations for its own writes. */
   readonly writers: Map<CachedKey, WriterId> = new Map();
+  /** The written pages, by `valueName`. */
   readonly values: Map<string, WrittenValue> = new Map();
   readonly clearedDatabases: number[] = [];
-  /** By database, the keys that the batch has created minus those that it has deleted, since its last flush. */
+  /** For each database, the keys created minus the keys deleted, since the batch began or last cleared the database. */
   readonly keyCountDeltas: Map<number, number> = new Map();
   /** The size of all writes so far, including those that have been overwritten. */
   writtenBytes = 0;
   readonly #deps: Dependencies;
-  /** The key that has each stored value, by `valueName`. Pages are cached and fetched under their key's version. */
+  /** The key that holds each stored value, by `valueName`. A value's pages are cached and fetched with that key. */
   readonly #owners: Map<string, CachedKey> = new Map();
-  /** The reverse of `#owners`. A fetch may replace a key's row before its use is forgotten. */
+  /** The inverse of `#owners`. It cannot be derived from the key's row, because a fetch may have replaced that row. */
   readonly #ownedValues: Map<CachedKey, string> = new Map();
-  /** The used keys whose cached row names a value that another used key owns. They count as not in memory. */
+  /** The keys whose cached row refers to the value of another key (see `#claimValue`). Looking them up is a miss. */
   readonly #disputedKeys: Set<CachedKey> = new Set();
-  /** The pairs of rows that shards have been asked about for that reason. */
+  /** The disputes for which both rows have already been fetched again. */
   readonly #checkedPairs: Set<string> = new Set();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
-  /** Forgets the keys that the requests from `index` on have used. */
+  /** Removes the keys from the read set that were first used by the request `index` or a later one. */
   forgetUsesFrom(index: number): void {
-    for (
-      let cachedKey = this.used.at(-1);
-      cachedKey !== undefined && cachedKey.firstUsedBy >= index;
-      cachedKey = this.used.at(-1)
-    ) {
-      this.used.pop();
+    while ((this.used.at(-1)?.firstUsedBy ?? -1) >= index) {
+      const cachedKey = this.used.pop() as CachedKey;
       cachedKey.firstUsedBy = -1;
       cachedKey.needsValue = false;
       cachedKey.wantedPages = undefined;
@@ -108,9 +109,9 @@ export class BatchRows implements CommandKeyspace {
   }
 
   /**
-   * After a RENAME on the shard, the cached rows of two keys can name one value. The row of one must not be used with
-   * the pages of the other, so both are fetched again first. If they stay as they are, format level 2 has given them
-   * one id.
+   * Records that the key holds the value `name`. Two cached rows can refer to the same value, because one of them is
+   * stale after a RENAME on the shard. The stale row must not be combined with the other's pages, so both rows are
+   * fetched again. If they turn out to be current, the two values really share an id, which format level 2 allowed.
    */
   #claimValue(cachedKey: CachedKey, name: string): void {
     const owner = this.#owners.get(name);
@@ -171,6 +172,7 @@ export class BatchRows implements CommandKeyspace {
       before === undefined ? cachedKey.row !== null && !this.clearedDatabases.includes(database) : before !== null;
     if (existed !== (row !== null))
       undo.set(this.keyCountDeltas, database, (this.keyCountDeltas.get(database) ?? 0) + (existed ? -1 : 1));
+    // A key keeps its writer only while all of the batch's writes to it come from that client.
     if (before === undefined ? running.writer !== NO_WRITER : this.writers.has(cachedKey)) {
       const isOnlyWriter = before === undefined || this.writers.get(cachedKey) === running.writer;
       undo.set(this.writers, cachedKey, isOnlyWriter ? running.writer : undefined);
@@ -183,7 +185,7 @@ export class BatchRows implements CommandKeyspace {
     const written = this.values.get(value)?.pages.get(number);
     if (written !== undefined) return written;
     const owner = this.#owners.get(value);
-    // The batch has created the value, so it has no other pages.
+    // A value without an owner was created by this batch, so all of its pages are among the written ones.
     if (owner === undefined) return null;
     const cached = owner.pages?.get(number);
     if (cached !== undefined) return cached;
@@ -211,7 +213,7 @@ export class BatchRows implements CommandKeyspace {
     return value;
   }
 
-  /** All shards must be locked. */
+  /** Discards the batch's writes to the database, and hides its stored rows. All shards must be locked. */
   clearDatabase(database: number): void {
     const { undo } = this.#deps;
     for (const cachedKey of this.written.keys()) {
@@ -226,7 +228,7 @@ export class BatchRows implements CommandKeyspace {
     if (!this.clearedDatabases.includes(database)) undo.push(this.clearedDatabases, database);
   }
 
-  // The shards maintain their indexes and statistics when they apply the changes.
+  // The remaining methods do nothing. Each shard updates its indexes and statistics when it applies the changes.
 
   editInPlace(): undefined {
     return undefined;

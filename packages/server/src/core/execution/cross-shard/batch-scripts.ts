@@ -9,7 +9,8 @@ import type { WholeKeyspace } from "./whole-keyspace.ts";
 const TEXT_CACHE_BYTES_MAX: number = 16 * 1024 * 1024;
 
 /**
- * Texts that shards have sent. A cached text saves its transfer, but a shard must still confirm that it has the script.
+ * Caches the source texts of scripts, by SHA-1. A cached text need not be transferred again, but a shard must still
+ * confirm that it has the script, because SCRIPT FLUSH or eviction may have removed it.
  */
 export class ScriptTextCache {
   readonly #texts: Map<string, Uint8Array> = new Map();
@@ -32,12 +33,14 @@ export class ScriptTextCache {
 /** The search for a script that a request has named by its SHA-1. */
 export interface ScriptSearch {
   readonly sha: string;
+  /** The shard of the request's first key, which is asked first. */
   readonly homeShard: GroupId;
-  /** The text that requests run. It is a guess while `unasked` is not empty. */
+  /** The text that the requests run. It is unconfirmed while `shardsToAsk` is not empty. */
   text: Uint8Array | undefined;
   shardsToAsk: Set<GroupId>;
-  /** The home shard lacks the script, so the other shards are asked. */
+  /** Whether `homeShard` lacks the script, so that all other shards are asked. */
   isMissingAtHome: boolean;
+  /** The index of the first request that has used the script. */
   firstUsedBy: number;
 }
 
@@ -46,17 +49,18 @@ interface Dependencies {
   readonly shards: Shards;
   readonly running: RunningRequest;
   readonly undo: UndoLog;
-  readonly whole: WholeKeyspace;
+  readonly wholeKeyspace: WholeKeyspace;
 }
 
 /**
- * Makes the scripts of all shards look like those of one server. EVAL stores a script only in the shard of its first
- * key, so EVALSHA looks there first and then in all other shards. The script is copied to the shard that lacked it.
+ * Makes the script caches of all shards look like that of one server. EVAL stores a script only in the shard of its
+ * first key. EVALSHA therefore looks in the shard of its own first key, and then in all others. If another shard has
+ * the script, the batch copies it to the first.
  */
 export class BatchScripts implements ScriptSources {
   readonly #deps: Dependencies;
   readonly #searches: Map<string, ScriptSearch> = new Map();
-  /** The batch's changes, in order. A change without a shard is for all shards. */
+  /** The batch's changes to the script caches, in order. A change without a `group` applies to all shards. */
   readonly #changes: (ScriptChange & { readonly group: GroupId | undefined })[] = [];
 
   constructor(deps: Dependencies) {
@@ -94,22 +98,22 @@ export class BatchScripts implements ScriptSources {
   }
 
   pin(sha: string, text: Uint8Array): boolean {
-    const { whole, undo } = this.#deps;
-    if (!whole.requireLock()) return true;
+    const { wholeKeyspace, undo } = this.#deps;
+    if (!wholeKeyspace.requireLock()) return true;
     let bytes = text.length;
     for (const one of this.#changes) if (one.action === ScriptAction.pin) bytes += one.text?.length ?? 0;
-    if (bytes > whole.scriptBytesLeft) return false;
+    if (bytes > wholeKeyspace.scriptBytesLeft) return false;
     undo.push(this.#changes, { group: undefined, action: ScriptAction.pin, sha, text: text.slice() });
     return true;
   }
 
   clear(): void {
-    const { whole, undo } = this.#deps;
-    if (whole.requireLock())
+    const { wholeKeyspace, undo } = this.#deps;
+    if (wholeKeyspace.requireLock())
       undo.push(this.#changes, { group: undefined, action: ScriptAction.clear, sha: "", text: null });
   }
 
-  /** The coordinator has no scripts of its own to list. Exports read them from a shard. */
+  /** The coordinator has no scripts of its own to list. `sherd export` reads them from a shard. */
   pinnedAfter(): readonly (readonly [string, Uint8Array])[] {
     return [];
   }
@@ -123,7 +127,10 @@ export class BatchScripts implements ScriptSources {
     return { sha, hasText: text !== undefined };
   }
 
-  /** Takes a shard's answer. Returns false if it contradicts the guess with which requests have run. */
+  /**
+   * Processes a shard's answer, which is null if the shard lacks the script. Returns false if requests have run with a
+   * wrong assumption about the script.
+   */
   acceptAnswer(search: ScriptSearch, group: GroupId, answer: Uint8Array | null): boolean {
     const { shards, textCache } = this.#deps;
     if (!search.shardsToAsk.delete(group)) return true;

@@ -32,17 +32,21 @@ import { WholeKeyspace } from "./whole-keyspace.ts";
 const MIB = 1024 * 1024;
 /** A batch takes no further request once its writes and replies have this size. */
 const BATCH_BYTES_TARGET: number = 4 * MIB;
-/** A pass pauses before its next request when it has run for this long, so that the node's other work goes on. */
+/** A pass yields between two requests when it has run for this long, so that the node can do its other work. */
 const SLICE_MS = 20;
-/** The size of the writes of one request. Each shard holds its part in memory between prepare and finish. */
+/** The most that one request may write. Each shard holds its part in memory between `prepare` and `finish`. */
 const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
-/** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
+/**
+ * Until they are committed, the rows that a batch writes have versions from this number on. No shard ever assigns such
+ * a version, so a later transaction in the same batch sees that its watched key has changed.
+ */
 const FIRST_BATCH_VERSION: number = 2 ** 52;
-/** A request stops assuming that unknown keys are absent when that has misled this many of its runs. */
+/** A request stops guessing that uncached keys do not exist when this many of its runs have guessed wrongly. */
 const WRONG_GUESSES_MAX = 4;
 /**
- * In each pass, a script may look for twice as many missing rows as in the previous one, up to this factor. Every pass
- * starts the script again, so with a fixed number its total time would be quadratic.
+ * After a cache miss, a script continues speculatively to find more missing rows. The lookahead multiplies the limits
+ * of that search, and doubles in each pass up to this value. Every pass starts the script from the beginning, so with
+ * fixed limits the script's total time would be quadratic.
  */
 const LOOKAHEAD_MAX = 128;
 
@@ -64,13 +68,14 @@ export interface BatchDependencies {
   readonly cache: RemoteRowCache;
   readonly textCache: ScriptTextCache;
   readonly libraryCache: LibraryCache;
+  /** The size to which `cache` may grow during a batch. */
   readonly cacheBytesMax: number;
   readonly limits: CommandLimits;
   readonly scripts: ScriptDependencies;
   readonly valueIds: { next: number };
 }
 
-/** The state of a batch before one of its requests. */
+/** The state of a batch just before one of its requests ran. */
 interface Savepoint {
   readonly undoLength: number;
   readonly writtenBytes: number;
@@ -78,29 +83,32 @@ interface Savepoint {
 }
 
 /**
- * Runs the requests of one batch in order, on what the coordinator believes the rows to be. A pass runs all requests
- * whose results are not valid, even after one has missed something, so that one round can fetch for all of them.
- * `BatchFetches` then confirms the beliefs, and invalidates the requests from the first one that relied on a wrong one.
+ * Runs the requests of one batch in order, on cached rows. The caller alternates between `runPass` and fetching, until
+ * the batch `isComplete`.
+ *
+ * A result becomes invalid if its request has had a cache miss, or has used a row that turns out to be stale. All later
+ * results are then invalid too, and the next pass starts at the first invalid one. A pass does not stop at a cache
+ * miss, so that one round of fetches can get the missing rows of all requests.
  */
 export class CrossShardBatch {
   readonly rows: BatchRows;
-  readonly whole: WholeKeyspace;
+  readonly wholeKeyspace: WholeKeyspace;
   readonly scripts: BatchScripts;
   readonly libraries: BatchLibraries;
   readonly context: BatchContext;
-  /** The requests. The batch may drop some from the end, which then belong to the next one. */
+  /** The batch may drop requests from the end of this list. The caller leaves those for the next batch. */
   readonly requests: BatchRequest[];
   readonly results: RequestResult[] = [];
-  /** The time by which all requests judge expiry. */
+  /** The time by which all requests decide whether a key has expired. */
   timeMs: number;
-  /** The results of this many requests are valid, provided that the shards confirm the rows that they have used. */
+  /** The first `validCount` results are valid, provided that the shards confirm the rows that they are based on. */
   validCount = 0;
   readonly #deps: BatchDependencies;
   readonly #undo: UndoLog = new UndoLog();
   readonly #running: RunningRequest = new RunningRequest();
   readonly #scriptRunner: ShardScripts;
   readonly #savepoints: Savepoint[] = [];
-  /** How often each request has run again, as the first one that is not valid, because it had guessed wrongly. */
+  /** For each request, the number of passes that have had to start at it because it had guessed wrongly. */
   readonly #wrongGuessCounts: number[] = [];
   /** The requests that have guessed wrongly in the last pass. */
   readonly #guessedWrongly: Set<number> = new Set();
@@ -113,16 +121,19 @@ export class CrossShardBatch {
     this.requests = [...requests];
     this.timeMs = timeMs;
     this.rows = new BatchRows(shared);
-    this.whole = new WholeKeyspace(this.rows, deps.shards, this.#running);
-    this.scripts = new BatchScripts({ ...shared, whole: this.whole });
-    this.libraries = new BatchLibraries({ ...shared, whole: this.whole });
+    this.wholeKeyspace = new WholeKeyspace(this.rows, deps.shards, this.#running);
+    this.scripts = new BatchScripts({ ...shared, wholeKeyspace: this.wholeKeyspace });
+    this.libraries = new BatchLibraries({ ...shared, wholeKeyspace: this.wholeKeyspace });
     // To a script, the coordinator is a single shard that owns all slots.
     this.#scriptRunner = new ShardScripts(
       { ...deps.scripts, shardOf: () => 0 as GroupId },
       this.scripts,
       this.libraries,
     );
-    this.context = new BatchContext({ ...shared, rows: this.rows, whole: this.whole }, this.#scriptRunner);
+    this.context = new BatchContext(
+      { ...shared, rows: this.rows, wholeKeyspace: this.wholeKeyspace },
+      this.#scriptRunner,
+    );
   }
 
   get isComplete(): boolean {
@@ -133,14 +144,14 @@ export class CrossShardBatch {
     this.validCount = Math.min(this.validCount, index);
   }
 
-  /** A key exists that the request has assumed to be absent. */
+  /** Records that a key exists although the request has guessed that it does not. */
   noteWrongGuess(index: number): void {
     this.#guessedWrongly.add(index);
   }
 
   /**
-   * Runs the requests from the first one that is not valid, and drops those that it has not begun after `passMs`. It
-   * yields whenever the caller should let other work run.
+   * Runs the requests from the first one without a valid result. The remaining requests are dropped when the batch is
+   * full, or when the pass has lasted `passMs`. The generator yields whenever the caller should let other work run.
    */
   *runPass(passMs: number): Generator<void, void, void> {
     const { env } = this.#deps;
@@ -159,26 +170,29 @@ export class CrossShardBatch {
       this.#running.mayGuess = (this.#wrongGuessCounts[index] ?? 0) < WRONG_GUESSES_MAX;
       this.results.push(this.#runRequest(index));
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
-      // The versions that WATCH compares do not show a swap before the shards have applied it.
+      // SWAPDB ends the batch, because WATCH can detect a swap only after the shards have applied it.
       if (isFull || this.context.swaps.length > 0) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
     this.#lookahead = Math.min(2 * this.#lookahead, LOOKAHEAD_MAX);
   }
 
-  /** Drops the requests that are not valid, except the first request. */
+  /** Drops the requests without a valid result. The batch's first request always stays. */
   dropInvalidRequests(): void {
     coverageProbe("coordinator: batch cut");
     this.#rollBackTo(this.validCount);
     this.requests.length = Math.max(this.validCount, 1);
   }
 
-  /** Call this before visiting all keys of the batch, so that other nodes do not take this one for failed meanwhile. */
+  /**
+   * Call this before a loop over all keys of the batch. If the loop will be long, the node tells its peers that it is
+   * busy, so that they do not start an election.
+   */
   reportWork(): void {
     this.context.meter.add(twoPhaseCommitWorkOf(this.rows.used.length + this.rows.written.size));
   }
 
-  /** Must be called when the batch is over, whatever its outcome. */
+  /** Must be called when the batch has ended, whatever its outcome. */
   close(): void {
     this.reportWork();
     for (const cachedKey of this.rows.used) this.#deps.cache.markUsed(cachedKey);
@@ -186,13 +200,13 @@ export class CrossShardBatch {
   }
 
   #rollBackTo(index: number): void {
-    this.#undoEffectsFrom(index);
+    this.#undoWritesFrom(index);
     this.rows.forgetUsesFrom(index);
     this.results.length = index;
     this.#savepoints.length = index;
   }
 
-  #undoEffectsFrom(index: number): void {
+  #undoWritesFrom(index: number): void {
     const savepoint = this.#savepoints[index];
     if (savepoint === undefined) return;
     this.#undo.rollBack(savepoint.undoLength);
@@ -223,12 +237,12 @@ export class CrossShardBatch {
     const { events } = this.context;
     // The reply of a write is stored for retries, so it counts as written.
     const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
-    const refusal = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
-    if (refusal !== undefined) return this.#undoAndReply(refusal, true);
-    // An EXEC that was aborted does not reply with an array.
+    const rejection = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
+    if (rejection !== undefined) return this.#undoAndReply(rejection, true);
+    // A transaction that does not reply with an array was aborted, and must have no effect.
     if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#undoAndReply(reply, true);
     this.#replyBytes += bytes;
-    // Events fill the batch, but they have a limit of their own and never make a request fail.
+    // Keyspace notifications count towards the batch's size, but not towards the request's limit. They have their own.
     this.rows.writtenBytes += events?.bytes ?? 0;
     const effects = this.#scriptRunner.ran ? this.#scriptRunner.commit() : NO_EFFECTS;
     if (events !== undefined && events.dropped > 0) this.#deps.scripts.events?.send([], events.dropped);
@@ -270,13 +284,13 @@ export class CrossShardBatch {
     return undefined;
   }
 
-  /** The reply still depends on the rows that the request has read, so they stay in use. */
+  /** Undoes the running request's writes. Its reads stay recorded, because the reply still depends on them. */
   #undoAndReply(reply: Reply, isFinal: boolean): RequestResult {
     const { index, validUntilMs } = this.#running;
-    this.#undoEffectsFrom(index);
+    this.#undoWritesFrom(index);
     return { reply, effects: NO_EFFECTS, writtenShards: NO_SHARDS, validUntilMs, isFinal };
   }
 }
 
-/** Stands in for the reply of a request that has missed rows. Such a result is never valid. */
+/** The placeholder reply of a request that has had a cache miss. No client gets it, because the request runs again. */
 const NOT_RUN = err("the request has not run");

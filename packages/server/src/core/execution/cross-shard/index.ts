@@ -1,12 +1,20 @@
 /**
- * Runs a batch of requests on the keys of several shards, with the ordinary command code (docs/inside/cross-shard.md).
- * A row of another shard is just a row that is not in memory, so no command has code of its own for this.
+ * Runs a cross-shard batch ("batch" in this folder) on the coordinator, with the ordinary command code
+ * (docs/inside/cross-shard.md). To a command, a row of another shard is just a row that is not in memory, so no command
+ * needs code of its own for this.
+ *
+ * The technique is optimistic concurrency control with speculative execution:
+ *
+ * 1. `CrossShardBatch` runs the requests on cached rows, which may be stale, and buffers their writes (`BatchRows`).
+ * 2. `BatchFetches` asks the shards to confirm the rows that were used, and to send the missing ones. If a request has
+ *    used a wrong row, that request and all later ones are undone (`UndoLog`) and run again.
+ * 3. `splitByShard` turns the reads and writes of the complete batch into one `prepare` for each shard.
  *
  * Invariants
- * - A complete batch has the results that one shard with all keys would give for the same requests in the same order.
- * - Every key whose stored row has influenced a result is among the reads of its shard's part, with the version that
- *   was used. So the cache may be wrong at any time: a wrong row costs a round or a retry, never a wrong result.
- * - Pages are valid for one version of their key, and are dropped with it.
+ * - A complete batch has the same results as one shard with all keys that runs the same requests in the same order.
+ * - If a stored row has influenced a result, its key and version are in the `prepare`, and the shard validates them.
+ *   The cache may therefore be stale at any time: a stale row costs another fetch or a retry, never a wrong result.
+ * - Cached pages belong to one version of their key's row, and are dropped with it.
  *
  * This folder sends no messages and knows no leaders. `replication/coordinator` does that.
  */

@@ -2,16 +2,19 @@ import { pagesBelow, topPagesOf } from "../../storage/btree/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
 import type { CachedKey } from "./remote-row-cache.ts";
 
+/** Prefetching begins in this round of a batch. */
 const FIRST_ROUND = 4;
-/** A value gets at least this many further pages, times the number of the round. */
+/** A round prefetches at least this many pages of a value, multiplied by the number of the round. */
 const PAGES_PER_ROUND_MIN = 16;
-/** Beyond those, a round may fill this share of the batch's free memory. */
+/** Beyond that minimum, a round may fill this share of the batch's free memory. */
 const FREE_MEMORY_SHARE = 1 / 8;
+/** The lower bound for the estimated size of a page. */
 const PAGE_BYTES_MIN = 4_096;
 
 /**
- * Prefetches pages of the values that have had a page miss. Some commands find only one missing page per run.
- * The prefetch doubles in each round while there is memory, so such commands need a logarithmic number of rounds.
+ * Adds further pages to the fetch of each value that has had a page miss. Some commands stop at their first missing
+ * page, and would need one round per page. The prefetch doubles in each round while there is memory, so they need only
+ * a logarithmic number of rounds.
  */
 export function prefetchPages(cachedKeys: readonly CachedKey[], round: number, freeBytes: number): void {
   if (round < FIRST_ROUND) return;
@@ -23,7 +26,7 @@ export function prefetchPages(cachedKeys: readonly CachedKey[], round: number, f
   }
 }
 
-/** Adds up to `count` pages that are not cached to those that are wanted of a value, breadth first. */
+/** Walks the value's cached pages breadth first, and adds up to `count` uncached ones to `wantedPages`. */
 function addWantedPages({ row, pages, wantedPages }: CachedKey, count: number): void {
   if (row === null || !hasPayload(row) || wantedPages === undefined) return;
   const wantedMax = wantedPages.size + count;

@@ -3,40 +3,44 @@ import { idOf } from "../../storage/btree/index.ts";
 import { type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
 
-/** The size of the cache between batches. A running batch may exceed it. */
+/** The size of the cache between batches. The cache may grow beyond it while a batch runs. */
 export const REMOTE_ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
-/** The memory that an entry takes beyond its key, row and pages. */
+/** The memory that a `CachedKey` takes in addition to its key, row and pages. */
 const KEY_OVERHEAD_BYTES = 384;
 
-/** The id of the value whose pages a row names, or 0. */
+/** Returns the value id under which the row's pages are stored, or 0 if there is none. */
 export const valueIdOf = (row: Row | RowMetadata | null): number =>
   row === null || row.kind === RowKind.string || !hasPayload(row) ? 0 : idOf(row.payload);
 
 /**
- * What the coordinator believes a key's row to be. A new entry assumes that the key does not exist. The shard confirms
- * or corrects every belief before a batch relies on it.
+ * The coordinator's copy of one key's row, which may be stale. A new `CachedKey` guesses that the key does not exist.
+ * The shard confirms or corrects the copy before a batch that has used it can commit.
  */
 export class CachedKey {
   /** One character for the database, followed by the key as latin1. */
   readonly name: string;
   readonly slot: Slot;
   readonly group: GroupId;
-  /** The row as the shard stores it. Of a long string, only the length may be known. */
+  /**
+   * The row as the shard stores it, or null if the key does not exist. A long string may be cached without its value.
+   */
   row: Row | RowMetadata | null = null;
-  /** Pages of the value as of `row.version`. Null means that the page does not exist. */
+  /** The cached pages of the value, as of `row.version`. Null means that the page does not exist. */
   pages: Map<number, Uint8Array | null> | undefined;
   /** The size of the row and its pages. */
   bytes = 0;
-  /** No shard has said anything about the key yet. */
+  /** True until the shard has reported the key's row, or a batch has committed one. */
   isGuess = true;
 
   // --- The state of the running batch, which `BatchRows` maintains.
 
-  /** The first request that has looked the key up, or -1. */
+  /** The index of the first request that has looked the key up, or -1. */
   firstUsedBy = -1;
-  /** The number of the attempt in which the shard has last confirmed `row`. */
+  /** The number of the last batch attempt in which the shard has confirmed `row`. */
   confirmedInAttempt = -1;
+  /** Whether a request needs the value, and not only the type, version and expiry time. */
   needsValue = false;
+  /** The numbers of the pages that must be fetched. */
   wantedPages: Set<number> | undefined;
 
   constructor(name: string, slot: Slot, group: GroupId) {
@@ -45,7 +49,7 @@ export class CachedKey {
     this.group = group;
   }
 
-  /** The bytes are not stored, because a typed array takes several times the memory of a string. */
+  /** The key's bytes are built on demand, because a typed array takes several times the memory of a string. */
   get key(): Uint8Array {
     return latin1Bytes(this.name).subarray(1);
   }
@@ -59,7 +63,7 @@ export class CachedKey {
   }
 }
 
-/** The rows and pages that recent batches have used, evicted in LRU order. */
+/** The coordinator's LRU cache of the rows and pages that it has fetched from the shards or has written to them. */
 export class RemoteRowCache {
   bytes = 0;
   readonly #keys: Map<string, CachedKey> = new Map();
@@ -79,7 +83,6 @@ export class RemoteRowCache {
     return String.fromCharCode(databaseOf(slot)) + this.#latin1(key);
   }
 
-  /** Adds the key if it is unknown. */
   findOrAdd(slot: Slot, key: Uint8Array): CachedKey {
     const name = this.#nameOf(slot, key);
     const mapKey = mapKeyOf(name);
@@ -92,7 +95,7 @@ export class RemoteRowCache {
     return cachedKey;
   }
 
-  /** Replaces the row. `pages` are those of the new row that are known. */
+  /** Replaces the row and all cached pages. `pages` are the known pages of the new row. */
   setRow(cachedKey: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
     let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
     for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
@@ -116,7 +119,7 @@ export class RemoteRowCache {
     if (this.#keys.delete(mapKey)) this.#keys.set(mapKey, cachedKey);
   }
 
-  /** Evicts entries until the cache has at most `bytesMax`. Call this only between batches. */
+  /** Evicts keys until the cache has at most `bytesMax` bytes. Call this only between batches. */
   shrink(bytesMax: number): void {
     for (const [mapKey, cachedKey] of this.#keys) {
       if (this.bytes <= bytesMax) return;

@@ -9,12 +9,13 @@ export interface BatchRequest {
   readonly slot: Slot;
   readonly args: readonly Uint8Array[];
   /**
-   * A number below 2^32 that seeds the request's random choices. Every run must make the same ones, or it would need
-   * other pages.
+   * A number below 2^32 that seeds the request's random choices. If the request chose differently each time it ran, it
+   * would keep needing pages that have not been fetched.
    */
   readonly seed: number;
-  /** The client's own session, which the shard of `slot` keeps. */
+  /** Set if the client has sent the request in a session of its own. The shard of `slot` stores that session. */
   readonly clientSessionHeader: SessionHeader | undefined;
+  /** Set if the client does not want invalidations for its own writes (CLIENT TRACKING NOLOOP). */
   readonly writer?: WriterId | undefined;
   /** If this is set, the request does not run and gets this reply. */
   readonly fixedReply: Reply | undefined;
@@ -22,42 +23,51 @@ export interface BatchRequest {
 
 export interface RequestResult {
   readonly reply: Reply;
-  /** The messages and log lines of scripts, which must wait until the batch has committed. */
+  /** What scripts have published and logged. These effects must wait until the batch has committed. */
   readonly effects: readonly ScriptEffect[];
   readonly events?: readonly KeyEvent[] | undefined;
   /** The shards in which the request has changed keys. */
   readonly writtenShards: readonly GroupId[];
-  /** The earliest expiry of a key or field that the request has seen alive. */
+  /**
+   * The earliest expiry time of the keys and hash fields that the request has seen. The result is stale from then on.
+   */
   readonly validUntilMs: number;
-  /** False for a reply that is not final, so that the client's session must not keep it. */
+  /** False for a transient error, which the client's session must not store because the client will retry. */
   readonly isFinal: boolean;
 }
 
 /** What the coordinator knows about the shards that own slots. */
 export interface Shards {
+  /** The shards that own slots. */
   readonly all: readonly GroupId[];
-  /** Returns META_GROUP, which counts as down, if the owner is unknown. */
+  /** Returns the slot's owner. If the owner is unknown, it returns META_GROUP, which always counts as down. */
   shardOf(slot: Slot): GroupId;
-  /** The shard does not answer. Requests that need it fail, so that the others can go on. */
+  /** Whether the shard has stopped answering. Requests that need it fail, so that the other requests can run. */
   isDown(group: GroupId): boolean;
-  /** The shard's refusal, if its disk was nearly full a moment ago. */
+  /** Returns the shard's error if it has recently reported a nearly full disk. */
   diskFullError(group: GroupId): ErrorReply | undefined;
+  /** Returns the seeds with which the slot's collections hash their elements. */
   seedsOf(slot: Slot): readonly [number, number];
 }
 
-/** The state of the request that is running, which all parts of a batch share. */
+/** The state of the request that is currently running. All parts of a batch share one instance. */
 export class RunningRequest {
+  /** The request's position in the batch. */
   index = 0;
   /** The shard of the request's first key. */
   homeShard: GroupId = 0 as GroupId;
-  /** The version of the rows that it writes. */
+  /** The version of the rows that the request writes. */
   version = 0;
-  /** It becomes NO_WRITER when the request sees an expired key or field, of which its own client must be told too. */
+  /**
+   * The request's `writer`. It becomes NO_WRITER if the request sees an expired key or hash field, because the
+   * request's own client needs the invalidation for that.
+   */
   writer: WriterId = NO_WRITER;
-  /** Unknown keys are assumed not to exist. Otherwise they count as not in memory. */
+  /** If true, a key that is not cached is guessed not to exist. Otherwise looking it up is a cache miss. */
   mayGuess = true;
-  /** The request has needed something that must be fetched first, so this run does not count. */
+  /** Whether the request has needed something that must be fetched first. It then has to run again. */
   hasMissed = false;
+  /** Set if the request has needed a shard that is down. */
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;
   readonly writtenShards: Set<GroupId> = new Set();

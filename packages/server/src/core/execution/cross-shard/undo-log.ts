@@ -1,4 +1,4 @@
-/** Records how to take back each effect of a batch, so that its requests can run again from any one of them on. */
+/** Records how to undo each change of a batch's state, so that the batch can be rolled back to any of its requests. */
 export class UndoLog {
   readonly #steps: (() => void)[] = [];
 
@@ -11,7 +11,7 @@ export class UndoLog {
     this.#steps.push(undo);
   }
 
-  /** Sets an entry of the map, or deletes it if `value` is undefined. */
+  /** Sets a key of the map, or deletes it if `value` is undefined, and records how to undo that. */
   set<Key, Value>(map: Map<Key, Value>, key: Key, value: Value | undefined): void {
     const before = map.get(key);
     if (value === undefined) map.delete(key);
@@ -19,6 +19,7 @@ export class UndoLog {
     this.add(before === undefined ? () => map.delete(key) : () => map.set(key, before));
   }
 
+  /** Appends to the list, and records how to undo that. */
   push<Item>(list: Item[], item: Item): void {
     list.push(item);
     this.add(() => list.pop());

@@ -4,7 +4,11 @@ import type { LockReply } from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 
-/** Serves the requests that concern all keys, scripts or functions. The first of them makes the batch lock every shard. */
+/**
+ * Supports the commands that concern all keys, scripts or functions, such as DBSIZE, KEYS, FLUSHALL or SCRIPT LOAD. The
+ * first such command makes the batch lock every shard as a whole. The replies to those locks contain the shards' key
+ * counts and, on request, their keys.
+ */
 export class WholeKeyspace {
   /** The bytes that SCRIPT LOAD may still store in the fullest shard. */
   scriptBytesLeft: number = Number.POSITIVE_INFINITY;
@@ -14,8 +18,11 @@ export class WholeKeyspace {
   readonly #shards: Shards;
   readonly #running: RunningRequest;
   #isLockNeeded = false;
+  /** The number of stored keys in each database. It is undefined until the shards are locked. */
   #keyCounts: number[] | undefined;
+  /** The stored keys of each database that has been listed. */
   readonly #keyLists: Map<number, readonly ScannedKey[] | null> = new Map();
+  /** The databases whose keys a request needs, and that have not been listed yet. */
   readonly #wantedLists: Set<number> = new Set();
 
   constructor(rows: BatchRows, shards: Shards, running: RunningRequest) {
@@ -28,12 +35,15 @@ export class WholeKeyspace {
     return this.#keyCounts !== undefined;
   }
 
-  /** If every shard must be locked or asked for keys now, these are the databases to list. */
+  /**
+   * If this is not undefined, the caller must send a `lock` to every shard, and ask for the keys of these databases.
+   * The list is empty if only the locks are needed.
+   */
   get databasesToList(): readonly number[] | undefined {
     return (this.#isLockNeeded && !this.isLocked) || this.#wantedLists.size > 0 ? [...this.#wantedLists] : undefined;
   }
 
-  /** Takes the replies of all shards to the lock that `wanted` has asked for, in the order of `groups`. */
+  /** Processes the replies to the locks that `databasesToList` has asked for. They are in the order of `groups`. */
   acceptLockReplies(groups: readonly GroupId[], replies: readonly LockReply[]): void {
     for (const [at, { libraryVersion }] of replies.entries())
       this.libraryVersions.set(groups[at] as GroupId, libraryVersion);
@@ -47,7 +57,7 @@ export class WholeKeyspace {
     this.#wantedLists.clear();
   }
 
-  /** Returns false if the shards have yet to be locked. The running request then runs again. */
+  /** Returns whether all shards are locked. If not, it asks for the locks, and the running request must run again. */
   requireLock(): boolean {
     if (this.isLocked) return true;
     const running = this.#running;
@@ -57,14 +67,17 @@ export class WholeKeyspace {
     return false;
   }
 
-  /** The count includes expired keys that have not been deleted yet. */
+  /** The count includes expired keys that have not been deleted yet. Returns undefined on a cache miss. */
   keyCount(database: number): number | undefined {
     if (!this.requireLock()) return undefined;
     const stored = this.#rows.clearedDatabases.includes(database) ? 0 : (this.#keyCounts?.[database] as number);
     return stored + (this.#rows.keyCountDeltas.get(database) ?? 0);
   }
 
-  /** The result may include expired keys. It is null if a shard has too many long keys to list them. */
+  /**
+   * Returns the database's keys, which may include expired ones. Returns undefined on a cache miss, and null if a shard
+   * has too many long keys to list them.
+   */
   keysOf(database: number): readonly ScannedKey[] | null | undefined {
     if (!this.requireLock()) return undefined;
     const isEmpty = this.#rows.clearedDatabases.includes(database) || this.#keyCounts?.[database] === 0;

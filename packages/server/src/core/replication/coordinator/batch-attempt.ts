@@ -28,49 +28,63 @@ import {
 import { MESSAGE_BYTES_MAX, type Participants, type ShardMessage } from "./participants.ts";
 import type { Task } from "./tasks.ts";
 
-/** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
+/**
+ * After this many rounds, the requests that are still incomplete are left to the next batch, so that the complete ones
+ * before them need not wait. The first request always stays.
+ */
 const BATCH_ROUNDS_MAX = 4;
 /**
- * A single request holds up all other cross-shard requests. So it fails when it has needed this many small rounds and
- * this much time. Rounds that fetch more are limited by the batch's memory, and by a time that lets the others still run.
+ * A request that keeps needing more rounds holds up all other cross-shard requests, so it can time out after this many.
  */
-const REQUEST_ROUNDS_MIN = 16;
+const ROUNDS_BEFORE_TIMEOUT = 16;
+/** A round is small if it fetches less than this. */
 const SMALL_ROUND_BYTES_MAX: number = 256 * 1024;
+/** The timeout once ROUNDS_BEFORE_TIMEOUT rounds have been small. */
 const SMALL_ROUNDS_MS_MAX = 5_000;
-const ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
+/** The timeout otherwise. It is half of the time for which the queued requests can wait. */
+const LARGE_ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
 
 /**
- * How an attempt has ended before its decision.
+ * How an attempt has ended.
  * - `prepared`: all participants have voted yes.
  * - `conflict`: another writer has changed something that the batch has read.
- * - `failed`: a shard has not answered, or clients' sessions have answered some requests.
- * - `tooLarge`, `tooSlow`: the batch has exceeded its memory, or its first request has needed too many rounds.
- * - `rejected`: a shard or the coordinator's group cannot take a message of the batch (`Attempt.rejection`).
+ * - `failed`: a shard has failed a message, or a client's session already has the reply to one of the requests.
+ * - `tooLarge`: the rows that the batch reads exceed its memory.
+ * - `tooSlow`: the batch's first request has needed too many rounds.
+ * - `rejected`: a message of the batch can never succeed, for example because it is too large (see `rejection`).
  */
 export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow" | "rejected";
 
 export interface AttemptOptions {
   readonly id: BatchId;
+  /** The time by which the batch's requests decide whether a key has expired. */
   readonly timeMs: number;
-  /** Lock all keys before fetching them, because the previous attempt had a conflict. */
+  /** Whether to lock the keys before fetching them (pessimistic locking), because the last attempt had a conflict. */
   readonly locksFirst: boolean;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
-  /** Time limits are extended by this much, because a node was busy with a long command. */
+  /** Timeouts are extended by `graceMs`, the time for which a node was busy with a long command. */
   readonly busy: { readonly graceMs: number } | undefined;
 }
 
-/** One attempt to execute a batch and prepare it in all its shards. It has no effect until it is decided. */
+/**
+ * One attempt to run a batch and to prepare it in all of its shards, which is the first phase of two-phase commit. The
+ * attempt changes no data until its commit record is logged.
+ *
+ * The attempt works in rounds. Each round makes one pass over the requests, using the cached rows, and then asks the
+ * shards to confirm those rows and to send the missing ones. The rounds end when every request has run on confirmed
+ * rows.
+ */
 export class BatchAttempt {
   readonly batch: CrossShardBatch;
   /** The shards that may hold locks for this attempt, and so need a `finish`. */
   readonly shardsToFinish: Set<GroupId> = new Set();
-  /** The final replies that clients' sessions have given instead of letting the requests run, by request index. */
+  /** The replies that clients' sessions already have, by request index. These requests must not run. */
   readonly sessionReplies: Map<number, Reply> = new Map();
-  /** The error that a message of the batch would get however often it was sent. */
+  /** The error of a message that would fail again however often it was sent. */
   rejection: ErrorReply | undefined;
   rounds = 0;
-  /** The time that the passes have taken. */
+  /** The time spent running requests, as opposed to waiting for shards. */
   runningMs = 0;
   /** The highest log time that a shard has reported. */
   logTimeMs = 0;
@@ -80,7 +94,7 @@ export class BatchAttempt {
   readonly #fetches: BatchFetches;
   readonly #startedMs: number;
   readonly #shardsHeardFrom: Set<GroupId> = new Set();
-  /** A shard's log time was ahead of the coordinator's clock when the batch first reached it. */
+  /** Whether the first log time that some shard reported was ahead of the coordinator's clock. */
   #isClockBehind = false;
 
   constructor(
@@ -125,12 +139,12 @@ export class BatchAttempt {
   }
 
   #isTooSlow(smallRounds: number): boolean {
-    const msMax = smallRounds >= REQUEST_ROUNDS_MIN ? SMALL_ROUNDS_MS_MAX : ROUNDS_MS_MAX;
-    return this.rounds >= REQUEST_ROUNDS_MIN && this.#elapsedMs >= msMax + (this.#options.busy?.graceMs ?? 0);
+    const msMax = smallRounds >= ROUNDS_BEFORE_TIMEOUT ? SMALL_ROUNDS_MS_MAX : LARGE_ROUNDS_MS_MAX;
+    return this.rounds >= ROUNDS_BEFORE_TIMEOUT && this.#elapsedMs >= msMax + (this.#options.busy?.graceMs ?? 0);
   }
 
-  #sendAll(calls: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {
-    return this.#shards.sendAll(calls, (error) => {
+  #sendAll(messages: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {
+    return this.#shards.sendAll(messages, (error) => {
       this.rejection = error;
     });
   }
@@ -141,7 +155,11 @@ export class BatchAttempt {
     this.runningMs += this.#elapsedMs - fromMs;
   }
 
-  /** Runs the batch again at a later time if a shard may already have shown clients a later state. */
+  /**
+   * Advances the batch's time to the highest log time of a shard, and runs all requests again, if the batch's time is
+   * too old. That is so if the coordinator's clock is behind, or if a key that the batch has read has expired by that
+   * log time. A shard may already have told its clients that such a key is gone.
+   */
   catchUpWithLogTime(): void {
     const { batch, logTimeMs } = this;
     if (!this.#isClockBehind && batch.results.every(({ validUntilMs }) => validUntilMs > logTimeMs)) return;
@@ -158,16 +176,16 @@ export class BatchAttempt {
     this.#isClockBehind ||= logTimeMs > this.batch.timeMs + this.#elapsedMs + 1;
   }
 
-  /** Confirms or fetches everything that the last pass has used. Returns false if a shard has failed. */
+  /** Confirms or fetches everything that the last pass has used. Returns false if a shard fails or memory runs out. */
   *#fetchRound(): Task<boolean> {
-    const { whole } = this.batch;
-    const listed = whole.databasesToList;
+    const { wholeKeyspace } = this.batch;
+    const listed = wholeKeyspace.databasesToList;
     if (listed !== undefined) {
       coverageProbe("coordinator: locks all shards");
       const { all } = this.#shards;
       const replies = yield* this.#lock(all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]));
       if (replies === undefined) return false;
-      whole.acceptLockReplies(all, replies);
+      wholeKeyspace.acceptLockReplies(all, replies);
     }
     if (!(yield* this.#fetchLibraries())) return false;
     this.#fetches.beginRound(this.rounds);
@@ -177,19 +195,23 @@ export class BatchAttempt {
     return true;
   }
 
-  /** A lock of no keys asks for them, because its reply comes from the shard's log and so cannot be outdated. */
+  /**
+   * Fetches the function libraries, if a request needs them. The message is a `lock` without keys, because a `lock`
+   * goes through the shard's log, so that its reply cannot be stale.
+   */
   *#fetchLibraries(): Task<boolean> {
     const { libraries } = this.batch;
     if (libraries.shardToAsk === undefined) return true;
     coverageProbe("coordinator: fetches the function libraries");
     const replies = yield* this.#lock([[libraries.shardToAsk, { ...keysLock([]), wantsLibraries: true }]]);
-    const all = replies?.[0]?.libraries;
-    if (all !== undefined) libraries.acceptLibraries(all);
-    return all !== undefined;
+    const update = replies?.[0]?.libraries;
+    if (update !== undefined) libraries.acceptLibraries(update);
+    return update !== undefined;
   }
 
+  /** Locks the keys that are about to be fetched, where a conflict is likely. Returns false if a shard fails. */
   *#lockKeys(fetches: readonly ShardFetch[]): Task<boolean> {
-    if (this.batch.whole.isLocked) return true;
+    if (this.batch.wholeKeyspace.isLocked) return true;
     const locks = fetches
       .filter(
         ({ group, cachedKeys }) =>
@@ -201,13 +223,13 @@ export class BatchAttempt {
   }
 
   *#lock(locks: readonly (readonly [GroupId, Omit<Lock, "batch">])[]): Task<LockReply[] | undefined> {
-    const calls = locks.map(([group, lock]) => {
+    const messages = locks.map(([group, lock]) => {
       this.shardsToFinish.add(group);
       return { group, spec: LOCK, args: [LOCK_CODEC.encode({ ...lock, batch: this.#options.id })] };
     });
-    const encoded = yield* this.#sendAll(calls);
+    const encoded = yield* this.#sendAll(messages);
     const replies: LockReply[] = [];
-    for (const [at, { group }] of calls.entries()) {
+    for (const [at, { group }] of messages.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return undefined;
       const reply = LOCK_REPLY_CODEC.decode(bytes);
@@ -218,8 +240,8 @@ export class BatchAttempt {
   }
 
   *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
-    const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
-    const encoded = yield* this.#sendAll(calls);
+    const messages = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
+    const encoded = yield* this.#sendAll(messages);
     for (const [at, fetch] of fetches.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return false;
@@ -230,7 +252,7 @@ export class BatchAttempt {
     return true;
   }
 
-  /** Keyspace events are dropped if the message has no room for them. */
+  /** Encodes a `prepare`. Its keyspace notifications are dropped if they would make the message too large. */
   #encodePrepare(prepare: Prepare): Uint8Array {
     const bytes = PREPARE_CODEC.encode(prepare);
     const { events = [], ...changes } = prepare.changes;
@@ -239,16 +261,17 @@ export class BatchAttempt {
     return PREPARE_CODEC.encode({ ...prepare, changes });
   }
 
+  /** Sends each shard its part of the batch, and collects the votes. */
   *#prepare(): Task<AttemptOutcome> {
     const { timeMs, results } = this.batch;
     const validUntilMs = results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
     const parts = [...splitByShard(this.#deps, this.batch)];
-    const calls = parts.map(([group, { reads, changes, mayGrow }]) => {
+    const messages = parts.map(([group, { reads, changes, mayGrow }]) => {
       this.shardsToFinish.add(group);
       const bytes = this.#encodePrepare({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
       return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
     });
-    const encoded = yield* this.#sendAll(calls);
+    const encoded = yield* this.#sendAll(messages);
     let outcome: AttemptOutcome = "prepared";
     for (const [at, [group, { replyRequestIndexes }]] of parts.entries()) {
       const bytes = encoded[at];
@@ -256,6 +279,7 @@ export class BatchAttempt {
       if (vote?.isYes === true) continue;
       for (const { index, reply } of vote?.answered ?? [])
         this.sessionReplies.set(replyRequestIndexes[index] as number, reply);
+      // A shard votes no either because a session already has a reply, or because of a conflict.
       const isConflict = vote?.answered.length === 0;
       if (isConflict) this.#shards.markContended(group);
       if (outcome !== "conflict") outcome = isConflict ? "conflict" : "failed";

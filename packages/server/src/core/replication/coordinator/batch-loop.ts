@@ -22,8 +22,9 @@ import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /**
- * A pass may last as long as the previous batch has waited for messages and disks, within these bounds. With a fixed
- * time, slow round trips would leave the coordinator idle while its queue grows.
+ * The bounds of `passMs`, the time for which a batch may run its requests in one pass. Within them, `passMs` is the
+ * time that the previous batch has spent waiting for the network and for disks. Slow round trips thus lead to larger
+ * batches. With a fixed time, they would leave the coordinator idle while its queue grows.
  */
 const PASS_MS_MIN = 20;
 const PASS_MS_MAX = 500;
@@ -31,14 +32,17 @@ const PASS_MS_MAX = 500;
 const TOO_SLOW = err(
   "the request kept finding further keys or elements on other shards for too long; nothing was done. Give its keys one hash tag, or read less at once.",
 );
-const tooLarge = (bytes: number): ErrorReply =>
+const readsTooMuch = (bytes: number): ErrorReply =>
   err(
     `a request over several shards may read ${bytes} bytes on this cluster; nothing was done. Give its keys one hash tag, read less at once, or raise memoryMib.`,
   );
-const rejected = ({ text }: ErrorReply): ErrorReply =>
+const commitFailed = ({ text }: ErrorReply): ErrorReply =>
   err(`the request over several shards could not be committed, and nothing was done: ${text}`);
 
-/** The coordinator of one Raft term. It takes the waiting requests as a batch, commits it, and repeats. */
+/**
+ * The coordinator's work during one Raft term: it takes the waiting requests as a batch, runs and commits the batch,
+ * and repeats. Two more tasks run beside that loop, one to move slots and one to take cluster snapshots.
+ */
 export class BatchLoop {
   readonly replica: Replica;
   readonly term: number;
@@ -50,17 +54,17 @@ export class BatchLoop {
   readonly #batchDeps: BatchDependencies;
   readonly #mapUpdater: MapUpdater;
   readonly #clusterSnapshots: ClusterSnapshotTaker;
-  /** Batches of requests, handovers of slots and snapshots take turns. */
+  /** Only one batch runs at a time, whether it contains requests, hands over slots or takes a cluster snapshot. */
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
   #batchCounter = 0;
-  /** The time of the previous batch, or a later log time of a shard. The time of batches never goes back. */
+  /** The lower bound for the next batch's time, so that the time by which keys expire never goes back. */
   #timeMs = 0;
   #passMs = PASS_MS_MIN;
   #proposal: CommitProposal | undefined;
-  /** The number of requests that the next batch may take. */
+  /** The maximum number of requests in the next batch. */
   #requestsMax: number = BATCH_REQUESTS_MAX;
-  /** How the previous attempt has ended. */
+  /** The outcome of the previous attempt. */
   #lastOutcome: AttemptOutcome = "prepared";
 
   /** The replica must have applied an entry of its own term, so that `decisions` has all commit records. */
@@ -71,6 +75,7 @@ export class BatchLoop {
     this.#deps = deps;
     this.#counts = counts;
     this.#queue = new RequestQueue(decisions);
+    // Each cached key records its shard, so the cache is emptied whenever the owners of slots may have changed.
     const shards = new Participants(deps, decisions, { term: this.term, counter: 0 }, () =>
       this.#batchDeps.cache.shrink(0),
     );
@@ -111,10 +116,10 @@ export class BatchLoop {
     return this.#queue.hasRoom;
   }
 
-  submit(item: PendingRequest): void {
+  submit(pending: PendingRequest): void {
     const { env } = this.#deps;
-    if (item.request.spec === SNAPSHOT_OPEN) this.#clusterSnapshots.submit(item);
-    else this.#queue.add(new QueuedRequest(item, env.random32() >>> 0));
+    if (pending.request.spec === SNAPSHOT_OPEN) this.#clusterSnapshots.submit(pending);
+    else this.#queue.add(new QueuedRequest(pending, env.random32() >>> 0));
     env.requestIteration();
   }
 
@@ -128,10 +133,10 @@ export class BatchLoop {
     this.#mapUpdater.update();
   }
 
-  /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */
+  /** Ends the loop and returns its requests to the router. The next coordinator finishes the running batch. */
   stop(): void {
     this.#deps.requests().reroute(this.replica.group, [...this.#queue.takeAll(), ...this.#clusterSnapshots.takeAll()]);
-    // Its requests are older, and rerouting puts them first.
+    // The requests of the running batch are the oldest. They are rerouted last, because `reroute` adds at the front.
     this.#proposal?.leadershipLost();
   }
 
@@ -144,6 +149,7 @@ export class BatchLoop {
     for (;;) {
       yield () => this.#queue.length > 0;
       yield* this.#mutex.run(this.#runNextBatch());
+      // The queue may have room again for the requests that wait in the router.
       this.#deps.requests().retry(this.replica.group);
     }
   }
@@ -176,15 +182,17 @@ export class BatchLoop {
   }
 
   /**
-   * A batch fetches the rows of all selected requests, but may have room for only the first few. If the rows of the
-   * others do not stay in the cache, every batch would fetch them again. So the limit drops, and then doubles again.
+   * Adapts the batch size to the size of the requests. A batch fetches the rows of all `selected` requests, but keeps
+   * only as many requests as fit its limits. If the rows of the other requests overflow the cache, every later batch
+   * would fetch them again. The maximum then drops to `kept`, and doubles after each batch that keeps all of its
+   * requests.
    */
   #adjustRequestsMax(selected: number, kept: number): void {
     if (kept === selected) this.#requestsMax = Math.min(2 * this.#requestsMax, BATCH_REQUESTS_MAX);
     else if (this.#batchDeps.cache.bytes > 2 * REMOTE_ROW_CACHE_BYTES) this.#requestsMax = kept;
   }
 
-  /** Returns the error if the record has been rejected. */
+  /** Proposes the commit record and waits until it is applied. Returns an error if the record is rejected. */
   *#logCommitRecord(
     batch: BatchId,
     participants: readonly GroupId[],
@@ -192,13 +200,13 @@ export class BatchLoop {
     results: readonly RequestResult[],
   ): Task<ErrorReply | undefined> {
     const decision = { batch, participants, nextValueId: this.#batchDeps.valueIds.next };
-    const commit = new CommitProposal(this.#deps, this.replica, requests, results, decision);
+    const proposal = new CommitProposal(this.#deps, this.replica, requests, results, decision);
     this.#queue.remove(requests);
-    this.#proposal = commit;
-    commit.propose();
-    yield () => commit.isCommitted || commit.rejection !== undefined;
+    this.#proposal = proposal;
+    proposal.propose();
+    yield () => proposal.isCommitted || proposal.rejection !== undefined;
     this.#proposal = undefined;
-    return commit.rejection;
+    return proposal.rejection;
   }
 
   *#commitWithoutRequests(id: BatchId, participants: readonly GroupId[]): Task<void> {
@@ -206,6 +214,7 @@ export class BatchLoop {
     assert(rejection === undefined, "only the replies in a commit record can make it invalid");
   }
 
+  /** Commits a batch for which all shards have voted yes. Sets `#lastOutcome` to "rejected" if that is impossible. */
   *#commitPrepared(id: BatchId, attempt: BatchAttempt, requests: readonly QueuedRequest[]): Task<void> {
     const { batch, shardsToFinish } = attempt;
     attempt.rejection = yield* this.#logCommitRecord(id, [...shardsToFinish], requests, batch.results);
@@ -220,7 +229,11 @@ export class BatchLoop {
     counts.batchRequestsMax = Math.max(counts.batchRequestsMax, requests.length);
   }
 
-  /** The requests stay in the queue, except those that their clients' sessions have answered. */
+  /**
+   * Releases the attempt's locks. Its requests stay in the queue and run again, except those for which a client's
+   * session already has a reply. A request that has caused the failure gets its error as `fixedReply`, which the next
+   * batch delivers.
+   */
   #abort(id: BatchId, attempt: BatchAttempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
     const { shardsToFinish, sessionReplies, rejection } = attempt;
     coverageProbe("coordinator: attempt aborted");
@@ -229,9 +242,9 @@ export class BatchLoop {
     const first = requests[0] as QueuedRequest;
     if (this.#lastOutcome === "tooSlow") first.fixedReply = TOO_SLOW;
     if (this.#lastOutcome === "tooLarge" || this.#lastOutcome === "rejected") {
-      // The request at fault is known only when it has run alone.
+      // To find the request that is at fault, the requests now run one by one.
       this.#requestsMax = 1;
-      if (wasAlone) first.fixedReply = rejection ? rejected(rejection) : tooLarge(this.#deps.batchBytesMax);
+      if (wasAlone) first.fixedReply = rejection ? commitFailed(rejection) : readsTooMuch(this.#deps.batchBytesMax);
     }
     const replies = Array.from(sessionReplies, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
     this.#queue.remove(replies.map(([queued]) => queued));

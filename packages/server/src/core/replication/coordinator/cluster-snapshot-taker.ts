@@ -13,39 +13,42 @@ import type { PendingRequest } from "../replica/index.ts";
 import type { BatchLoopServices } from "./batch-loop-services.ts";
 import type { Task } from "./tasks.ts";
 
-/** The snapshots that may wait to be taken. Each stops all writes for a moment. */
+/** The maximum number of cluster snapshots that wait to be taken. Taking one stops all writes for a moment. */
 const WAITING_SNAPSHOTS_MAX = 8;
 
 const UNAVAILABLE = errorReply("CLUSTERDOWN", "A snapshot needs every shard, and one of them does not answer");
 const TOO_MANY = errorReply("TRYAGAIN", `${WAITING_SNAPSHOTS_MAX} snapshots are already waiting to be taken`);
 
 /**
- * Takes cluster snapshots, each as a batch of its own. The batch locks every shard as a whole, and the replicas pin their
- * rows under that lock. Its commit record proves that no other coordinator has released a lock before all were taken, so
- * the pinned rows all existed at one moment.
+ * Takes cluster snapshots, which are consistent views of all shards for `sherd export`. Each is a batch that locks
+ * every shard as a whole. A replica that applies the lock keeps an engine snapshot of its rows (a pin).
+ *
+ * The batch changes nothing, but still logs a commit record. The record proves that this coordinator was still the
+ * leader after it had taken all locks. No successor can therefore have released one early, and all pins show the same
+ * moment.
  */
 export class ClusterSnapshotTaker {
   readonly #services: BatchLoopServices;
-  /** The requests by their argument, a random token, because a node repeats a request that it has forwarded. */
+  /** The waiting requests by their argument, a random token. The copies of a forwarded request have the same token. */
   readonly #waiting: Map<string, PendingRequest[]> = new Map();
 
   constructor(services: BatchLoopServices) {
     this.#services = services;
   }
 
-  submit(item: PendingRequest): void {
-    const token = latin1(item.args[0] as Uint8Array);
+  submit(pending: PendingRequest): void {
+    const token = latin1(pending.args[0] as Uint8Array);
     const copies = this.#waiting.get(token);
-    if (copies !== undefined) copies.push(item);
-    else if (this.#waiting.size >= WAITING_SNAPSHOTS_MAX) item.request.complete(TOO_MANY);
-    else this.#waiting.set(token, [item]);
+    if (copies !== undefined) copies.push(pending);
+    else if (this.#waiting.size >= WAITING_SNAPSHOTS_MAX) pending.request.complete(TOO_MANY);
+    else this.#waiting.set(token, [pending]);
   }
 
   /** Removes the requests that have no reply yet, for the next coordinator. */
   takeAll(): PendingRequest[] {
-    const items = [...this.#waiting.values()].flat();
+    const requests = [...this.#waiting.values()].flat();
     this.#waiting.clear();
-    return items;
+    return requests;
   }
 
   *run(): Task<never> {
@@ -76,7 +79,9 @@ export class ClusterSnapshotTaker {
     return bulk(CLUSTER_SNAPSHOT_CODEC.encode({ id, timeMs, shards: parts }));
   }
 
-  /** Releases the pins without waiting. Those that this misses end with their lease. */
+  /**
+   * Asks the shards to release their pins, and does not wait. If a message is lost, the pins expire with their lease.
+   */
   #abandon(groups: readonly GroupId[], id: BatchId): Reply {
     coverageProbe("coordinator: snapshot abandoned");
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.close, id })];

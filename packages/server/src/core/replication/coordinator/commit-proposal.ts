@@ -10,12 +10,16 @@ import type { CoordinatorDependencies } from "./types.ts";
 const NO_SLOT = toSlot(0);
 
 /**
- * The commit record of a prepared batch, from its proposal until its requests are answered. Once it has been proposed,
- * only the log decides, so this object outlives the leadership if it has to.
+ * Proposes the commit record of a prepared batch to the coordinator's own Raft group, and replies to the batch's
+ * requests once the record is applied. A proposed record can still be committed after this node has lost the
+ * leadership, so this object may outlive its `BatchLoop`.
  */
 export class CommitProposal {
   isCommitted = false;
-  /** The record cannot be committed. All proposals have the same bytes, so this also holds for an uncertain one. */
+  /**
+   * Set if the record can never be applied. Every proposal of the record has the same bytes, so an earlier proposal
+   * with an unknown outcome is rejected too.
+   */
   rejection: ErrorReply | undefined;
   readonly #deps: CoordinatorDependencies;
   readonly #replica: Replica;
@@ -23,8 +27,8 @@ export class CommitProposal {
   readonly #results: readonly RequestResult[];
   readonly #args: readonly Uint8Array[];
   #isInFlight = false;
-  /** A proposal has ended without telling whether it is committed. */
-  #isUncertain = false;
+  /** Whether a proposal has ended with an unknown outcome. */
+  #isInDoubt = false;
   #hasLostLeadership = false;
 
   constructor(
@@ -44,7 +48,7 @@ export class CommitProposal {
     this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
   }
 
-  /** Proposes the record unless a proposal is in flight. Call this again on every tick until it is committed or rejected. */
+  /** Proposes the record, unless a proposal is in flight. Call this on every tick until it is committed or rejected. */
   propose(): void {
     if (this.#isInFlight || this.isCommitted || this.rejection !== undefined) return;
     this.#isInFlight = true;
@@ -59,11 +63,11 @@ export class CommitProposal {
     if (!this.#isInFlight && !this.isCommitted) this.#releaseRequests();
   }
 
-  /** Without a reply, the proposal has certainly had no effect. */
+  /** `reply` is undefined if the proposal was dropped, and so has certainly had no effect. */
   #onOutcome(reply: Reply | undefined): void {
     this.#isInFlight = false;
     if (reply !== undefined && reply.type !== "error") return this.#replyToClients();
-    this.#isUncertain ||= reply?.kind === INDETERMINATE.kind;
+    this.#isInDoubt ||= reply?.kind === INDETERMINATE.kind;
     if (this.#hasLostLeadership) return this.#releaseRequests();
     if (reply === undefined || !isRejection(reply)) return;
     this.rejection = reply;
@@ -81,13 +85,16 @@ export class CommitProposal {
     this.#deps.env.requestIteration();
   }
 
+  /**
+   * Reroutes the requests to the next coordinator. Writes that may have been committed fail as INDETERMINATE instead.
+   */
   #releaseRequests(): void {
     coverageProbe("coordinator: leadership lost before the decision");
-    const isUnknown = ({ spec }: QueuedRequest): boolean => this.#isUncertain && isWrite(spec);
-    for (const queued of this.#requests) if (isUnknown(queued)) queued.request.complete(INDETERMINATE);
+    const mayBeCommitted = ({ spec }: QueuedRequest): boolean => this.#isInDoubt && isWrite(spec);
+    for (const queued of this.#requests) if (mayBeCommitted(queued)) queued.request.complete(INDETERMINATE);
     this.#deps.requests().reroute(
       this.#replica.group,
-      this.#requests.filter((queued) => !isUnknown(queued)),
+      this.#requests.filter((queued) => !mayBeCommitted(queued)),
     );
   }
 }

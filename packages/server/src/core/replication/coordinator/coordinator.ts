@@ -7,7 +7,10 @@ import { RecoveryRepair } from "./recovery-repair.ts";
 import { type TransferProgress } from "./slot-transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
-/** Runs a `BatchLoop` for as long as this node leads the coordinator's group, or a `RecoveryRepair` during a recovery. */
+/**
+ * Every node has one `Coordinator`, which is idle unless the node leads the coordinator's Raft group. While the node
+ * leads, this class runs a `BatchLoop`, or a `RecoveryRepair` if the cluster is recovering from a lost quorum.
+ */
 export class Coordinator {
   readonly counts: CoordinatorCounts = {
     requests: 0,
@@ -33,7 +36,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether a request to this group is for the coordinator. Other requests, such as opening a session, are for its log.
+   * Whether the router must pass this request to `submit`. Other requests to the coordinator's group, such as opening a
+   * session, go to the group's replica like those of any shard.
    */
   handles(group: GroupId, { spec }: Request): boolean {
     return (
@@ -61,7 +65,7 @@ export class Coordinator {
     loop.stop();
   }
 
-  /** The node calls this in every iteration, outside of applying entries. */
+  /** The node calls this once per event-loop iteration, and never while it is applying an entry. */
   runIteration(): void {
     this.checkLeadership();
     if (this.#loop === undefined) this.#startIfLeading();
@@ -80,6 +84,7 @@ export class Coordinator {
     const replica = group === undefined ? undefined : replicas.get(group);
     if (replica?.leads !== true) return;
     const { applied, decisions } = replica.stateMachine;
+    // Only a leader that has applied an entry of its own term knows the commit records of all earlier leaders.
     if (applied.term !== replica.term || decisions === undefined) return;
     const { recovery } = map.current;
     if (recovery?.isRunning === true) {

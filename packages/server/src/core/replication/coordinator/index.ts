@@ -1,13 +1,21 @@
 /**
- * The coordinator of requests over several shards (docs/inside/cross-shard.md). The leader of a shard without slots
- * runs them in batches, one batch at a time, and commits each by two-phase commit.
+ * The coordinator runs the requests whose keys are in several shards (docs/inside/cross-shard.md). It is the leader of
+ * a Raft group that owns no slots. It groups the waiting requests into a cross-shard batch ("batch" in this folder),
+ * runs one batch at a time, and commits each by two-phase commit:
+ *
+ * 1. `BatchAttempt` runs the requests on rows that it fetches, and sends a `prepare` to each shard involved.
+ * 2. `CommitProposal` writes the commit record to the log of the coordinator's group, and then replies to the clients.
+ * 3. `Participants` sends a `finish` to each shard, which applies or discards the changes and releases its locks.
+ *
+ * `BatchLoop` drives these steps. Batches also hand slots over to another shard (`SlotMover`) and take cluster
+ * snapshots (`ClusterSnapshotTaker`).
  *
  * Invariants
- * - A batch is committed exactly when its commit record is in the log of the coordinator's group. Clients are answered
- *   only after that record has been applied, even for a batch that changes nothing.
- * - A batch is aborted only before its record is proposed, if the record can never be applied, or by a later coordinator
- *   that has applied all records.
- * - Every shard that was sent a lock or a prepare gets a `finish`, from this coordinator or from the next one.
+ * - A batch is committed exactly when its commit record is committed in the log of the coordinator's group. Clients get
+ *   their results only after that record has been applied, even if the batch changes nothing.
+ * - A batch is aborted in only three cases: its commit record has not been proposed, the record can never be applied,
+ *   or a later coordinator has applied its whole log and has found no record.
+ * - Every shard that was sent a `lock` or a `prepare` gets a `finish`, from this coordinator or from the next one.
  * - Writes take effect in the order in which they were submitted.
  *
  * This folder does not run commands (`execution/cross-shard` does), keep locks (each shard's state machine does), or

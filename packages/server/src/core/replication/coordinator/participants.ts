@@ -25,18 +25,18 @@ import { SlotTable } from "./slot-table.ts";
 import type { Task } from "./tasks.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
-/** After a conflict in a shard, batches lock their keys there before they fetch them, for this long. */
+/** For this long after a conflict in a shard, batches lock their keys in that shard before they fetch them. */
 const CONTENDED_MS = 1_000;
-/** A shard's report of a nearly full disk is believed for this long. */
+/** For this long after a shard has reported a nearly full disk, the requests that add data to it fail. */
 const DISK_FULL_MS = 1_000;
 const NO_SLOT = toSlot(0);
-/** Links and logs take no larger message. The rest is left for headers. */
+/** The maximum size of a message to a shard. It leaves 1 KiB of the transport's and the log's limit for headers. */
 export const MESSAGE_BYTES_MAX: number = ASSEMBLED_BYTES_MAX - 1024;
 const MESSAGE_TOO_LARGE = err(
   `the keys that the request uses in one shard, and its changes there, exceed ${MESSAGE_BYTES_MAX} bytes`,
 );
 
-/** Whether a message that has got this reply has had no effect, and would get the same reply again. */
+/** Whether the reply means that the message has had no effect, and that sending it again would not help. */
 export const isRejection = (reply: Reply): reply is ErrorReply => reply.type === "error" && reply.kind === "ERR";
 
 /** One message to one shard. */
@@ -47,54 +47,62 @@ export interface ShardMessage {
   readonly slot?: Slot;
 }
 
+/** What the coordinator knows about one shard. */
 class Participant {
-  /** The last batch that the shard may hold locks for, until it has acknowledged the `finish`. */
+  /** The batch whose `finish` the shard has not acknowledged yet. Until it does, the shard may hold locks. */
   pendingFinish: BatchId | undefined;
   isFinishInFlight = false;
   isDown = false;
-  /** The cached rows that the unfinished batch has committed. They get their version from the shard's reply. */
+  /** The cached keys that this batch has written. The reply to the `finish` contains their new version. */
   written: readonly CachedKey[] = [];
-  /** It was down and has acknowledged a `finish`. It counts as up from the next batch on. */
+  /** Whether the shard has acknowledged a `finish` while it counts as down. It counts as up from the next batch on. */
   isReachableAgain = false;
+  /** Whether to ask for the shard's `SlotReport`. That is done with a `finish`, whose reply contains the report. */
   needsReport = false;
   contendedUntilMs: number = Number.NEGATIVE_INFINITY;
   diskFull: { readonly error: ErrorReply; readonly untilMs: number } | undefined;
 }
 
 /**
- * The coordinator's connection to the shards. Shards never ask for an outcome. Instead, every shard that has been sent
- * a lock or a prepare is sent `finish` until it acknowledges that, and gets no other message before. A new coordinator
- * does not know what its predecessor has sent, so it starts with a `finish` to every shard.
+ * The coordinator's view of the shards, which are the participants of two-phase commit. It sends them messages, and
+ * tracks which of them are down and which slots they own.
+ *
+ * A shard never asks for the outcome of a batch. Instead, the coordinator repeats `finish` until the shard acknowledges
+ * it, and sends the shard no `lock` or `prepare` of a later batch before that. A new coordinator does not know which
+ * locks its predecessor has left, so it starts with a `finish` to every shard.
  */
 export class Participants implements Shards {
-  /** These two change only in `refresh`, so that they are stable during a batch. */
+  /** `all` and `table` change only in `refresh`, so they are stable during a batch. */
   all: readonly GroupId[] = [];
   table: SlotTable = new SlotTable([]);
-  /** The latest report of each shard that has sent one. */
+  /** Each shard's latest report of the slots that it owns. */
   readonly reports: Map<GroupId, SlotReport> = new Map();
-  /** Counts the changes of the reports, of the table, and of which shards are down. */
+  /** Increases whenever a report or the table changes, or a shard goes down or comes back. */
   changeCount = 0;
   readonly #deps: CoordinatorDependencies;
   readonly #decisions: Decisions;
   readonly #onNewTable: () => void;
   readonly #byGroup: Map<GroupId, Participant> = new Map();
-  /** The latest batch that has ended. */
+  /** The latest batch that has been committed or aborted. */
   #lastEndedBatch: BatchId;
   #map: ClusterMap;
   #isTableStale = true;
 
-  /** `start` must be higher than the batches of earlier terms, and lower than those of this one. */
+  /** The id `start` must be above the ids of all batches of earlier terms, and below those of this term. */
   constructor(deps: CoordinatorDependencies, decisions: Decisions, start: BatchId, onNewTable: () => void) {
     this.#deps = deps;
     this.#decisions = decisions;
     this.#onNewTable = onNewTable;
     this.#lastEndedBatch = start;
     this.#map = deps.map.current;
-    for (const group of groupsOf(this.#map)) this.#byGroup.set(group, new Participant());
+    for (const group of participantsIn(this.#map)) this.#byGroup.set(group, new Participant());
     this.finish(this.#byGroup.keys(), start);
   }
 
-  /** Waits until the next batch may begin, and takes in what has changed. The caller must hold the mutex of batches. */
+  /**
+   * Call this before each batch, with the `BatchLoop`'s mutex held. It waits until every shard that is up has finished
+   * the previous batch, and then updates `all` and `table`.
+   */
   *refresh(): Task<void> {
     this.#updateFromMap();
     for (const participant of this.#byGroup.values()) {
@@ -113,11 +121,13 @@ export class Participants implements Shards {
     if (this.#isTableStale) this.#rebuildTable();
   }
 
-  /** A shard that has just been created has no leader yet, so batches do not wait for it. */
+  /**
+   * Adds and removes shards. A new shard may have no leader yet, so it starts as down, and batches do not wait for it.
+   */
   #updateFromMap(): void {
     if (this.#map === this.#deps.map.current) return;
     this.#map = this.#deps.map.current;
-    const groups = groupsOf(this.#map);
+    const groups = participantsIn(this.#map);
     for (const group of groups) {
       if (this.#byGroup.has(group)) continue;
       this.#byGroup.set(group, Object.assign(new Participant(), { isDown: true, needsReport: true }));
@@ -133,10 +143,11 @@ export class Participants implements Shards {
     this.#isTableStale = false;
     this.changeCount += 1;
     this.table = new SlotTable(this.reports);
-    const unknown = this.table.hasGaps
+    // A slot without a known owner counts as owned by a shard that is down (see `shardOf`).
+    const possibleOwners = this.table.hasGaps
       ? [META_GROUP, ...[...this.#byGroup.keys()].filter((group) => this.isDown(group))]
       : [];
-    this.all = [...new Set([...this.table.claims.map(({ group }) => group), ...unknown])];
+    this.all = [...new Set([...this.table.claims.map(({ group }) => group), ...possibleOwners])];
     this.#onNewTable();
   }
 
@@ -147,13 +158,15 @@ export class Participants implements Shards {
     this.changeCount += 1;
   }
 
-  /** The shard's report may have changed unseen. The next `refresh` asks for it. */
+  /**
+   * Makes the next `refresh` ask for the shard's report. Call this if a reply that contained the report may be lost.
+   */
   requestReport(group: GroupId): void {
     const participant = this.#byGroup.get(group);
     if (participant !== undefined) participant.needsReport = true;
   }
 
-  /** Every shard answers, so that the table and the reports are complete. */
+  /** Whether every shard is up and every slot has a known owner. */
   get isEveryShardUp(): boolean {
     return !this.table.hasGaps && [...this.#byGroup.values()].every(({ isDown }) => !isDown);
   }
@@ -167,8 +180,8 @@ export class Participants implements Shards {
   shardOf(slot: Slot): GroupId {
     const claim = this.table.claimOf(slot);
     if (claim !== undefined) return claim.group;
-    const listed = this.#deps.map.shardOf(slot) ?? META_GROUP;
-    return this.all.includes(listed) && this.isDown(listed) ? listed : META_GROUP;
+    const ownerInMap = this.#deps.map.shardOf(slot) ?? META_GROUP;
+    return this.all.includes(ownerInMap) && this.isDown(ownerInMap) ? ownerInMap : META_GROUP;
   }
 
   isDown(group: GroupId): boolean {
@@ -189,7 +202,7 @@ export class Participants implements Shards {
     return this.#deps.env.monotonicMs() < this.#participantOf(group).contendedUntilMs;
   }
 
-  /** Another writer has changed a key in the shard while a batch was using it. */
+  /** Call this when another writer has changed a key in the shard while a batch was using that key. */
   markContended(group: GroupId): void {
     this.#participantOf(group).contendedUntilMs = this.#deps.env.monotonicMs() + CONTENDED_MS;
   }
@@ -202,50 +215,52 @@ export class Participants implements Shards {
   }
 
   /**
-   * Sends the calls together and waits for all replies. A reply is undefined if the call has failed. The router bounds
-   * the wait: it gives up on a shard that has had no leader for LEADERLESS_HOLD_MS.
+   * Sends the messages concurrently and waits for all replies. The reply to a failed message is undefined. The wait is
+   * bounded, because the router gives up on a shard that has had no leader for LEADERLESS_HOLD_MS.
    */
   *sendAll(
-    calls: readonly ShardMessage[],
+    messages: readonly ShardMessage[],
     onRejection?: (error: ErrorReply) => void,
   ): Task<(Uint8Array | undefined)[]> {
-    const replies = new Array<Uint8Array | undefined>(calls.length).fill(undefined);
-    let open = calls.length;
-    for (const [at, call] of calls.entries()) {
-      this.#send(call, (reply) => {
+    const replies = new Array<Uint8Array | undefined>(messages.length).fill(undefined);
+    let outstanding = messages.length;
+    for (const [at, message] of messages.entries()) {
+      this.#send(message, (reply) => {
         if (reply.type === "bulk") replies[at] = reply.bytes;
-        else this.#onFailure(call, this.#participantOf(call.group), reply);
+        else this.#onFailure(message, this.#participantOf(message.group), reply);
         if (isRejection(reply)) onRejection?.(reply);
-        open -= 1;
+        outstanding -= 1;
       });
     }
-    if (open > 0) yield () => open === 0;
+    if (outstanding > 0) yield () => outstanding === 0;
     return replies;
   }
 
-  /** Like `call`, for a message outside of batches. Its failure does not affect them. */
-  *sendOutsideBatch(call: ShardMessage): Task<Uint8Array | undefined> {
+  /**
+   * Sends one message that belongs to no batch. Unlike in `sendAll`, a failure does not mark the shard as down or full.
+   */
+  *sendOutsideBatch(message: ShardMessage): Task<Uint8Array | undefined> {
     let result: Reply | undefined;
-    this.#send(call, (reply) => {
+    this.#send(message, (reply) => {
       result = reply;
     });
     yield () => result !== undefined;
     const reply = result as unknown as Reply;
     if (reply.type === "bulk") return reply.bytes;
-    this.#warn(call, reply);
+    this.#warn(message, reply);
     return undefined;
   }
 
-  #onFailure(call: ShardMessage, participant: Participant, reply: Reply): void {
+  #onFailure(message: ShardMessage, participant: Participant, reply: Reply): void {
     const error = reply.type === "error" ? reply : undefined;
     const untilMs = this.#deps.env.monotonicMs() + DISK_FULL_MS;
     if (error?.kind === "MISCONF") participant.diskFull = { error, untilMs };
-    else if (error?.kind === "CLUSTERDOWN" || call.spec === FINISH) {
+    else if (error?.kind === "CLUSTERDOWN" || message.spec === FINISH) {
       if (!participant.isDown) this.changeCount += 1;
       participant.isDown = true;
       participant.isReachableAgain = false;
     }
-    this.#warn(call, reply);
+    this.#warn(message, reply);
   }
 
   #warn({ group, spec }: ShardMessage, reply: Reply): void {
@@ -261,7 +276,9 @@ export class Participants implements Shards {
   }
 
   /**
-   * Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied.
+   * Sends `finish` for the batch to `groups`, and also to the shards that are down, to find out when they are back. The
+   * shards apply the batch if its commit record has been applied here, and discard it otherwise. `written` is the
+   * result of `cacheWrites`.
    */
   finish(groups: Iterable<GroupId>, batch: BatchId, written?: ReadonlyMap<GroupId, readonly CachedKey[]>): void {
     this.#lastEndedBatch = batch;
@@ -275,7 +292,7 @@ export class Participants implements Shards {
     this.resendFinishes();
   }
 
-  /** Call this on every tick, to reach the shards that have been down. */
+  /** Sends every pending `finish` that is not in flight. Call this on every tick, to retry those that have failed. */
   resendFinishes(): void {
     let unfinishedCommits: readonly BatchId[] | undefined;
     for (const [group, participant] of this.#byGroup) {
@@ -285,11 +302,11 @@ export class Participants implements Shards {
       const committed = this.#decisions.lastCommitOf(group);
       unfinishedCommits ??= this.#unfinishedCommits();
       const otherCommits = unfinishedCommits.filter((batch) => compareBatchIds(batch, committed) !== 0);
-      const call = { group, spec: FINISH, args: [FINISH_CODEC.encode({ upTo, committed, otherCommits })] };
-      this.#send(call, (reply) => {
+      const message = { group, spec: FINISH, args: [FINISH_CODEC.encode({ upTo, committed, otherCommits })] };
+      this.#send(message, (reply) => {
         participant.isFinishInFlight = false;
         if (reply.type === "bulk") this.#onFinished(group, participant, upTo, reply.bytes);
-        else this.#onFailure(call, participant, reply);
+        else this.#onFailure(message, participant, reply);
       });
     }
   }
@@ -327,5 +344,5 @@ export class Participants implements Shards {
   }
 }
 
-const groupsOf = (map: ClusterMap): GroupId[] =>
+const participantsIn = (map: ClusterMap): GroupId[] =>
   allShardsOf(map).flatMap(({ group }) => (group === map.coordinator ? [] : [group]));

@@ -20,18 +20,22 @@ import type { Replica } from "../replica/index.ts";
 import { type Task, TaskRunner } from "./tasks.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
-/** The pause after a failed attempt. Most failures mean that a group has not elected its leader yet. */
+/** The delay after a failed attempt. Most failures mean that a group has not elected its leader yet. */
 const RETRY_MS = 200;
 
+/** A request that has not been sent yet. */
 type Send = (complete: (reply: Reply) => void) => void;
 
-/** Ends an attempt. */
+/** Aborts the current attempt of the repair. */
 class RepairFailure extends Error {}
 
 /**
- * The last part of a recovery (docs/inside/recovery.md). The coordinator runs it instead of batches while the map says that a
- * recovery is running. It ends the prepared batches and gives each slot one owner. Every attempt starts from what the shards
- * report, so the next leader simply continues.
+ * The last step of the recovery from a lost quorum (docs/inside/recovery.md). The surviving replicas may have lost the
+ * ends of their logs, so the shards can disagree. The repair commits or discards each prepared batch, gives each slot
+ * exactly one owner, and brings the function libraries up to date.
+ *
+ * The coordinator runs the repair instead of batches while the cluster map shows a recovery. Every attempt starts from
+ * what the shards report, so the next leader simply continues.
  */
 export class RecoveryRepair {
   readonly replica: Replica;
@@ -39,7 +43,7 @@ export class RecoveryRepair {
   readonly #deps: CoordinatorDependencies;
   readonly #decisions: Decisions;
   readonly #recoveryNumber: number;
-  /** It is above the batches of earlier terms, and below those of this one. */
+  /** This id is above the ids of all batches of earlier terms, and below those of this term. */
   readonly #finishUpTo: BatchId;
   readonly #runner: TaskRunner;
 
@@ -63,7 +67,8 @@ export class RecoveryRepair {
     const { env, warnings } = this.#deps;
     for (;;) {
       try {
-        // The map may be outdated. The record in the coordinator's own log tells that clients may have been admitted since.
+        // This node's map may be stale, so the coordinator's own log decides whether the repair is already complete. It
+        // must not run again then, because clients may have written since.
         if (this.#decisions.recoveries < this.#recoveryNumber) yield* this.#repair();
         yield* this.#editMap({ recovery: { number: this.#recoveryNumber, isOver: true, emptied: [] } });
       } catch (error) {
@@ -85,7 +90,7 @@ export class RecoveryRepair {
     if (emptied.length > 0) {
       coverageProbe("recovery: slots without a copy");
       env.log("warn", "no complete copy of these slots has survived, so they start empty", { slots: emptied });
-      // They are recorded first, because a later attempt would find them owned.
+      // The map records the loss before the slots are reassigned, because a later attempt would not notice it.
       yield* this.#editMap({ recovery: { number: this.#recoveryNumber, isOver: false, emptied } });
     }
     const { libraries, outdated } = yield* this.#newestLibraries(shards, claims);
@@ -106,7 +111,7 @@ export class RecoveryRepair {
     yield* this.#logEndOfRecovery();
   }
 
-  /** Every shard with slots needs the function libraries. They are fetched only if one of them has older ones. */
+  /** Returns the shards whose function libraries are outdated and, if there are any, the newest libraries. */
   *#newestLibraries(
     shards: Descriptions,
     claims: readonly { readonly group: GroupId }[],
@@ -127,8 +132,9 @@ export class RecoveryRepair {
   }
 
   /**
-   * A later attempt must come to the same conclusions. So the commits go first, and each names the others, because it may
-   * replace the only record of one.
+   * Commits or discards the prepared batch of each shard. If the attempt is interrupted, the next one must make the
+   * same decisions. The commits are therefore sent first. Each of them also lists the other committed batches, because
+   * a shard remembers only its latest `finish`, which may be the only evidence that a batch was committed.
    */
   *#finishBatches(shards: Descriptions): Task<void> {
     const groups = [...shards.keys()];
@@ -162,7 +168,9 @@ export class RecoveryRepair {
     ]);
   }
 
-  /** The meta group answers with a conflict if it has nothing to change, which is no failure here. */
+  /**
+   * Edits the cluster map. The meta group replies with a conflict if the edit changes nothing, which counts as success.
+   */
   *#editMap(edit: MapEdit): Task<void> {
     yield* this.#sendAll([
       (complete) =>
@@ -177,18 +185,18 @@ export class RecoveryRepair {
     return (complete) => this.#deps.requests().route(group, { ...request, complete }, request.args);
   }
 
-  /** Sends the requests together and waits for all replies. Throws `Failure` if one is an error. */
+  /** Sends the requests concurrently and waits for all replies. Throws `RepairFailure` if a reply is an error. */
   *#sendAll(requests: readonly Send[]): Task<Reply[]> {
     const replies: Reply[] = [];
-    let open = requests.length;
+    let outstanding = requests.length;
     for (const [at, send] of requests.entries()) {
       send((reply) => {
         replies[at] = reply;
-        open -= 1;
+        outstanding -= 1;
         this.#deps.env.requestIteration();
       });
     }
-    if (open > 0) yield () => open === 0;
+    if (outstanding > 0) yield () => outstanding === 0;
     for (const reply of replies) if (reply.type === "error") throw new RepairFailure(`${reply.kind} ${reply.text}`);
     return replies;
   }

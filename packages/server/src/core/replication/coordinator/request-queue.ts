@@ -5,7 +5,7 @@ import { type Decisions, REFUSE, type SessionHeader, type WriterId } from "../..
 import type { PendingRequest, Request } from "../replica/index.ts";
 
 const MIB = 1024 * 1024;
-/** The requests, and their bytes, that may wait for a batch. Further requests wait in the router. */
+/** The maximum number and total size of the queued requests. Further requests wait in the router. */
 const QUEUE_REQUESTS_MAX = 16_384;
 const QUEUE_BYTES_MAX: number = 64 * MIB;
 export const BATCH_REQUESTS_MAX = 512;
@@ -15,12 +15,12 @@ const WAITED_TOO_LONG: Reply = errorReply(
   "The coordinator could not run the request in time: it had no effect",
 );
 
-/** A request that waits for a batch, or is in one that has not been decided. */
+/** A request that waits for a batch, or whose batch has not been committed yet. */
 export class QueuedRequest implements BatchRequest, PendingRequest {
-  /** The latest copy of the request, which gets the reply. */
+  /** A node may forward the same request several times. This is the latest copy, which gets the reply. */
   request: Request;
-  /** Equal for the copies of a forwarded request. */
-  readonly name: string | undefined;
+  /** Identifies a forwarded request, and is equal for all of its copies. It is undefined for a local request. */
+  readonly forwardKey: string | undefined;
   readonly spec: Request["spec"];
   readonly slot: Request["slot"];
   readonly args: readonly Uint8Array[];
@@ -28,8 +28,9 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
   readonly seed: number;
   readonly bytes: number;
   readonly writer: WriterId | undefined;
+  /** Set if the client has sent the request in a session of its own. The shard of `slot` stores that session. */
   readonly clientSessionHeader: SessionHeader | undefined;
-  /** The session in which a node has forwarded the request. The coordinator's group keeps it. */
+  /** Set if a node has forwarded the request in a session. The coordinator's group stores that session. */
   readonly nodeSessionHeader: SessionHeader | undefined;
   fixedReply: Reply | undefined;
 
@@ -45,16 +46,20 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientSessionHeader = sessionHeader?.isFromClient === true ? sessionHeader : undefined;
     this.nodeSessionHeader = sessionHeader?.isFromClient === true ? undefined : sessionHeader;
-    this.name = this.nodeSessionHeader
+    this.forwardKey = this.nodeSessionHeader
       ? `${this.nodeSessionHeader.session}:${this.nodeSessionHeader.sequence}`
       : request.forwardId;
-    // The router's rejection of a request in a session takes the request's number, in its turn.
+    // REFUSE stands for a write in a session that the router has rejected. The session's sequence numbers must have no
+    // gaps, so the error goes through a batch like any other reply.
     const [kind, text] = args as [Uint8Array, Uint8Array];
     if (spec === REFUSE) this.fixedReply = errorReply(utf8(kind), utf8(text));
   }
 }
 
-/** The requests of a coordinator in the order of their arrival. They stay in the queue until their batch is decided. */
+/**
+ * The coordinator's requests, in the order of their arrival. A request stays in the queue while its batch runs, and is
+ * removed when the batch's commit record is proposed.
+ */
 export class RequestQueue {
   readonly #decisions: Decisions;
   #requests: QueuedRequest[] = [];
@@ -74,53 +79,55 @@ export class RequestQueue {
   }
 
   /**
-   * A node that gets no reply for a while sends its requests again. A copy takes the place of the request that still
-   * waits, or a long queue would grow by itself.
+   * Adds a request, unless it is a copy of one that is already queued. A node forwards a request again when the reply
+   * is slow, so without this deduplication a long queue would fill up with copies.
    */
   add(queued: QueuedRequest): void {
-    const { name } = queued;
-    const earlier = name === undefined ? undefined : this.#byForwardKey.get(name);
+    const { forwardKey } = queued;
+    const earlier = forwardKey === undefined ? undefined : this.#byForwardKey.get(forwardKey);
     if (earlier !== undefined) {
       earlier.request = queued.request;
       return;
     }
-    if (name !== undefined) this.#byForwardKey.set(name, queued);
+    if (forwardKey !== undefined) this.#byForwardKey.set(forwardKey, queued);
     this.#requests.push(queued);
     this.#bytes += queued.bytes;
   }
 
   /**
-   * Returns the requests of the next batch, which may be none. On the way it answers those that have waited too long,
-   * and those that their node's session does not let run. The previous decision must have been applied.
+   * Returns the requests for the next batch, which may be none. It also removes and completes the requests that must
+   * not run: those that have waited too long, and those for which the forwarding node's session already has a reply.
+   *
+   * The previous batch's commit record must have been applied, because it updates those sessions.
    */
   select(countMax: number, nowMs: number): QueuedRequest[] {
     const selected: QueuedRequest[] = [];
-    const answered = new Map<QueuedRequest, Reply | undefined>();
-    const pending = new Map<number, number>();
-    const numbers = new Set<string>();
+    const notToRun = new Map<QueuedRequest, Reply | undefined>();
+    const selectedPerNodeSession = new Map<number, number>();
+    const clientSequences = new Set<string>();
     for (const queued of this.#requests) {
       if (selected.length >= countMax) break;
       const { nodeSessionHeader, clientSessionHeader, slot } = queued;
-      const number = clientSessionHeader && `${slot} ${clientSessionHeader.sequence}`;
-      // A client's retry of a write waits for the next batch, where it finds the stored reply. After a move of
-      // its slot, the retry may name another session id.
-      if (number !== undefined && numbers.has(number)) break;
-      const before = pending.get(nodeSessionHeader?.session ?? 0) ?? 0;
-      const reply = nodeSessionHeader && this.#decisions.replyWithoutRunning(nodeSessionHeader, before);
+      const clientSequence = clientSessionHeader && `${slot} ${clientSessionHeader.sequence}`;
+      // A client's retry must not be in the same batch as the original write. In the next batch, it finds the stored
+      // reply. The session id is not compared, because it can change when the slot moves.
+      if (clientSequence !== undefined && clientSequences.has(clientSequence)) break;
+      const earlierWrites = selectedPerNodeSession.get(nodeSessionHeader?.session ?? 0) ?? 0;
+      const reply = nodeSessionHeader && this.#decisions.replyWithoutRunning(nodeSessionHeader, earlierWrites);
       if (reply !== undefined || nowMs - queued.arrivedMs > COORDINATED_MS_MAX) {
-        answered.set(queued, reply);
+        notToRun.set(queued, reply);
         continue;
       }
-      if (number !== undefined) numbers.add(number);
-      if (nodeSessionHeader !== undefined) pending.set(nodeSessionHeader.session, before + 1);
+      if (clientSequence !== undefined) clientSequences.add(clientSequence);
+      if (nodeSessionHeader !== undefined) selectedPerNodeSession.set(nodeSessionHeader.session, earlierWrites + 1);
       selected.push(queued);
     }
-    this.remove(answered.keys());
-    for (const [{ request }, reply] of answered) completeWithoutRunning(request, reply);
+    this.remove(notToRun.keys());
+    for (const [{ request }, reply] of notToRun) completeWithoutRunning(request, reply);
     return selected;
   }
 
-  /** Puts requests back that have been removed for a batch that has then had no effect. */
+  /** Puts requests back at the front of the queue, after their commit record has been rejected. */
   restore(requests: readonly QueuedRequest[]): void {
     for (const queued of requests.concat(this.takeAll())) this.add(queued);
   }
@@ -128,9 +135,9 @@ export class RequestQueue {
   remove(requests: Iterable<QueuedRequest>): void {
     const removed = new Set(requests);
     if (removed.size === 0) return;
-    for (const { bytes, name } of removed) {
+    for (const { bytes, forwardKey } of removed) {
       this.#bytes -= bytes;
-      if (name !== undefined) this.#byForwardKey.delete(name);
+      if (forwardKey !== undefined) this.#byForwardKey.delete(forwardKey);
     }
     this.#requests = this.#requests.filter((queued) => !removed.has(queued));
   }
@@ -144,11 +151,12 @@ export class RequestQueue {
   }
 }
 
-/** Without a reply, the request has waited too long. */
+/** Completes a request with its session's reply. If `reply` is undefined, the request has timed out. */
 function completeWithoutRunning(request: Request, reply: Reply | undefined): void {
   if (reply !== undefined) return request.complete(reply);
   coverageProbe("coordinator: request waited too long");
-  // A reply to a forwarded write would use up a sequence number that the session has never seen.
+  // A forwarded request goes back to its node instead. The node would take an error as proof that the session has
+  // recorded the write's sequence number, which is not the case.
   if (request.returnToSender !== undefined) request.returnToSender();
   else request.complete(WAITED_TOO_LONG);
 }

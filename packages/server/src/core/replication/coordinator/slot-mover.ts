@@ -8,12 +8,13 @@ import type { MapUpdater } from "./map-updater.ts";
 import { SlotTransfer } from "./slot-transfer.ts";
 import type { Task } from "./tasks.ts";
 
-/** The pause after a transfer has failed. */
+/** The delay after a failed transfer. */
 const RETRY_MS = 500;
 
 /**
- * Moves slots until they are where the map's `reshard` wants them, one range at a time. It keeps no state of its own: the
- * shards report what they own and what they have left over, so the next coordinator simply continues.
+ * Moves slots, one range at a time, until they match the target layout in the cluster map (docs/inside/resharding.md).
+ * It is a reconciliation loop that stores no state: the shards report which slots they own and which rows a move has
+ * left behind, so the next coordinator simply continues.
  */
 export class SlotMover {
   /** The transfer that is running. */
@@ -37,8 +38,10 @@ export class SlotMover {
       this.#mapUpdater.update();
       const job = this.#nextJob();
       if (job === undefined) continue;
-      const limited = yield* this.#limitBytes(job);
-      this.transfer = new SlotTransfer(this.#services, limited, this.#rateLimit, () => this.#isStillPlanned(limited));
+      const shortened = yield* this.#limitBytes(job);
+      this.transfer = new SlotTransfer(this.#services, shortened, this.#rateLimit, () =>
+        this.#isStillPlanned(shortened),
+      );
       const isDone = yield* this.transfer.run();
       this.transfer = undefined;
       changes.markChanged();
@@ -50,6 +53,7 @@ export class SlotMover {
     }
   }
 
+  /** Cleanups come before moves. Jobs that need a shard that is down are skipped. */
   #nextJob(): TransferJob | undefined {
     const { deps, shards } = this.#services;
     for (const [group, { foreign }] of shards.reports) {
@@ -59,13 +63,15 @@ export class SlotMover {
     return moves.find(({ from, to }) => !shards.isDown(from) && !shards.isDown(to));
   }
 
-  /** Shortens the range of a move to about `rangeBytes`. A source that is too slow to tell its size must still move. */
+  /**
+   * Shortens the range of a move to about `rangeBytes`. If the source does not report its sizes, the whole range moves.
+   */
   *#limitBytes(job: TransferJob): Task<TransferJob> {
     const { deps, shards } = this.#services;
     const { from, to } = job.range;
     if (job.from === undefined || from === to) return job;
-    const call = { group: job.from, spec: SLOT_STATS, slot: from as Slot, args: [encodeLastSlot(to)] };
-    const stats = yield* shards.sendOutsideBatch(call);
+    const message = { group: job.from, spec: SLOT_STATS, slot: from as Slot, args: [encodeLastSlot(to)] };
+    const stats = yield* shards.sendOutsideBatch(message);
     if (stats === undefined) return job;
     let bytesLeft = (deps.moveLimits ?? MOVE_LIMITS).rangeBytes;
     for (const [at, { diskBytes }] of decodeSlotStats(stats).entries()) {
@@ -75,7 +81,7 @@ export class SlotMover {
     return job;
   }
 
-  /** False once the operator has cancelled or changed the plan. */
+  /** Returns false if the operator has cancelled the move, or has changed the target layout. */
   #isStillPlanned({ range, from, to }: TransferJob): boolean {
     const target = this.#services.deps.map.current.reshard?.target ?? [];
     return from === undefined || target.some((one) => one.group === to && one.from <= range.from && one.to >= range.to);

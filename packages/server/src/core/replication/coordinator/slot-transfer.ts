@@ -83,7 +83,10 @@ export class SlotTransfer implements TransferProgress {
     return (yield* this.#copier.awaitImport()) && chunk !== undefined;
   }
 
-  /** While the writers are faster than the copy, first the time between pauses shrinks, and then the pauses grow. */
+  /**
+   * Alternates between copying and pausing until a pause ends in the handover. As long as the writers are faster than
+   * the copy, first the time between the pauses shrinks, and then the pauses double in length.
+   */
   *#move(from: GroupId): Task<boolean> {
     let pauseMs = this.#limits.pauseMsMin;
     let progressChunks = PROGRESS_CHUNKS;
@@ -96,7 +99,7 @@ export class SlotTransfer implements TransferProgress {
       coverageProbe("move: writers paused without a handover");
       const { isScanned = false, backlog = 0 } = this.#copier.lastChunk ?? {};
       const isCatchingUp = backlogAfterLastPause - backlog > (this.rows - rowsBefore) / 4;
-      // During the scan, it is enough that the backlog stays at its limit.
+      // While the scan is running, the backlog need not shrink. It only has to stay below `pausingBacklog`.
       if (!isCatchingUp && (isScanned || backlog >= this.#limits.pausingBacklog)) {
         if (progressChunks > 1) progressChunks = 1;
         else pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs);
@@ -108,7 +111,10 @@ export class SlotTransfer implements TransferProgress {
     }
   }
 
-  /** Copies while clients write, until the backlog is small or does not shrink within `chunks`. Returns false on a failure. */
+  /**
+   * Copies while clients keep writing, until it is time to pause them: the backlog is small enough for a handover, is
+   * too large, or has not shrunk within `progressChunks` chunks. Returns false on a failure.
+   */
   *#copyWhileBacklogShrinks(progressChunks: number): Task<boolean> {
     const { env } = this.#services.deps;
     let backlogAtLastProgress = Number.POSITIVE_INFINITY;
@@ -135,7 +141,7 @@ export class SlotTransfer implements TransferProgress {
     }
   }
 
-  /** Copies until the requests that a pause has held up have run, so that none has to wait for a second pause. */
+  /** Copies until the requests that the last pause has held up have run, so that none of them waits for two pauses. */
   *#copyUntilQueueDrains(): Task<boolean> {
     const { deps, counts, queuedRequests } = this.#services;
     const countWhenDrained = counts.requests + queuedRequests();
@@ -148,7 +154,7 @@ export class SlotTransfer implements TransferProgress {
 
   /**
    * Locks the range and copies for up to `pauseMs`. If that empties the backlog, the same batch hands the range over.
-   * Writes to the range are refused meanwhile, and wait for the coordinator's next batch.
+   * Meanwhile the source escalates writes to the range, so they wait in the coordinator's queue.
    */
   *#pauseAndHandOver(from: GroupId, pauseMs: number): Task<"handed over" | "backlog remains" | "failed"> {
     const { deps, shards } = this.#services;
@@ -179,8 +185,11 @@ export class SlotTransfer implements TransferProgress {
   }
 
   /**
-   * The destination takes the source's log time, so that no key that has expired there is alive again. The last import is
-   * still in flight, which shortens the pause. If the prepare overtakes it, the destination votes no and is asked again.
+   * Prepares the handover in both shards, and returns whether both have voted yes. `timeMs` is the source's log time.
+   * The destination adopts it, so that no expired key comes back.
+   *
+   * To shorten the pause, the `prepare` is sent while the last import is still in flight. If the `prepare` arrives
+   * first, the destination votes no, and is asked again after the import.
    */
   *#prepareHandover(batch: BatchId, from: GroupId, { source, destination }: Handover, timeMs: number): Task<boolean> {
     const { shards } = this.#services;

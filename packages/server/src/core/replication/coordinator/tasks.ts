@@ -1,13 +1,18 @@
+/** Cooperative multitasking with generators. Core has no promises, so this takes the place of async functions. */
+
 import type { Env } from "../../env/index.ts";
 
 /**
- * A part of the coordinator's work, written as sequential code. It yields a condition whenever it has to wait, and
- * continues at the start of the first event-loop iteration in which the condition holds. Code that makes a condition true
- * must request an iteration. A condition on the time needs none, because every tick has an iteration.
+ * A coroutine. To wait, it yields a condition, and it continues in the first event-loop iteration in which the
+ * condition holds. Code that makes a condition true must call `env.requestIteration`. A condition on the time is the
+ * exception, because every tick runs an iteration anyway.
  */
 export type Task<Result> = Generator<() => boolean, Result, void>;
 
-/** Runs a task up to its first wait, so that its messages are on their way. The caller must later run the result. */
+/**
+ * Runs a task up to its first wait, so that it sends its messages now. Returns the rest of the task, which the caller
+ * must run later.
+ */
 export function startTask<Result>(task: Task<Result>): Task<Result> {
   const first = task.next();
   function* rest(): Task<Result> {
@@ -18,7 +23,7 @@ export function startTask<Result>(task: Task<Result>): Task<Result> {
   return rest();
 }
 
-/** Runs a task that never ends. Dropping the runner ends it wherever it waits. */
+/** Runs a task that loops forever. To cancel the task, stop calling `step`. */
 export class TaskRunner {
   readonly #env: Pick<Env, "requestIteration">;
   readonly #task: Task<never>;
@@ -29,7 +34,7 @@ export class TaskRunner {
     this.#task = task;
   }
 
-  /** Continues the task if what it waits for has happened. One call takes one step, so that others get their turn. */
+  /** Runs the task up to its next wait, if its condition holds. It goes no further, so that other work can run. */
   step(): void {
     if (!this.#mayContinue()) return;
     this.#mayContinue = this.#task.next().value;
@@ -37,7 +42,7 @@ export class TaskRunner {
   }
 }
 
-/** A lock between tasks, which they get in the order in which they ask. */
+/** A fair mutex for tasks, implemented as a ticket lock. */
 export class TaskMutex {
   readonly #env: Pick<Env, "requestIteration">;
   #nextTicket = 0;
@@ -47,6 +52,7 @@ export class TaskMutex {
     this.#env = env;
   }
 
+  /** Waits for the mutex, and holds it while `task` runs. */
   *run<Result>(task: Task<Result>): Task<Result> {
     const ticket = this.#nextTicket;
     this.#nextTicket += 1;

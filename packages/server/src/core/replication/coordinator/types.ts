@@ -11,17 +11,17 @@ export interface CoordinatorDependencies {
   readonly env: Env;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** These services are constructed after the coordinator. */
+  /** Returns the node's routing. This and `scripts` are functions because the coordinator is constructed first. */
   requests(): {
     route(group: GroupId, request: Request, args: readonly Uint8Array[]): void;
     reroute(group: GroupId, items: readonly PendingRequest[]): void;
-    /** Tries the requests again that wait for the group. */
+    /** Routes the requests that are waiting for this group again. */
     retry(group: GroupId): void;
   };
   scripts(): ScriptDependencies;
   /** Asks the meta group to change the map. */
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
-  /** Request timeouts are extended by this much, because a node was busy with a long command. */
+  /** Timeouts are extended by `graceMs`, the time for which a node was busy with a long command. */
   readonly busy?: { readonly graceMs: number };
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
@@ -31,19 +31,21 @@ export interface CoordinatorDependencies {
   readonly warnings: Pick<RateLimitedLog, "log">;
 }
 
-/** Counters since the start of the process, of the work that this node has done as the coordinator. */
+/** Counters of the work that this node has done as the coordinator, since the process started. */
 export interface CoordinatorCounts {
-  /** The requests in committed batches, and those batches. */
+  /** The number of requests in committed batches. */
   requests: number;
+  /** The number of committed batches of requests. */
   batches: number;
-  /** The size of the largest committed batch. */
+  /** The number of requests in the largest committed batch. */
   batchRequestsMax: number;
-  /** Rounds of fetches. */
+  /** The number of rounds in which batches have fetched rows. */
   rounds: number;
-  /** Attempts that were given up. Their requests ran again in the next one. */
+  /** The number of aborted attempts, whose requests went back to the queue. */
   retries: number;
-  /** The slots that have been handed over, and the bytes that were copied, including those of failed transfers. */
+  /** The number of slots that have been handed over. */
   movedSlots: number;
+  /** The bytes that were copied between shards, including those of failed transfers. */
   movedBytes: number;
   failedTransfers: number;
 }
