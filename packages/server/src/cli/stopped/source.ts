@@ -107,7 +107,7 @@ async function sourceOf(nodes: readonly StoppedNode[], options: StoppedOptions):
 function bestReplicas(nodes: readonly StoppedNode[], map: ClusterMap): Shards {
   const firstLayout = firstLayoutOf(map);
   const scripts: ScriptDependencies = {
-    engine: new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1),
+    lua: new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1),
     shardOf: (slot) => firstLayout.find((range) => isInRange(range, slot))?.group,
     onEffect: () => {},
   };

@@ -207,7 +207,7 @@ export class ReplicaHost implements HostingNode {
   get scripts(): ScriptDependencies {
     const { map, routing } = this.#deps;
     return {
-      engine: this.#options.scripts,
+      lua: this.#options.scripts,
       shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => routing.isTracing,
@@ -224,7 +224,7 @@ export class ReplicaHost implements HostingNode {
   #onScriptEffect(effect: ScriptEffect): void {
     if (effect.type === "log") {
       const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
-      return this.env.log(SCRIPT_LOG_LEVELS[effect.level] ?? "info", `script: ${text}`);
+      return this.env.log(SCRIPT_LOG_LEVELS[effect.logLevel] ?? "info", `script: ${text}`);
     }
     // Local subscribers receive the message as if another node had published it.
     this.#deps.broadcast.receive(effect);

@@ -10,7 +10,7 @@ interface Exports {
   digest(length: number): void;
   load(length: number, skipped: number): number;
   run(seed: number): void;
-  /** The module of level 2 lacks these two. */
+  /** The module of format level 2 lacks these two. */
   load_library(length: number, skipped: number): number;
   run_function(seed: number, index: number): void;
 }
@@ -19,8 +19,8 @@ interface Exports {
 const Io = { out: 2, outLength: 3, top: 4, limit: 5, stopped: 6, budget: 7, low: 8, words: 9 } as const;
 
 /**
- * Loop-free functions are not instrumented, so they can use this much C stack below the recorded low-water mark. The
- * deepest of them, in printf, uses 9 KiB.
+ * The module records how deep the C stack has grown (`Io.low`), so that only the used part has to be zeroed. Functions
+ * without loops do not update that record, and can go this much deeper. The deepest of them, in printf, uses 9 KiB.
  */
 const STACK_MARGIN_BYTES = 16 * 1024;
 
@@ -33,8 +33,8 @@ export interface LuaHost {
   call(request: Uint8Array, resp: 2 | 3): readonly Uint8Array[];
   /** Returns whether the user may run the command, or undefined if the command does not exist. */
   allowed(request: Uint8Array): boolean | undefined;
-  log(level: number, text: Uint8Array): void;
-  /** Called after every million instructions. The module of level 2 never calls it. */
+  log(logLevel: number, text: Uint8Array): void;
+  /** Called after every million instructions. The module of format level 2 never calls it. */
   progress(): void;
 }
 
@@ -42,7 +42,7 @@ export interface LuaHost {
 export type StopReason = "budget" | "memory" | "depth";
 const STOP_REASONS: readonly StopReason[] = ["depth", "budget", "memory"];
 
-/** A snapshot of Lua's memory, taken right after a script was compiled. */
+/** A memory image: a copy of Lua's memory, taken right after a script was compiled or a library was loaded. */
 export type Image = Uint8Array;
 
 /**
@@ -60,14 +60,14 @@ export class LuaInstance {
   readonly #initialImage: Image;
 
   constructor(module: WebAssembly.Module, host: LuaHost, memoryBytesMax: number) {
-    const given = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
+    const viewOf = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
     const imports = {
-      call: (at: number, length: number, resp: 2 | 3): number => this.#writeInput(host.call(given(at, length), resp)),
+      call: (at: number, length: number, resp: 2 | 3): number => this.#writeInput(host.call(viewOf(at, length), resp)),
       allowed: (at: number, length: number): number => {
-        const allowed = host.allowed(given(at, length));
+        const allowed = host.allowed(viewOf(at, length));
         return allowed === undefined ? -1 : allowed ? 1 : 0;
       },
-      log: (level: number, at: number, length: number): void => host.log(level, given(at, length)),
+      log: (logLevel: number, at: number, length: number): void => host.log(logLevel, viewOf(at, length)),
       progress: (): void => host.progress(),
     };
     this.#exports = new WebAssembly.Instance(module, { host: imports }).exports as unknown as Exports;
@@ -117,10 +117,10 @@ export class LuaInstance {
     this.#restore(this.#initialImage);
     this.budget = budget;
     let failed = 0;
-    const stopped = this.#catchTrap(() => {
+    const stopReason = this.#catchTrap(() => {
       failed = this.#exports.load(this.#writeInput([text]), skipped);
     });
-    if (stopped !== undefined) return stopped;
+    if (stopReason !== undefined) return stopReason;
     return failed === 0 ? { image: this.#captureImage() } : this.#output();
   }
 
@@ -137,10 +137,10 @@ export class LuaInstance {
     this.#restore(this.#initialImage);
     this.budget = budget;
     let failed = 0;
-    const stopped = this.#catchTrap(() => {
+    const stopReason = this.#catchTrap(() => {
       failed = this.#exports.load_library(this.#writeInput([code]), skipped);
     });
-    if (stopped !== undefined) return stopped;
+    if (stopReason !== undefined) return stopReason;
     if (this.touchedBytes - this.#stackTop > imageBytesMax) return "memory";
     return failed === 0 ? { image: this.#captureImage(), registered: this.#output() } : this.#output();
   }
@@ -159,12 +159,12 @@ export class LuaInstance {
   ): Uint8Array | StopReason {
     this.#restore(image);
     this.budget = budget;
-    const stopped = this.#catchTrap(() => {
+    const stopReason = this.#catchTrap(() => {
       this.#writeLists(keys, args);
       if (index === undefined) this.#exports.run(seed);
       else this.#exports.run_function(seed, index);
     });
-    return stopped ?? this.#output();
+    return stopReason ?? this.#output();
   }
 
   #output(): Uint8Array {
@@ -193,6 +193,7 @@ export class LuaInstance {
     return this.#bytes.slice(this.#stackTop, this.#io[Io.top]);
   }
 
+  /** Copies the image into the memory, and zeroes whatever else the previous run has written. */
   #restore(image: Image): void {
     const bytes = this.#bytes;
     const end = this.#stackTop + image.length;

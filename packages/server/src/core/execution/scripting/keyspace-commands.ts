@@ -15,12 +15,12 @@ const NOT_IN_READS = err(
 );
 
 /**
- * Returns the form in which a script runs a command on the whole keyspace, or undefined for any other command. Below
- * level 3 a script cannot flush or swap databases, and it sees only the keys of its own shard.
+ * If the command concerns all keys, such as KEYS or FLUSHALL, returns the variant of it that runs in a script. Below
+ * format level 3, a script cannot clear or swap databases, and it sees only the keys of its own shard.
  */
 export function keyspaceCommandOf(spec: CommandSpec, { level }: CommandContext): CommandSpec | undefined {
-  const whole = wholeKeyspaceCommandOf(spec);
-  return whole !== undefined && isWrite(whole) && level < LEVEL_3 ? undefined : whole;
+  const command = wholeKeyspaceCommandOf(spec);
+  return command !== undefined && isWrite(command) && level < LEVEL_3 ? undefined : command;
 }
 
 /** Runs a result of `keyspaceCommandOf`. `slot` selects the database. */

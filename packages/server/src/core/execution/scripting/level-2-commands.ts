@@ -22,7 +22,10 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
   zunionstore`.split(/\s+/),
 );
 
-/** Finds a command that a script calls. A script can observe which commands exist, so that depends on its level. */
+/**
+ * Looks up a command that a script calls. A script can observe which commands exist, so an entry of format level 2 must
+ * find only the commands of that release.
+ */
 export function commandKnownAt(level: Level, name: Uint8Array): CommandSpec | undefined {
   const spec = commandByName(name);
   return spec === undefined || level >= LEVEL_3 || NAMES_OF_LEVEL_2.has(spec.name) ? spec : undefined;

@@ -11,7 +11,7 @@ export interface VersionedLibraries {
 
 export const NEVER_LOADED: VersionedLibraries = { version: 0, libraries: Libraries.NONE };
 
-/** Describes all libraries of a version, but leaves out the texts of those that the receiver already has. */
+/** A delta that describes all libraries of a version, but leaves out the sources that the receiver already has. */
 export interface LibraryUpdate {
   readonly version: number;
   /** The names of the receiver's libraries that stay. */
@@ -19,7 +19,7 @@ export interface LibraryUpdate {
   readonly added: readonly Library[];
 }
 
-/** Returns the update that leads to `wanted` for a receiver that has `base`. With the default it suits any receiver. */
+/** Returns the update that turns `base` into the given libraries. Without `base`, the update suits any receiver. */
 export function libraryUpdateTo(
   { version, libraries }: VersionedLibraries,
   base: Libraries = Libraries.NONE,

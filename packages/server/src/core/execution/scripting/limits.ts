@@ -1,9 +1,9 @@
-const MIB = 1024 * 1024;
-
 /**
  * Resource limits of scripts. They affect the outcome of a write, so they are part of the format level. A new format
  * level with other limits, or with another build of Lua, must keep these for the entries of earlier format levels.
  */
+
+const MIB = 1024 * 1024;
 
 /** A build of Lua and the limits of a run in it. */
 export interface LuaBuild {
@@ -15,19 +15,19 @@ export interface LuaBuild {
   readonly memoryBytesMax: number;
 }
 
-/** A run takes at most 0.1 to 0.2 s. */
+/** A script reaches this instruction limit after 0.1 to 0.2 s. */
 export const LUA_OF_LEVEL_2: LuaBuild = {
   file: "lua-level-2.wasm",
   instructionsMax: 30_000_000,
   memoryBytesMax: 32 * MIB,
 };
 
-/** Redis needs more than a second for this many instructions, also on a fast host. Here they take 1.5 to 10 s. */
+/** A script reaches this instruction limit after 1.5 to 10 s. Even on a fast host, Redis needs more than 1 s for it. */
 export const LUA_OF_LEVEL_3: LuaBuild = { file: "lua.wasm", instructionsMax: 500_000_000, memoryBytesMax: 512 * MIB };
 
-/** The cost charged for one instruction, in the unit of `CommandContext.charge`. */
+/** The work that one instruction counts as. `CommandContext.charge` measures all work in bytes. */
 export const INSTRUCTION_WORK_BYTES = 4;
-/** The cost charged for one `redis.call`, in addition to the cost of the called command. */
+/** The work that one `redis.call` counts as, in addition to the work of the called command. */
 export const CALL_WORK_BYTES = 1_024;
 
 /** The maximum number of scripts stored by EVAL alone. Above it, the least recently used one is evicted. */
@@ -40,9 +40,9 @@ export const SCRIPT_TEXTS_BYTES_MAX: number = 32 * MIB;
 
 /** The top level of a function library may use this share of a run's instructions. Redis allows it 500 ms. */
 export const LIBRARY_INSTRUCTIONS_SHARE: number = 1 / 4;
-/** The memory that loading a library may touch. Every call of one of its functions starts by copying that memory. */
+/** The maximum size of a library's memory image. Every call of one of its functions starts by restoring the image. */
 export const LIBRARY_IMAGE_BYTES_MAX: number = 16 * MIB;
-/** That copy is charged one unit of work for this many bytes. */
+/** Restoring this many bytes of an image counts as one byte of work. */
 export const IMAGE_BYTES_PER_WORK_BYTE = 16;
 /** A library's name is part of the name of its system row, which may have 255 bytes. */
 export const LIBRARY_NAME_BYTES_MAX = 240;
@@ -63,7 +63,7 @@ export const SPECULATIVE_ROWS_MAX = 512;
  * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.
  */
 export const IMAGES_BYTES_MAX: number = 16 * MIB;
-/** The cache of library images exceeds the size of the present libraries by this much. */
+/** The cache of library images has room for the current libraries, plus this much for their earlier versions. */
 export const FORMER_IMAGES_BYTES_MAX: number = LIBRARY_IMAGE_BYTES_MAX;
 /**
  * An instance is dropped after a run that has touched more memory than this. WebAssembly has no other way to return

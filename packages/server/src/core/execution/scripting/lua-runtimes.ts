@@ -2,15 +2,19 @@ import { LEVEL_3, type Level } from "../../base/index.ts";
 import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3, type LuaBuild } from "./limits.ts";
 import { LuaRuntime } from "./runtime.ts";
 
-/** The Lua engine that all shards of a node share. A script can observe its build of Lua, so each level has its own. */
+/**
+ * The Lua runtimes that all shards of a node share. A script can observe which build of Lua runs it, so each format
+ * level has its own.
+ */
 export class LuaRuntimes {
   readonly #level2: LuaRuntime;
   readonly #level3: LuaRuntime;
 
   /**
    * `readModule` returns the bytes of a file in `packages/server/wasm`, and is called when the first script needs it.
-   * `limits` replaces those of all levels, and must be the same on all replicas. The simulator and tests lower them,
-   * because endless loops would otherwise take most of their time.
+   *
+   * `limits` overrides the limits of both builds, and must be the same on all replicas. The simulator and the tests
+   * lower the limits, because endless loops would otherwise take most of their time.
    */
   constructor(
     readModule: (file: string) => Uint8Array,

@@ -50,8 +50,8 @@ import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX }
 import type { CallHandler } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";
 
-/** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
-export const ABANDONED: unique symbol = Symbol("abandoned");
+/** Thrown to abort a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
+export const RUN_ABORTED: unique symbol = Symbol("run aborted");
 
 /** The memory that an effect takes, in addition to its texts. */
 const EFFECT_BYTES = 256;
@@ -63,14 +63,15 @@ const NO_WRITES = err("Write commands are not allowed from read-only scripts.");
 const NOT_LOCAL = err("Script attempted to access a non local key in a cluster node");
 
 /**
- * In a script, blocking commands behave as if they had timed out. Below level 3, a stream read gets this error instead.
+ * In a script, blocking commands behave as if they had timed out. Below format level 3, XREAD and XREADGROUP with BLOCK
+ * get this error instead.
  */
 const blockOption = (name: Uint8Array): ErrorReply =>
   err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
 
 /** A side effect of a script other than a write. It is performed once, on the node that proposed the script. */
 export type ScriptEffect =
-  | { readonly type: "log"; readonly level: number; readonly text: Uint8Array }
+  | { readonly type: "log"; readonly logLevel: number; readonly text: Uint8Array }
   | {
       readonly type: "publish";
       readonly sharded: boolean;
@@ -85,10 +86,13 @@ export interface ScriptRun {
   /** The slot of a key in the script's shard. */
   readonly slot: Slot;
   readonly shardOf: ShardOf;
+  /** True if the script may not write, because of EVAL_RO or the flag `no-writes`. */
   readonly readOnly: boolean;
-  /** True if the script runs as a read, outside the log. */
+  /** True if the script runs on one replica, outside the log. A read-only script in a transaction can be in the log. */
   readonly isRead: boolean;
-  /** The factor for the limits of a speculative run. */
+  /**
+   * Multiplies the limits of the speculation after a cache miss (see `Speculation`). Only the coordinator raises it.
+   */
   readonly lookahead: number;
   /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
   readonly user: User | undefined;
@@ -101,12 +105,12 @@ export interface ScriptRun {
 export class RedisCalls implements CallHandler {
   effects: ScriptEffect[] = [];
   /**
-   * The number of calls that needed rows that were not in memory. The run continues speculatively, without effect.
+   * The number of calls that have had a cache miss. If there is one, the run is speculative and will have no effect.
    */
   missedCalls = 0;
   /**
-   * The latest reply of each command in this run. A call that misses its rows returns that, or else nil. A loop that
-   * would fail on nil then goes on, and finds the rows of its further steps.
+   * The latest reply to each kind of command in this run. A call that has a cache miss returns that reply as a
+   * placeholder, or nil if there is none. A loop that would fail on nil can then continue and find more missing rows.
    */
   readonly #lastReplies: Map<CommandSpec, Reply> = new Map();
   readonly #speculation: Speculation = new Speculation();
@@ -116,7 +120,7 @@ export class RedisCalls implements CallHandler {
   readonly #writer: ReplyWriter = new ReplyWriter();
   /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
-  /** Whether the run's shard lacks some slots, once a call has needed to know. */
+  /** Caches whether some slots belong to other shards. */
   #hasOtherShards: boolean | undefined;
 
   get #isOnlyShard(): boolean {
@@ -161,18 +165,18 @@ export class RedisCalls implements CallHandler {
   }
 
   /**
-   * Charges the command for the instructions executed since the last charge, plus `bytes`. Throws `ABANDONED` if that
-   * exceeds the command's cost limit.
+   * Counts the instructions since the last call, plus `bytes`, against the command's work limit. Throws `RUN_ABORTED`
+   * if that exceeds the limit.
    */
   charge(bytes: number): void {
     const { instance, context } = this.#run;
     const left = instance.budget;
     const work = (this.#budget - left) * INSTRUCTION_WORK_BYTES + bytes;
     this.#budget = left;
-    if (!context.charge(work)) throw ABANDONED;
+    if (!context.charge(work)) throw RUN_ABORTED;
   }
 
-  /** Lowers the instruction budget to what remains of the command's cost limit. */
+  /** Lowers the instruction budget to what remains of the command's work limit. */
   #capBudget(): void {
     const { instance, context } = this.#run;
     const left = Math.floor(context.workLeft / INSTRUCTION_WORK_BYTES);
@@ -181,9 +185,9 @@ export class RedisCalls implements CallHandler {
     instance.budget = left;
   }
 
-  #execute(given: readonly Uint8Array[]): Reply {
-    const name = given[0];
-    const args = given.slice(1);
+  #execute(argv: readonly Uint8Array[]): Reply {
+    const name = argv[0];
+    const args = argv.slice(1);
     const command = commandKnownAt(this.#run.context.level, name as Uint8Array);
     if (command === undefined) return UNKNOWN;
     const spec = shardCommandOf(command, args);
@@ -195,11 +199,12 @@ export class RedisCalls implements CallHandler {
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
     const reply =
-      spec.opcode === 0 ? this.#executeWithoutOpcode(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
-    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(selectedDatabase(context, this.#slot), given);
+      spec.opcode === 0 ? this.#executeLocalCommand(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
+    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(selectedDatabase(context, this.#slot), argv);
     return reply;
   }
 
+  /** Runs a command on all keys, such as KEYS or FLUSHALL. */
   #executeOnKeyspace(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
     const { context, isRead, readOnly } = this.#run;
     if (readOnly && isWrite(spec)) return NO_WRITES;
@@ -207,53 +212,57 @@ export class RedisCalls implements CallHandler {
     if (needsCoordinator) this.#escalate(undefined);
     const database = selectedDatabase(context, this.#slot);
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
-    // After SWAPDB, the selected database has other rows.
+    // After SWAPDB, the selected database number refers to another physical database.
     this.#slot = context.slotIn(database, this.#slot);
-    return reply === ABORTED ? this.#miss(args) : reply;
+    return reply === ABORTED ? this.#onCacheMiss(args) : reply;
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
     const { shardOf, context } = this.#run;
     const lookup = spec.derivedKeysIn !== undefined && this.#isOnlyShard ? ONE_SHARD : shardOf;
-    const at = validateCommand(spec, args, lookup, context.level);
-    if (typeof at !== "number") return isCrossSlotError(at) ? this.#escalate(at) : at;
+    const slot = validateCommand(spec, args, lookup, context.level);
+    if (typeof slot !== "number") return isCrossSlotError(slot) ? this.#escalate(slot) : slot;
     if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args, context.level) !== undefined)
       return blockOption(name);
-    if (shardOf(at) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
+    if (shardOf(slot) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
-    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), at), args);
-    if (reply === ABORTED) return this.#miss(args, this.#lastReplies.get(spec));
+    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), slot), args);
+    if (reply === ABORTED) return this.#onCacheMiss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;
   }
 
-  /** Abandons the run, because it needs other shards. Below level 3 the script gets `otherwise` as the call's reply. */
-  #escalate<Result>(otherwise: Result): Result {
-    if (this.#run.context.escalate?.() === true) throw ABANDONED;
-    return otherwise;
+  /**
+   * Aborts the run, so that the coordinator, which can use all shards, runs the script instead. Below format level 3
+   * there is no coordinator, and the call returns `fallback`.
+   */
+  #escalate<Result>(fallback: Result): Result {
+    if (this.#run.context.escalate?.() === true) throw RUN_ABORTED;
+    return fallback;
   }
 
-  #miss(args: readonly Uint8Array[], standIn: Reply = NIL): Reply {
+  /** Returns `placeholder` as the call's reply, so that the script continues speculatively. */
+  #onCacheMiss(args: readonly Uint8Array[], placeholder: Reply = NIL): Reply {
     const { instance, context, lookahead } = this.#run;
-    // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missedCalls += 1;
-    if (!context.charge(0) || !this.#speculation.recordMiss(args, standIn, lookahead)) throw ABANDONED;
+    // Abort the run if the command has exceeded a limit, or if the speculation has found enough missing rows.
+    if (!context.charge(0) || !this.#speculation.recordMiss(args, placeholder, lookahead)) throw RUN_ABORTED;
     if (this.missedCalls === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
       this.#budget = lookahead * SPECULATIVE_INSTRUCTIONS_MAX;
       instance.budget = this.#budget;
     }
-    return standIn;
+    return placeholder;
   }
 
   /**
-   * Runs the few commands without an opcode that are meaningful in a script. Their replies depend on the log entry and
-   * the shard, never on the node.
+   * Runs a command that a node normally answers without a shard. Only a few of them are allowed in a script. Every
+   * replica must give the same reply, so the replies depend on the log entry and the shard, never on the node.
    */
-  #executeWithoutOpcode(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
+  #executeLocalCommand(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
     const { context } = this.#run;
     const { name } = spec;
-    const whole = keyspaceCommandOf(spec, context);
-    if (whole !== undefined) return this.#executeOnKeyspace(whole, args);
+    const keyspaceCommand = keyspaceCommandOf(spec, context);
+    if (keyspaceCommand !== undefined) return this.#executeOnKeyspace(keyspaceCommand, args);
     const [first, second] = args;
     switch (name) {
       case "ping":
@@ -300,15 +309,15 @@ export class RedisCalls implements CallHandler {
     );
   }
 
-  log(level: number, text: Uint8Array): void {
+  log(logLevel: number, text: Uint8Array): void {
     const { context } = this.#run;
     context.chargeBuffered?.(EFFECT_BYTES + text.length);
     if (context.level >= LEVEL_3) this.charge(CALL_WORK_BYTES);
-    this.effects.push({ type: "log", level, text: text.slice() });
+    this.effects.push({ type: "log", logLevel, text: text.slice() });
   }
 }
 
-/** Other nodes would drop such a message. */
+/** Other nodes would drop a message that exceeds these limits. */
 const isTooLargeToPublish = ([channel, message]: readonly Uint8Array[]): boolean =>
   (channel as Uint8Array).length > CHANNEL_BYTES_MAX || (message as Uint8Array).length > VALUE_BYTES_MAX;
 const TOO_LARGE_TO_PUBLISH = err(
@@ -318,9 +327,7 @@ const TOO_LARGE_TO_PUBLISH = err(
 const mayBlock = ({ name, blocks }: CommandSpec): boolean =>
   blocks !== undefined || name === "wait" || name === "waitaof";
 
-/**
- * WAIT and WAITAOF return at once. They count no replica, because every replica must give the script the same reply.
- */
+/** WAIT and WAITAOF return at once. They report 0 replicas, because the reply must be the same on every replica. */
 function waitReply(args: readonly Uint8Array[]): Reply {
   const counts = args.slice(0, -1);
   if (counts.some((count) => parseInt64(count) === undefined)) return NOT_AN_INTEGER;
@@ -343,7 +350,7 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[], le
   return denial && DENIED[denial.reason];
 }
 
-/** The chunks are small, because the key of each written row can keep one alive until the script finishes. */
+/** The buffers are small, because the key of a written row keeps its buffer alive until the script finishes. */
 const argumentBuffers = new BumpAllocator(2_048);
 
 /**

@@ -10,8 +10,8 @@ export function parseScriptReply(resp: Uint8Array): Reply {
 }
 
 /**
- * Whether `replyOf` can parse the reply in bounded memory. A reply from a large Lua heap could otherwise exhaust the
- * JavaScript heap of every replica, with its objects or with the texts of statuses and errors.
+ * Whether `parseScriptReply` can parse the reply in bounded memory. Lua's heap can hold a reply with so many elements,
+ * or with such long statuses and errors, that parsing it would exhaust the JavaScript heap of every replica.
  */
 export function isParsable(resp: Uint8Array): boolean {
   // An element has at least three bytes.

@@ -143,14 +143,14 @@ test("a script that needs missing rows has no effect, and reports the other rows
 });
 
 test("the cache of compiled scripts is bounded", () => {
-  const engine = new LuaRuntimes(readModule, latin1).at(LEVEL_3);
+  const runtime = new LuaRuntimes(readModule, latin1).at(LEVEL_3);
   const writer = new ReplyWriter();
   for (let n = 0; n < 400; n += 1) {
-    const compiled = engine.compile(latin1Bytes(`return ${n}`));
+    const compiled = runtime.compile(latin1Bytes(`return ${n}`));
     if ("type" in compiled) writer.reply(compiled);
   }
   expect(writer.length).toBe(0);
-  expect(engine.imageBytes).toBeLessThanOrEqual(16 * 1024 * 1024);
-  expect(engine.cached(engine.instance.sha1(latin1Bytes("return 0")))).toBeUndefined();
-  expect(engine.cached(engine.instance.sha1(latin1Bytes("return 399")))).toBeDefined();
+  expect(runtime.imageBytes).toBeLessThanOrEqual(16 * 1024 * 1024);
+  expect(runtime.cached(runtime.instance.sha1(latin1Bytes("return 0")))).toBeUndefined();
+  expect(runtime.cached(runtime.instance.sha1(latin1Bytes("return 399")))).toBeDefined();
 });

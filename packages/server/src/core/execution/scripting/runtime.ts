@@ -21,7 +21,7 @@ const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
 /** Handles the calls of a running script. */
 export type CallHandler = Omit<LuaHost, "progress">;
 
-/** What a run starts from. */
+/** A script or function that is ready to run. */
 export interface Program {
   readonly image: Image;
   /** Selects the function if the image is that of a library. */
@@ -64,8 +64,8 @@ const stopErrorsFor = (instructionsMax: number): Readonly<Record<StopReason, Err
 });
 
 /**
- * One build of Lua. Scripts run one at a time, to completion. Compiled scripts are cached, which does not affect
- * results, because the same source compiles to the same image everywhere.
+ * Compiles and runs scripts in one build of Lua. Scripts run one at a time, to completion. Compiled scripts are cached,
+ * which does not affect results, because the same source compiles to the same memory image everywhere.
  */
 export class LuaRuntime {
   readonly #readModule: (file: string) => Uint8Array;
@@ -82,7 +82,7 @@ export class LuaRuntime {
   readonly #imports: LuaHost = {
     call: (request, resp) => (this.#host as CallHandler).call(request, resp),
     allowed: (request) => (this.#host as CallHandler).allowed(request),
-    log: (level, text) => (this.#host as CallHandler).log(level, text),
+    log: (logLevel, text) => (this.#host as CallHandler).log(logLevel, text),
     progress: () => this.#meter?.step(),
   };
   #instance: LuaInstance | undefined;
@@ -138,8 +138,9 @@ export class LuaRuntime {
   }
 
   /**
-   * Returns the image of one of `libraries`, which has been loaded before, on any node. Its log lines are not repeated.
-   * The cache has room for all of `libraries`, and for the former versions that lagging replicas still call.
+   * Returns the memory image of a library that FUNCTION LOAD has accepted, possibly on another node. If the image is
+   * not cached, the library is loaded again, without its log lines. The cache has room for all of `libraries`, and for
+   * earlier versions that lagging replicas still call.
    */
   imageOf({ sha, code }: Library, libraries: Pick<Libraries, "imageBytes">, meter?: WorkMeter): Image {
     const cached = this.#libraryImages.get(sha);
@@ -152,11 +153,11 @@ export class LuaRuntime {
 
   /** Returns the compiled script, or the error that Redis returns for this source. */
   compile(text: Uint8Array, meter?: WorkMeter): CompiledScript | Reply {
-    const short = text.length <= COMPARED_TEXT_BYTES_MAX ? this.#latin1(text) : undefined;
-    const same = short === undefined ? undefined : this.#byText.get(short);
-    if (same !== undefined) {
-      this.#markRecentlyUsed(same);
-      return same;
+    const comparableText = text.length <= COMPARED_TEXT_BYTES_MAX ? this.#latin1(text) : undefined;
+    const cachedByText = comparableText === undefined ? undefined : this.#byText.get(comparableText);
+    if (cachedByText !== undefined) {
+      this.#markRecentlyUsed(cachedByText);
+      return cachedByText;
     }
     const { instance } = this;
     this.#meter = meter;
@@ -169,7 +170,7 @@ export class LuaRuntime {
     this.#dropIfLarge();
     if (typeof result === "string") return this.stopErrors[result];
     if (!("image" in result)) return parseScriptReply(result);
-    const compiled = { sha, shebang, image: result.image, text: short };
+    const compiled = { sha, shebang, image: result.image, text: comparableText };
     this.#addToCache(compiled);
     return compiled;
   }
@@ -193,6 +194,7 @@ export class LuaRuntime {
     }
   }
 
+  /** Dropping the instance returns its memory to the system. */
   #dropIfLarge(): void {
     if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;
   }

@@ -40,7 +40,7 @@ import {
   SCRIPT_TEXTS_BYTES_MAX,
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
-import { ABANDONED, RedisCalls, type ScriptEffect } from "./redis-calls.ts";
+import { RedisCalls, RUN_ABORTED, type ScriptEffect } from "./redis-calls.ts";
 import { isParsable, parseScriptReply } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
@@ -55,25 +55,28 @@ const REPLY_TOO_LARGE = err(
   `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
 );
 const SHA_BYTES = 40;
-/** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
+/** The size limit for one reply of `list`. The reply ends with the script that reaches the limit. */
 const SCRIPT_LIST_BYTES = 1024 * 1024;
-/** The number of EVAL_RO scripts that a node caches per shard, because clients try EVALSHA_RO first. */
+/** The number of EVAL_RO scripts that a node caches per shard, so that a client's later EVALSHA_RO finds them. */
 const READ_ONLY_TEXTS_MAX = 100;
 const READ_ONLY_TEXT_BYTES_MAX = 64 * 1024;
 
 /** The scripting dependencies that all shards of a node share. */
 export interface ScriptDependencies {
-  readonly engine: LuaRuntimes;
-  /** Must be deterministic. A node passes the first assignment of slots, and the state machine adds its own moves. */
+  readonly lua: LuaRuntimes;
+  /**
+   * Returns the owner of a slot, and must be deterministic. A node therefore passes the cluster's initial assignment of
+   * slots, and the state machine corrects it by the moves in its own log.
+   */
   readonly shardOf: ShardOf;
   /** Receives the side effects of the scripts that this node proposed or ran as reads. */
   readonly onEffect: (effect: ScriptEffect) => void;
   /**
-   * Returns whether replies should list the commands that their scripts called. This does not affect stored state or
-   * charged cost.
+   * Returns whether replies should list the commands that their scripts have called, for MONITOR and client-side
+   * caching. This affects neither the stored state nor the work that a command is charged for.
    */
   readonly isTracing?: () => boolean;
-  /** Receives the work of long scripts and commands. */
+  /** Is told about the work of long scripts and commands, so that the node can tell its peers that it is busy. */
   readonly meter?: WorkMeter;
   /** Receives the keyspace events of scripts and commands. */
   readonly events?: EventSink;
@@ -102,7 +105,7 @@ export class ShardScripts implements Scripts {
   #isRead = false;
   #lookahead = 1;
   /** The scripts and side effects that are committed together with the command. */
-  #used: ScriptUse[] = [];
+  #uses: ScriptUse[] = [];
   #effects: ScriptEffect[] = [];
   #runs = 0;
   /** The sources that EVAL_RO supplied. They are cached locally, because a read cannot change replicated state. */
@@ -126,33 +129,35 @@ export class ShardScripts implements Scripts {
   }
 
   #compile(text: Uint8Array, level: Level): CompiledScript | Reply {
-    const { engine, meter } = this.#requireDependencies();
-    return engine.at(level).compile(text, meter);
+    const { lua, meter } = this.#requireDependencies();
+    return lua.at(level).compile(text, meter);
   }
 
-  /** Must be called when a command starts or restarts. `lookahead` multiplies the limits of speculative runs. */
+  /** Must be called when a command starts or restarts. For `isRead` and `lookahead`, see `ScriptRun`. */
   begin(isRead: boolean, lookahead = 1): void {
     this.#isRead = isRead;
     this.#lookahead = lookahead;
     if (this.#runs === 0) return;
     this.#runs = 0;
-    this.#used = [];
+    this.#uses = [];
     this.#effects = [];
   }
 
-  /** Call when the command yields before it has finished. Returns the state that `resume` needs. */
+  /**
+   * Call this when a command, such as a long transaction, yields before it has finished. Pass the result to `resume`.
+   */
   pause(): ScriptProgress {
-    const done = { runs: this.#runs, used: this.#used, effects: this.#effects };
+    const progress = { runs: this.#runs, used: this.#uses, effects: this.#effects };
     this.#runs = 0;
-    this.#used = [];
+    this.#uses = [];
     this.#effects = [];
-    return done;
+    return progress;
   }
 
   /** Call after `begin` to continue a command that was paused. */
   resume({ runs, used, effects }: ScriptProgress): void {
     this.#runs = runs;
-    this.#used = used;
+    this.#uses = used;
     this.#effects = effects;
   }
 
@@ -167,11 +172,11 @@ export class ShardScripts implements Scripts {
   }
 
   /**
-   * Call when the command has finished. Adds the sources that it supplied to the replicated state, and returns the side
-   * effects.
+   * Call this when the command has finished. It stores the sources that the command has supplied in the replicated
+   * state, and returns the side effects of its scripts.
    */
   commit(): readonly ScriptEffect[] {
-    for (const { sha, text } of this.#used) this.#texts.used(sha, text);
+    for (const { sha, text } of this.#uses) this.#texts.used(sha, text);
     return this.#effects;
   }
 
@@ -180,7 +185,7 @@ export class ShardScripts implements Scripts {
     if (call.source === "function") return this.#runFunction(context, slot, call);
     const bySha = call.source === "sha";
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
-    // Another shard may have the script.
+    // Another shard may have the script. The command is then escalated to the coordinator, which asks all shards.
     const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#requireDependencies().shardOf);
     if (isElsewhere && context.escalate?.() === true) return ABORTED;
     if ("type" in script) return script;
@@ -189,36 +194,39 @@ export class ShardScripts implements Scripts {
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
     if (reply === ABORTED) return reply;
     const text = bySha ? undefined : call.script;
-    if (!this.#isRead) this.#used.push({ sha: script.sha, text });
+    if (!this.#isRead) this.#uses.push({ sha: script.sha, text });
     else if (text !== undefined) this.#cacheReadOnlyText(script.sha, text);
     return reply;
   }
 
-  /** Only the copy of the image is charged. A node builds it once, which FUNCTION LOAD has been charged for. */
+  /**
+   * A call is charged for restoring the library's memory image, but not for building it. A node builds each image only
+   * once, and FUNCTION LOAD has been charged for that.
+   */
   #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED {
     const libraries = this.libraries.read(slot);
     if (libraries === undefined || !context.charge(call.script.length)) return ABORTED;
-    const found =
+    const location =
       call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
-    if (found === undefined) return NO_FUNCTION;
-    const { library, index } = found;
+    if (location === undefined) return NO_FUNCTION;
+    const { library, index } = location;
     const noWrites = ((library.functions[index] as LibraryFunction).flags & NO_WRITES_FLAG) !== 0;
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
-    const { engine, meter } = this.#requireDependencies();
-    const image = engine.at(context.level).imageOf(library, libraries, meter);
+    const { lua, meter } = this.#requireDependencies();
+    const image = lua.at(context.level).imageOf(library, libraries, meter);
     if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return ABORTED;
     return this.#runTraced({ image, index }, context, slot, call, noWrites);
   }
 
   examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof ABORTED {
     this.#runs += 1;
-    const { engine, meter } = this.#requireDependencies();
+    const { lua, meter } = this.#requireDependencies();
     const lines: ScriptEffect[] = [];
-    const log = (level: number, text: Uint8Array): void => {
+    const log = (logLevel: number, text: Uint8Array): void => {
       if (lines.length < LIBRARY_LOG_LINES_MAX)
-        lines.push({ type: "log", level, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
+        lines.push({ type: "log", logLevel, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
     };
-    const { result, instructions } = engine.at(context.level).loadLibrary(code, log, meter);
+    const { result, instructions } = lua.at(context.level).loadLibrary(code, log, meter);
     if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return ABORTED;
     this.#effects.push(...lines);
     return "type" in result ? result : result.library;
@@ -245,8 +253,8 @@ export class ShardScripts implements Scripts {
     trace: ScriptCalls | undefined,
   ): Reply | typeof ABORTED {
     const calls = this.#calls;
-    const { engine, meter } = this.#requireDependencies();
-    const runtime = engine.at(overlay.level);
+    const { lua, meter } = this.#requireDependencies();
+    const runtime = lua.at(overlay.level);
     const { instance, instructionsMax, stopErrors } = runtime;
     const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
     calls.begin(
@@ -267,12 +275,14 @@ export class ShardScripts implements Scripts {
       const result = runtime.run(program, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
       if (calls.missedCalls > 0) return ABORTED;
       if (result === "budget" && budget < instructionsMax) {
-        // The command's cost limit was exceeded, not the script's instruction limit.
+        // The budget came from the command's work limit, not from the script's instruction limit. Exceeding that limit
+        // makes the command fail with the usual error.
         overlay.charge(overlay.workLeft + 1);
         return ABORTED;
       }
       if (typeof result === "string") {
-        // Otherwise a transaction could hold any number of scripts that run until their limit.
+        // Charge the instructions of the stopped script. Otherwise a transaction could contain any number of scripts
+        // that each run until their limit.
         if (overlay.level >= LEVEL_3) calls.charge(0);
         return stopErrors[result];
       }
@@ -283,7 +293,7 @@ export class ShardScripts implements Scripts {
       for (const effect of calls.effects) this.#effects.push(effect);
       return reply;
     } catch (error) {
-      if (error === ABANDONED) return ABORTED;
+      if (error === RUN_ABORTED) return ABORTED;
       throw error;
     } finally {
       calls.end();
@@ -300,13 +310,13 @@ export class ShardScripts implements Scripts {
     const sha = context.latin1(name).toLowerCase();
     const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
     if (text === undefined) return NO_SCRIPT;
-    return this.#requireDependencies().engine.at(context.level).cached(sha) ?? this.#compile(text, context.level);
+    return this.#requireDependencies().lua.at(context.level).cached(sha) ?? this.#compile(text, context.level);
   }
 
   /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
   #suppliedText(sha: string): Uint8Array | undefined {
     return (
-      this.#used.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#readOnlyTexts.get(sha) : undefined)
+      this.#uses.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#readOnlyTexts.get(sha) : undefined)
     );
   }
 
@@ -330,8 +340,8 @@ export class ShardScripts implements Scripts {
   }
 
   list(after: Uint8Array | undefined): Reply {
-    const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_LIST_BYTES);
-    return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
+    const scripts = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_LIST_BYTES);
+    return array(scripts.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
   }
 
   textOf(name: Uint8Array): Uint8Array | undefined {

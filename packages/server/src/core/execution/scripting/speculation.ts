@@ -1,12 +1,15 @@
 import { type Reply, replyBytes } from "../commands/index.ts";
 import { SPECULATIVE_ROWS_MAX } from "./limits.ts";
 
-/** A stand-in reply counts as one more miss for each this many bytes, because it is copied into Lua. */
-const STAND_IN_BYTES_PER_MISS = 8_192;
-/** After this many misses in a row of calls that have missed before, the stand-ins are keeping a loop alive. */
+/** A placeholder reply has to be copied into Lua, so it counts as one more miss per this many bytes. */
+const PLACEHOLDER_BYTES_PER_MISS = 8_192;
+/** After this many consecutive misses that repeat earlier calls, the script is looping without finding new rows. */
 const REPEATED_MISSES_MAX = 256;
 
-/** Decides how far a run goes on after it has missed rows. Such a run has no effect, and only finds further rows. */
+/**
+ * Limits how far a script continues after a cache miss. The script then runs speculatively, with placeholders for the
+ * replies, and has no effect. The purpose is to find its other missing rows, so that one fetch can get them all.
+ */
 export class Speculation {
   /** The hashes of the calls that have missed. A collision can only end the run early. */
   readonly #calls: Set<number> = new Set();
@@ -19,9 +22,9 @@ export class Speculation {
     this.#misses = 0;
   }
 
-  /** Records a call that has missed its rows. Returns false if the run should be abandoned. */
-  recordMiss(args: readonly Uint8Array[], standIn: Reply, lookahead: number): boolean {
-    const weight = 1 + Math.floor(replyBytes(standIn) / STAND_IN_BYTES_PER_MISS);
+  /** Records a call that has had a cache miss. Returns whether the script may continue. */
+  recordMiss(args: readonly Uint8Array[], placeholder: Reply, lookahead: number): boolean {
+    const weight = 1 + Math.floor(replyBytes(placeholder) / PLACEHOLDER_BYTES_PER_MISS);
     const hash = hashOf(args);
     this.#misses += weight;
     this.#repeatedMisses = this.#calls.has(hash) ? this.#repeatedMisses + weight : 0;

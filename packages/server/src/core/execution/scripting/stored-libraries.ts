@@ -9,7 +9,7 @@ import {
   writeLibrary,
 } from "./library-format.ts";
 
-/** This row has a u64 version. */
+/** The name of the system row that holds the version of the libraries, as a u64. */
 const VERSION_ROW = "functions";
 /** A library's row is named by this prefix and the library's name. */
 const PREFIX = "function:";
@@ -35,7 +35,9 @@ export class StoredLibraries {
     this.#saved = this.current;
   }
 
-  /** A handover of slots brings the libraries of the source, which the destination usually has already. */
+  /**
+   * Ignores an update that is not newer. A handover of slots includes the source's libraries, which this shard usually has already.
+   */
   update(update: LibraryUpdate): void {
     if (update.version > this.current.version) this.current = applyLibraryUpdate(this.current.libraries, update);
   }

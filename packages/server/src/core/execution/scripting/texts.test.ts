@@ -9,7 +9,7 @@ class Stored {
   texts = new ScriptTexts();
   readonly rows: Map<string, Uint8Array> = new Map();
 
-  flush(): void {
+  save(): void {
     this.texts.writeChanges(
       (name, bytes) => void this.rows.set(name, bytes),
       (name) => void this.rows.delete(name),
@@ -17,7 +17,7 @@ class Stored {
   }
 
   restart(): void {
-    this.flush();
+    this.save();
     this.texts = new ScriptTexts();
     this.texts.load([...this.rows.keys()].reverse(), (name) => this.rows.get(name));
   }
@@ -29,7 +29,7 @@ test("golden rows: a script stored by SCRIPT LOAD and one stored by EVAL", () =>
   const stored = new Stored();
   stored.texts.pin("aa", text(1));
   stored.texts.used("bb", text(2));
-  stored.flush();
+  stored.save();
   const lines = Array.from(stored.rows, ([name, bytes]) => `${name} ${Buffer.from(bytes).toString("hex")}\n`).join("");
   expect(lines).toBe(readFileSync(new URL("golden/texts.hex", import.meta.url), "utf8"));
 });
@@ -45,7 +45,7 @@ test("scripts stored by EVAL are evicted in LRU order, identically with and with
       texts.used(String(n), text(n));
     }
   }
-  for (const stored of [one, other]) stored.flush();
+  for (const stored of [one, other]) stored.save();
   expect(one.texts.size).toBe(EVICTABLE_SCRIPTS_MAX + 2);
   for (const name of ["kept", "699", "always", String(3 * EVICTABLE_SCRIPTS_MAX - 1)]) {
     expect(one.texts.get(name), name).toBeDefined();

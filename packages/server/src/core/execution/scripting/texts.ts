@@ -16,7 +16,9 @@ interface StoredScript {
   readonly lruPosition: number;
 }
 
-/** What running and loading scripts needs of their storage. */
+/**
+ * Where `ShardScripts` finds and stores sources: in a shard's `ScriptTexts`, or in the coordinator's `BatchScripts`.
+ */
 export type ScriptSources = Pick<ScriptTexts, "get" | "used" | "pin" | "pinnedAfter" | "clear">;
 
 /**
@@ -41,7 +43,7 @@ export class ScriptTexts {
     return (this.#pinned.get(sha) ?? this.#evictable.get(sha))?.bytes;
   }
 
-  /** The evictable scripts come in LRU order. */
+  /** All scripts: first the pinned ones, and then the evictable ones in LRU order. */
   get all(): readonly { readonly sha: string; readonly bytes: Uint8Array; readonly pinned: boolean }[] {
     return [...this.#pinned, ...this.#evictable].map(([sha, { bytes, pinned }]) => ({ sha, bytes, pinned }));
   }
@@ -64,19 +66,19 @@ export class ScriptTexts {
   }
 
   /**
-   * Returns one page of pinned scripts in SHA-1 order, starting after the SHA-1 `after`. The page ends with the script
+   * Returns the pinned scripts whose SHA-1 is greater than `after`, in SHA-1 order. The result ends with the script
    * that reaches the size limit `bytes`.
    */
   pinnedAfter(after: string, bytes: number): readonly (readonly [sha: string, text: Uint8Array])[] {
-    const found: (readonly [string, Uint8Array])[] = [];
+    const scripts: (readonly [string, Uint8Array])[] = [];
     let left = bytes;
     for (const sha of [...this.#pinned.keys()].sort()) {
       if (sha <= after || left <= 0) continue;
       const text = (this.#pinned.get(sha) as StoredScript).bytes;
       left -= text.length;
-      found.push([sha, text]);
+      scripts.push([sha, text]);
     }
-    return found;
+    return scripts;
   }
 
   /** Records that a script was run. `bytes` is its source, if the command supplied it. */

@@ -40,7 +40,7 @@ class Shard {
 
   constructor(fill: readonly string[], isCold: boolean, limits: ShardLimits = {}) {
     const dependencies = {
-      engine: testLua,
+      lua: testLua,
       shardOf: () => groupId(1),
       onEffect: () => undefined,
       meter: this.#meter,

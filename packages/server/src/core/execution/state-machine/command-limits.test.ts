@@ -8,8 +8,8 @@ import { Entries, Replica } from "./testing/replica.ts";
 import type { ShardLimits } from "./types.ts";
 
 const KIB = 1024;
-/** This engine has the production limits. */
-const engine = new LuaRuntimes(readModule, latin1);
+/** These runtimes have the production limits. */
+const lua = new LuaRuntimes(readModule, latin1);
 /** A line is split at spaces, and Lua takes tabs for spaces. The key belongs to the test replica's slot. */
 const script = (source: string): string => `eval ${source.replaceAll(" ", "\t")} 1 {ccg}k`;
 const exec = (count: number, command: (at: number) => string): string =>
@@ -19,7 +19,7 @@ const exec = (count: number, command: (at: number) => string): string =>
 function replyAt(level: number, lines: readonly string[], limits: ShardLimits = {}, meter = new WorkMeter()): string {
   const log = new Entries().raise(level);
   const { index } = log.add(...lines);
-  const dependencies = { engine, shardOf: () => groupId(1), onEffect: () => undefined, meter };
+  const dependencies = { lua, shardOf: () => groupId(1), onEffect: () => undefined, meter };
   const replica = new Replica(1 << 30, { clockCheckBytes: 1 << 20, ...limits }, 65_536, dependencies);
   replica.apply(log);
   return replica.replies.get(`${index} ${lines.length - 1}`) as string;

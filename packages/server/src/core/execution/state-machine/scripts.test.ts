@@ -65,7 +65,7 @@ class Replica {
       delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),
     };
     const dependencies = {
-      engine: testLua,
+      lua: testLua,
       shardOf: () => groupId(1),
       onEffect: (effect: ScriptEffect) => void this.effects.push(effect),
       isTracing: () => this.isTracing,

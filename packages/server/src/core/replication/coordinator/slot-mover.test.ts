@@ -120,7 +120,7 @@ test.each([
   expect([cluster.direct("incr a"), keyCounts(cluster)]).toEqual(["2", [1, 0]]);
 });
 
-test("a flush of the destination alone makes the move start again", () => {
+test("clearing only the destination makes the move start again", () => {
   const cluster = movingA((filled) => filled.direct("set a 1"));
   cluster.runUntilIdle(LOCK);
   cluster.shards[0]!.apply(Opcode.clearKeys, slot(0), []);
@@ -177,7 +177,7 @@ const moveA = (cluster: TestCluster, group: number): void => {
   cluster.finishMoves();
 };
 
-/** Opens a session in a shard. The result gives the origin of each write, which acknowledges no other. */
+/** Opens a session in a shard. The result gives the session header of each write, which acknowledges no other write. */
 function openSession(cluster: TestCluster, shard: number, base: number): (number: number) => SessionHeader {
   const session = Number(shown(cluster.shards[shard]!.apply(Opcode.sessionOpen, slot(0), [encodeSessionNumber(base)])));
   return (number) => ({ session, sequence: base + number, ackedBelow: base + 1, isFromClient: true });

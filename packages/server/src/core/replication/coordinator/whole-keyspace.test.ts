@@ -28,7 +28,7 @@ function exec(cluster: TestCluster, ...commands: (string | string[])[]): string 
 
 const script = (text: string): string[] => ["eval", text, "0"];
 
-test.each([1, 5])("with %i shards, a transaction lists, counts and flushes all keys, its own included", (shards) => {
+test.each([1, 5])("with %i shards, a transaction lists, counts and clears all keys, its own included", (shards) => {
   const cluster = new TestCluster(shards);
   for (const key of ["a", "b"]) cluster.direct(`set ${key} 1`);
   expect(exec(cluster, "rpush c x", "dbsize", "keys [b]", "scan 0 type list")).toBe('[1 3 ["b"] ["0" ["c"]]]');
@@ -45,7 +45,7 @@ test("after SWAPDB in a transaction or in its script, later commands use the swa
   expect(cluster.direct("get a")).toBe('"second"');
 });
 
-test("a shard refers a script that flushes to the coordinator, and a read-only script may not flush", () => {
+test("a shard escalates a script that calls FLUSHALL, which a read-only script may not call", () => {
   const cluster = new TestCluster(1);
   cluster.direct("set a 1");
   const flush = "redis.call('incr', 'a') pcall(redis.call, 'flushall') return redis.call('dbsize')";

@@ -66,7 +66,7 @@ test("a script looks at all slots only once, however often it sorts", () => {
     return groupId(1);
   };
   const libraries = { read: () => undefined, readToReplace: () => undefined, replace: () => false };
-  const scripts = new ShardScripts({ engine: testLua, shardOf }, new ScriptTexts(), libraries);
+  const scripts = new ShardScripts({ lua: testLua, shardOf }, new ScriptTexts(), libraries);
   Object.assign(new Rows(), { scripts }).run("eval", "for i = 1, 20 do redis.call('sort', 'l', 'by', 'w*') end", "0");
   expect(lookups).toBeGreaterThan(SLOT_COUNT);
   expect(lookups).toBeLessThan(2 * SLOT_COUNT);

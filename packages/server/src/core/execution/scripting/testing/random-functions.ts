@@ -167,8 +167,8 @@ export function plain(value: RespValue): Plain {
 const byText = (left: Plain, right: Plain): number => JSON.stringify(left).localeCompare(JSON.stringify(right));
 
 /**
- * Removes what may differ from Valkey: the order of libraries and functions, which of several conflicts is reported, the
- * bytes of a dump, and the name of the function, which Valkey 9.1 leaves out of an error.
+ * Removes what may differ from Valkey: the order of libraries and functions, which of several conflicts is reported,
+ * the bytes of a dump, and the name of the function, which Valkey 9.1 leaves out of an error.
  */
 export function comparable([name, subcommand]: Argv, reply: Plain): Plain {
   if (typeof reply === "string" && reply.startsWith("-")) {

@@ -18,5 +18,5 @@ function librariesInMemory(): LibraryStore {
 /** Returns the fields that a test's command context needs to run scripts. */
 export const testScripts = (): { readonly workLeft: number; readonly scripts: ShardScripts } => ({
   workLeft: COMMAND_WORK_BYTES_MAX,
-  scripts: new ShardScripts({ engine: testLua, shardOf: () => groupId(1) }, new ScriptTexts(), librariesInMemory()),
+  scripts: new ShardScripts({ lua: testLua, shardOf: () => groupId(1) }, new ScriptTexts(), librariesInMemory()),
 });

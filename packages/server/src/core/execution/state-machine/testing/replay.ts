@@ -27,7 +27,7 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
   const keyspace = world.get<Keyspace>((done) =>
     store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
   );
-  const dependencies = { engine: testLua, shardOf: () => groupId(1), onEffect: () => undefined };
+  const dependencies = { lua: testLua, shardOf: () => groupId(1), onEffect: () => undefined };
   const machine = new ShardStateMachine(world.env, keyspace, commandByOpcode, undefined, limits, dependencies);
   const ignore = (): void => undefined;
   keyspace.setOwner({

@@ -136,7 +136,7 @@ export class TestCluster {
         reroute: (_: GroupId, items: PendingRequest[]) => this.#rerouted.unshift(...items),
         retry: () => undefined,
       }),
-      scripts: () => ({ engine: testLua, onEffect: () => undefined, events: this.events }),
+      scripts: () => ({ lua: testLua, onEffect: () => undefined, events: this.events }),
       proposeEdit: (edit: MapEdit, complete: () => void) => {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();

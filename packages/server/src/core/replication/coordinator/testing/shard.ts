@@ -61,7 +61,7 @@ export class TestShard {
     const keyspace =
       store.keyspaces[0] ??
       this.world.get<Keyspace>((done) => store.createKeyspace(this.group, replicaId(1), system, done));
-    const scripts = { engine: testLua, shardOf: this.#shardOf, onEffect: () => undefined };
+    const scripts = { lua: testLua, shardOf: this.#shardOf, onEffect: () => undefined };
     const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
     this.#keyspace = keyspace;
     this.machine = machine;
