@@ -106,7 +106,19 @@ export class Denied extends Refused {
   }
 }
 
-/** `getMany`, `putMany` or `deleteMany` failed for at least one key. */
+/**
+ * `getMany`, `putMany` or `deleteMany` failed for at least one key.
+ *
+ * @example
+ * ```ts
+ * try {
+ *   await client.deleteMany(keys);
+ * } catch (error) {
+ *   if (!(error instanceof PartialFailure)) throw error;
+ *   for (const [index, cause] of error.errors) console.error(keys[index], cause.code);
+ * }
+ * ```
+ */
 export class PartialFailure extends ClientError {
   override readonly name = "PartialFailure";
   /** The error of each failed key, by the key's index in the call. */

@@ -15,7 +15,7 @@ import type { Transaction } from "./transaction.ts";
 export type PutOptions = CallOptions & TtlOptions;
 
 /** State that a client shares with the clients that `as` derives from it. */
-export interface Shared {
+export interface SharedClientState {
   readonly requests: Requests;
   readonly commands: CommandTable;
   readonly stale: StaleReads;
@@ -23,7 +23,7 @@ export interface Shared {
 
 const isOk = (reply: RespValue): boolean => reply === "OK";
 const isOne = (reply: RespValue): boolean => reply === 1;
-const nothing = (): void => {};
+const ignoreReply = (): void => {};
 
 /**
  * A client for a whole cluster. Create one with {@link connect}, and share it across the program.
@@ -43,17 +43,17 @@ const nothing = (): void => {};
  * @typeParam V - The type of values, as determined by the client's {@link Codec}.
  */
 export class Client<V = string> implements AsyncDisposable {
-  readonly #shared: Shared;
+  readonly #shared: SharedClientState;
   readonly #requests: Requests;
   readonly #codec: Codec<V>;
-  readonly #read: (reply: RespValue) => V | null;
+  readonly #decodeValue: (reply: RespValue) => V | null;
 
   /** Not for applications: use {@link connect} or {@link Client.as}. */
-  constructor(shared: Shared, codec: Codec<V>) {
+  constructor(shared: SharedClientState, codec: Codec<V>) {
     this.#shared = shared;
     this.#requests = shared.requests;
     this.#codec = codec;
-    this.#read = (reply) => (reply === null ? null : codec.decode(reply as Uint8Array));
+    this.#decodeValue = (reply) => (reply === null ? null : codec.decode(reply as Uint8Array));
   }
 
   /**
@@ -79,7 +79,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   get(key: Key, options?: CallOptions): Promise<V | null> {
-    return this.#requests.run({ key, args: ["GET", key], writes: false }, this.#read, options);
+    return this.#requests.run({ key, args: ["GET", key], writes: false }, this.#decodeValue, options);
   }
 
   /**
@@ -94,18 +94,25 @@ export class Client<V = string> implements AsyncDisposable {
    */
   put(key: Key, value: V, options?: PutOptions): Promise<void> {
     const args = ["SET", key, this.#codec.encode(value), ...ttlArgs(options)];
-    return this.#requests.run({ key, args, writes: true }, nothing, options);
+    return this.#requests.run({ key, args, writes: true }, ignoreReply, options);
   }
 
-  /** Deletes a key (DEL). Returns true if the key existed. */
+  /**
+   * Deletes a key of any type (DEL). Returns true if the key existed.
+   *
+   * @example
+   * ```ts
+   * const existed = await client.delete("session:42");
+   * ```
+   */
   delete(key: Key, options?: CallOptions): Promise<boolean> {
     return this.#write(key, ["DEL", key], isOne, options);
   }
 
   /**
    * Returns the values of several keys in the order of `keys`, with null for each missing key. The keys can be in any
-   * shards. They are read concurrently and independently, so the result is not a snapshot. For one, use
-   * {@link Client.transaction}.
+   * shards. They are read concurrently and independently, so the values may be from different moments. To read
+   * them atomically, use {@link Client.transaction}.
    *
    * @throws `PartialFailure` if any read fails. The error holds the other results.
    * @example
@@ -131,9 +138,14 @@ export class Client<V = string> implements AsyncDisposable {
   }
 
   /**
-   * Deletes several keys independently, and returns how many of them existed.
+   * Deletes several keys, which can be in any shards, and returns how many of them existed. The deletions are not
+   * atomic: each key is deleted independently.
    *
    * @throws `PartialFailure` if any deletion fails.
+   * @example
+   * ```ts
+   * const count = await client.deleteMany(["name:7", "email:7"]);
+   * ```
    */
   async deleteMany(keys: Iterable<Key>, options?: CallOptions): Promise<number> {
     const deleted = await this.#requests.runForEach([...keys], (key) => this.delete(key, options));
@@ -154,9 +166,9 @@ export class Client<V = string> implements AsyncDisposable {
   increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
   increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
   increment(key: Key, by: number | bigint = 1, options?: CallOptions): Promise<number | bigint> {
-    const read = (reply: RespValue): number | bigint =>
+    const decode = (reply: RespValue): number | bigint =>
       typeof by === "bigint" ? BigInt(reply as number) : Number(reply);
-    return this.#write(key, ["INCRBY", key, String(by)], read, options);
+    return this.#write(key, ["INCRBY", key, String(by)], decode, options);
   }
 
   /**
@@ -172,10 +184,12 @@ export class Client<V = string> implements AsyncDisposable {
   compareAndSet(key: Key, expected: V | null, next: V | null, options?: PutOptions): Promise<boolean> {
     const expectedBytes = expected === null ? null : bytesOf(this.#codec.encode(expected));
     return this.transaction(async (transaction) => {
-      const found = await transaction.getBytes(key);
-      const same =
-        found === null || expectedBytes === null ? found === expectedBytes : Buffer.compare(found, expectedBytes) === 0;
-      if (!same) return false;
+      const current = await transaction.getBytes(key);
+      const isExpected =
+        current === null || expectedBytes === null
+          ? current === expectedBytes
+          : Buffer.compare(current, expectedBytes) === 0;
+      if (!isExpected) return false;
       if (next === null) transaction.delete(key);
       else transaction.put(key, next, options);
       return true;
@@ -197,21 +211,34 @@ export class Client<V = string> implements AsyncDisposable {
 
   /**
    * Returns the remaining TTL in milliseconds (PTTL): Infinity if the key has no TTL, and null if it does not exist.
+   *
+   * @example
+   * ```ts
+   * await client.put("session:42", "ada", { ttlMs: 60_000 });
+   * await client.timeToLive("session:42"); // at most 60000
+   * ```
    */
   timeToLive(key: Key, options?: CallOptions): Promise<number | null> {
-    const read = (reply: RespValue): number | null =>
+    const decode = (reply: RespValue): number | null =>
       reply === -2 ? null : reply === -1 ? Number.POSITIVE_INFINITY : Number(reply);
-    return this.#requests.run({ key, args: ["PTTL", key], writes: false }, read, options);
+    return this.#requests.run({ key, args: ["PTTL", key], writes: false }, decode, options);
   }
 
   /**
    * Sets the TTL of a key in milliseconds (PEXPIRE). Infinity removes the TTL (PERSIST), and a TTL of zero or less
    * deletes the key. Returns false if the key does not exist.
+   *
+   * @example
+   * ```ts
+   * await client.expire("session:42", 30_000);
+   * await client.expire("session:42", Infinity); // The key no longer expires.
+   * ```
    */
   async expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean> {
     if (ttlMs === Number.POSITIVE_INFINITY) {
-      const kept = await this.#write(key, ["PERSIST", key], isOne, options);
-      return kept || (await this.timeToLive(key, options)) !== null;
+      const hadTtl = await this.#write(key, ["PERSIST", key], isOne, options);
+      // PERSIST returns 0 both for a missing key and for a key without a TTL.
+      return hadTtl || (await this.timeToLive(key, options)) !== null;
     }
     return this.#write(key, ["PEXPIRE", key, String(Math.round(ttlMs))], isOne, options);
   }
@@ -290,6 +317,11 @@ export class Client<V = string> implements AsyncDisposable {
   /**
    * Publishes a message to the channel's subscribers on all nodes (PUBLISH). As in Redis Cluster, the returned count
    * includes only the subscribers on the node that received the command.
+   *
+   * @example
+   * ```ts
+   * await client.publish("news", "hello");
+   * ```
    */
   async publish(channel: string, message: V, options?: CallOptions): Promise<number> {
     return Number(await this.command(["PUBLISH", channel, this.#codec.encode(message)], options));
@@ -332,6 +364,16 @@ export class Client<V = string> implements AsyncDisposable {
   /**
    * Stops accepting calls, waits for the pending ones, and closes all sessions and connections. Subscriptions end and
    * blocking commands fail. This also closes every client that is related to this one through `as`.
+   *
+   * @example
+   * ```ts
+   * const client = await connect("sherd://127.0.0.1:7379");
+   * try {
+   *   await client.put("greeting", "hello");
+   * } finally {
+   *   await client.close();
+   * }
+   * ```
    */
   async close(): Promise<void> {
     await this.#requests.router.close();
@@ -352,11 +394,12 @@ export class Client<V = string> implements AsyncDisposable {
     return this.waitForCapacity();
   }
 
+  /** Calls {@link Client.close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  #write<T>(key: Key, args: Args, read: (reply: RespValue) => T, options: CallOptions | undefined): Promise<T> {
-    return this.#requests.run({ key, args, writes: true }, read, options);
+  #write<T>(key: Key, args: Args, decode: (reply: RespValue) => T, options: CallOptions | undefined): Promise<T> {
+    return this.#requests.run({ key, args, writes: true }, decode, options);
   }
 }

@@ -81,12 +81,17 @@ export class ClusterConnections {
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #waitingForRetry = new Set<Command>();
   /** Index of the node that gets the commands for slots without a known owner. It advances when that node fails. */
-  #fallbackAt = 0;
+  #fallbackIndex = 0;
   #commands = 0;
   #redirected = 0;
   #closed = false;
   #idleWaiters: (() => void)[] = [];
 
+  /**
+   * Connections are opened on demand.
+   *
+   * @throws `RangeError` if `seeds` is empty.
+   */
   constructor(options: ClusterOptions) {
     if (options.seeds.length === 0) throw new RangeError("ClusterOptions.seeds must contain at least one address.");
     this.#options = options;
@@ -117,10 +122,10 @@ export class ClusterConnections {
    * Sends a command whose keys are all in the slot of `key`. `done` is called exactly once, and always asynchronously.
    */
   send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: ResultHandler): void {
-    this.#accept(key, this.#writer.encode(args), done);
+    this.#submit(key, this.#writer.encode(args), done);
   }
 
-  #accept(key: Uint8Array, bytes: Command["bytes"], done: ResultHandler): void {
+  #submit(key: Uint8Array, bytes: Command["bytes"], done: ResultHandler): void {
     if (this.#closed || this.#commands >= this.#commandsMax) {
       const error = this.#closed
         ? new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The cluster connections are closed.")
@@ -144,13 +149,19 @@ export class ClusterConnections {
    * including error replies. If one command is redirected or retryable, the whole group is sent again. The group must
    * therefore be read-only, or be one transaction from MULTI to EXEC. If the retries time out on an error reply, that
    * reply is the only element of the result.
+   *
+   * @example
+   * ```ts
+   * const key = Buffer.from("visits");
+   * await cluster.callTogether(key, [["MULTI"], ["INCR", key], ["EXEC"]]); // ["OK", "QUEUED", [1]]
+   * ```
    */
   callTogether(
     key: Uint8Array,
     commands: readonly (readonly (string | Uint8Array)[])[],
   ): Promise<readonly RespValue[]> {
     return new Promise((resolve, reject) => {
-      this.#accept(key, commands.map(encodeCommand), (result) => {
+      this.#submit(key, commands.map(encodeCommand), (result) => {
         if (result instanceof ClientError) reject(result);
         else resolve(Array.isArray(result) ? result : [result]);
       });
@@ -204,14 +215,14 @@ export class ClusterConnections {
 
   #fallback(): Address {
     const { all } = this.#nodes;
-    return all[this.#fallbackAt % all.length] as Address;
+    return all[this.#fallbackIndex % all.length] as Address;
   }
 
   /**
    * The node may be down and its slots may have new leaders, so the slot map is refreshed before more commands fail.
    */
   #handleDisconnect(address: Address): void {
-    if (addressName(this.#fallback()) === addressName(address)) this.#fallbackAt += 1;
+    if (addressName(this.#fallback()) === addressName(address)) this.#fallbackIndex += 1;
     if (this.#map.known) this.#nodes.refreshInBackground();
   }
 

@@ -22,12 +22,26 @@ const decoder = new TextDecoder();
 /** Stores strings as UTF-8. This is the default codec. */
 export const textCodec: Codec<string> = { encode: (text) => text, decode: (bytes) => decoder.decode(bytes) };
 
-/** Stores bytes unchanged. */
+/**
+ * Stores bytes unchanged.
+ *
+ * @example
+ * ```ts
+ * await client.as(bytesCodec).put("magic", Uint8Array.of(0xca, 0xfe));
+ * ```
+ */
 export const bytesCodec: Codec<Uint8Array> = { encode: (bytes) => bytes, decode: (bytes) => bytes };
 
 /**
  * Returns a codec that stores values as JSON. Decoded values are not validated against `V`. Encoding throws a
  * `TypeError` for a value that JSON cannot represent, such as `undefined`.
+ *
+ * @example
+ * ```ts
+ * const users = client.as(jsonCodec<{ name: string }>());
+ * await users.put("user:7", { name: "Ada" });
+ * await users.get("user:7"); // { name: "Ada" }
+ * ```
  */
 export function jsonCodec<V>(): Codec<V> {
   return {

@@ -11,7 +11,8 @@ export interface CommandOptions extends CallOptions {
   readonly bytes?: boolean;
 }
 
-interface Spec {
+/** What the server's reply to COMMAND says about one command. */
+interface CommandInfo {
   readonly flags: ReadonlySet<string>;
   /** Position of the first key, where the command name is 0. It is 0 if there is no key or its position varies. */
   readonly firstKey: number;
@@ -21,7 +22,8 @@ interface Spec {
 }
 
 /**
- * Commands that change connection state, each with its alternative. They are rejected because calls share connections.
+ * The commands that change the state of a connection, each with the advice for its error message. They are rejected
+ * because calls share connections.
  */
 const CONNECTION_STATE_COMMANDS: ReadonlyMap<string, string> = new Map([
   ...["MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"].map((name) => [name, "use transaction()"] as const),
@@ -46,11 +48,14 @@ const CLUSTER_WIDE_COMMANDS: ReadonlySet<string> = new Set([
 const COMMANDS_WITH_KEY_OPTIONS: ReadonlySet<string> = new Set(["SORT", "SORT_RO", "GEORADIUS", "GEORADIUSBYMEMBER"]);
 const KEY_OPTIONS = /^(?:BY|GET|STORE|STOREDIST)$/i;
 
-/** Routes arbitrary commands. The server's reply to COMMAND gives each command's key positions and flags. */
+/**
+ * Implements `Client.command`. To route a command, it needs the command's key positions and flags, which it fetches
+ * from the server once, with COMMAND.
+ */
 export class CommandTable {
   readonly #requests: Requests;
   readonly #blocking: BlockingCommands;
-  #specs: Promise<ReadonlyMap<string, Spec>> | undefined;
+  #infos: Promise<ReadonlyMap<string, CommandInfo>> | undefined;
 
   constructor(requests: Requests) {
     this.#requests = requests;
@@ -63,44 +68,46 @@ export class CommandTable {
     if (alternative !== undefined)
       throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${alternative}.`);
     const sent = await this.#requests.router.runMultiStep(() => this.#send(name, args, options));
-    // A blocking command runs outside `track`, so that `close` does not wait for it.
+    // A blocking command runs outside `runMultiStep`, so that `close` does not wait for it.
     const reply = typeof sent === "function" ? await sent() : sent;
     return options.bytes === true ? reply : decodeStrings(reply);
   }
 
   /** Sends the command and returns its reply. For a blocking command, returns a function that sends it instead. */
   async #send(name: string, args: Args, options: CallOptions): Promise<RespValue | (() => Promise<RespValue>)> {
-    const spec = await this.#specOf(name, args);
-    const reads = spec?.flags.has("readonly") ?? false;
-    const keys = spec === undefined || spec.flags.has("pubsub") ? [] : await this.#keysOf(spec, args, options);
+    const info = await this.#infoOf(name, args);
+    const isReadOnly = info?.flags.has("readonly") ?? false;
+    const keys = info === undefined || info.flags.has("pubsub") ? [] : await this.#keysOf(info, args, options);
     const [key] = keys;
-    if (key !== undefined && spec?.flags.has("blocking")) return () => this.#blocking.run(key, args, options);
+    if (key !== undefined && info?.flags.has("blocking")) return () => this.#blocking.run(key, args, options);
     if (key !== undefined) {
       const slot = slotOf(key);
       const spansSlots = COMMANDS_WITH_KEY_OPTIONS.has(name)
         ? args.slice(2).some((arg) => KEY_OPTIONS.test(textOf(arg)))
         : keys.some((other) => slotOf(other) !== slot);
-      return this.#requests.run({ key, args, writes: !reads, spansSlots }, (reply) => reply, options);
+      return this.#requests.run({ key, args, writes: !isReadOnly, spansSlots }, (reply) => reply, options);
     }
     return sendToAnyNode(
       this.#requests,
-      { args, retrySafe: reads, wholeCluster: CLUSTER_WIDE_COMMANDS.has(name) },
+      { args, retrySafe: isReadOnly, wholeCluster: CLUSTER_WIDE_COMMANDS.has(name) },
       options,
     );
   }
 
-  async #specOf(name: string, args: Args): Promise<Spec | undefined> {
-    this.#specs ??= this.#load().catch((error: unknown) => {
-      this.#specs = undefined;
+  async #infoOf(name: string, args: Args): Promise<CommandInfo | undefined> {
+    this.#infos ??= this.#load().catch((error: unknown) => {
+      this.#infos = undefined;
       throw error;
     });
-    const specs = await this.#specs;
-    return specs.get(`${name}|${textOf(args[1]).toUpperCase()}`) ?? specs.get(name);
+    const infos = await this.#infos;
+    return infos.get(`${name}|${textOf(args[1]).toUpperCase()}`) ?? infos.get(name);
   }
 
-  /** Returns the keys. For a command without any at fixed positions, like EVAL, it asks with COMMAND GETKEYS. */
+  /**
+   * Returns a command's keys. If none of them has a fixed position, as in EVAL, it asks the server (COMMAND GETKEYS).
+   */
   async #keysOf(
-    { firstKey, lastKey, keyStep, flags }: Spec,
+    { firstKey, lastKey, keyStep, flags }: CommandInfo,
     args: Args,
     options: CallOptions,
   ): Promise<readonly Key[]> {
@@ -121,23 +128,23 @@ export class CommandTable {
     }
   }
 
-  async #load(): Promise<ReadonlyMap<string, Spec>> {
+  async #load(): Promise<ReadonlyMap<string, CommandInfo>> {
     const request = { args: ["COMMAND"], retrySafe: true, wholeCluster: false };
-    const specs = new Map<string, Spec>();
-    const take = (entries: readonly RespValue[]): void => {
+    const infos = new Map<string, CommandInfo>();
+    const addAll = (entries: readonly RespValue[]): void => {
       for (const entry of entries) {
         const [name, , flags, firstKey, lastKey, keyStep, , , , subcommands] = entry as readonly RespValue[];
-        specs.set(textOf(name).toUpperCase(), {
+        infos.set(textOf(name).toUpperCase(), {
           flags: new Set((flags as readonly RespValue[]).map(textOf)),
           firstKey: Number(firstKey),
           lastKey: Number(lastKey),
           keyStep: Number(keyStep),
         });
-        if (Array.isArray(subcommands)) take(subcommands as readonly RespValue[]);
+        if (Array.isArray(subcommands)) addAll(subcommands as readonly RespValue[]);
       }
     };
-    take((await sendToAnyNode(this.#requests, request, {})) as readonly RespValue[]);
-    return specs;
+    addAll((await sendToAnyNode(this.#requests, request, {})) as readonly RespValue[]);
+    return infos;
   }
 }
 

@@ -66,11 +66,11 @@ type State = "connecting" | "open" | "closed";
 const READ_BUFFER_BYTES = 16 * 1024;
 
 /** Replaces a handler in the queue after the handler was called. */
-const COMPLETED: ResultHandler = () => {};
+const ALREADY_CALLED: ResultHandler = () => {};
 
 /**
  * One pipelined connection to one node. Commands can be sent before the connection is open and without waiting for
- * earlier replies; replies arrive in command order. Commands sent in the same event-loop iteration are batched into one
+ * earlier replies; replies arrive in command order. Commands sent in the same event-loop iteration are combined into one
  * socket write.
  *
  * Every command completes exactly once. `inflightMax`, `unsentBytesMax` and the two timeouts bound memory and waiting
@@ -100,6 +100,7 @@ export class RespConnection {
   #pending: ResultHandler[] = [];
   /** The next reply belongs to `#pending[#head]`. The entries before it have completed. */
   #firstPending = 0;
+  /** The commands that have not been written to the socket yet. */
   #unwritten: Uint8Array[] = [];
   #unwrittenBytes = 0;
   #isWriteScheduled = false;
@@ -111,6 +112,7 @@ export class RespConnection {
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
   #closeWhenIdle = false;
 
+  /** Starts to connect, and returns at once. To wait for the connection, use {@link RespConnection.open} instead. */
   constructor(options: RespConnectionOptions) {
     this.host = options.host;
     this.port = options.port;
@@ -177,21 +179,27 @@ export class RespConnection {
 
   /** Like `send`, for a command that is already RESP-encoded. The bytes must not change until `done` is called. */
   sendEncoded(command: Uint8Array, done: ResultHandler): void {
-    const refusal = this.#rejectionFor(1, command.length);
-    if (refusal === undefined) this.#enqueue(command, done);
-    else queueMicrotask(() => done(refusal));
+    const rejection = this.#rejectionFor(1, command.length);
+    if (rejection === undefined) this.#enqueue(command, done);
+    else queueMicrotask(() => done(rejection));
   }
 
   /**
    * Like `sendEncoded`, for a group of commands that are sent back to back. The connection accepts either all of them
    * or none. `done` is called once for each command.
+   *
+   * @example
+   * ```ts
+   * const commands = [["MULTI"], ["INCR", "visits"], ["EXEC"]].map(encodeCommand);
+   * connection.sendEncodedTogether(commands, (result) => console.log(result)); // "OK", "QUEUED", [1]
+   * ```
    */
   sendEncodedTogether(commands: readonly Uint8Array[], done: ResultHandler): void {
     const bytes = commands.reduce((sum, command) => sum + command.length, 0);
-    const refusal = this.#rejectionFor(commands.length, bytes);
+    const rejection = this.#rejectionFor(commands.length, bytes);
     for (const command of commands) {
-      if (refusal === undefined) this.#enqueue(command, done);
-      else queueMicrotask(() => done(refusal));
+      if (rejection === undefined) this.#enqueue(command, done);
+      else queueMicrotask(() => done(rejection));
     }
   }
 
@@ -222,7 +230,8 @@ export class RespConnection {
     }
     const unsent = this.#unwrittenBytes + this.#socket.writableLength;
     const { inflight } = this;
-    // A command or a group that exceeds a limit by itself is accepted when there is room, or it could never be sent.
+    // A command or a group that exceeds a limit by itself could otherwise never be sent. Such a group counts as one
+    // command, and any number of bytes is accepted while the send buffer is empty.
     const counted = commands > this.#inflightMax ? 1 : commands;
     if (inflight + counted <= this.#inflightMax && (unsent === 0 || unsent + bytes <= this.#unsentBytesMax)) return;
     return this.#error("SHERD_CLIENT_BUSY", `${inflight} commands are in flight and ${unsent} bytes are unsent.`);
@@ -336,7 +345,7 @@ export class RespConnection {
     }
     const done = this.#pending[this.#firstPending] as ResultHandler;
     // Drop the handler now, so that what it references (such as the command's bytes) is freed before the queue shrinks.
-    this.#pending[this.#firstPending] = COMPLETED;
+    this.#pending[this.#firstPending] = ALREADY_CALLED;
     this.#firstPending += 1;
     if (this.#firstPending === this.#pending.length) {
       this.#pending.length = 0;

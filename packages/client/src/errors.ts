@@ -61,7 +61,9 @@ export interface ErrorContext {
  */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
+  /** Identifies the kind of failure, and does not change between releases. */
   readonly code: ClientErrorCode;
+  /** What is known about the effect of the failed command. See also `mayHaveHappened`. */
   readonly outcome: Outcome;
   /** The slot range of the affected shard, such as `0-3276`, if known. */
   readonly shard: string | undefined;

@@ -13,7 +13,20 @@ export interface CallEnd {
   readonly attempts: number;
 }
 
-/** Callbacks for tracing and metrics. The README has an example for OpenTelemetry. */
+/**
+ * Callbacks for tracing and metrics. The README has an example for OpenTelemetry.
+ *
+ * @example
+ * ```ts
+ * const hooks: Hooks = {
+ *   onCall(name) {
+ *     const startedMs = performance.now();
+ *     return ({ error }) => console.log(name, performance.now() - startedMs, error?.code);
+ *   },
+ * };
+ * const client = await connect({ addresses: ["127.0.0.1:7379"], hooks });
+ * ```
+ */
 export interface Hooks {
   /**
    * Called synchronously at the start of each call to a shard, so a span started here is a child of the caller's span.

@@ -1,10 +1,12 @@
 /**
- * @sherd/client is the client library for sherd. It also works with any server that implements Redis Cluster's
- *   protocol.
+ * The client library for sherd. It also works with any server that implements the Redis Cluster protocol.
  *
  * Applications call `connect`, which returns a `Client`. Load generators, proxies and tools can use two lower-level
  * classes: `RespConnection` is one connection to one node, and `ClusterConnections` routes each command to the node
  * that serves its slot. Both take callbacks, which avoids the cost of a promise per command.
+ *
+ * A call such as `client.put` passes through `client.ts` (builds the command), `requests.ts` (wraps it in a promise),
+ * `routing/router.ts` (finds its shard), `routing/shard.ts` (sends and retries it) and `connection.ts` (the socket).
  *
  * Invariants
  * - Every command completes exactly once: with the server's reply, or with a `ClientError` that says whether the

@@ -9,7 +9,9 @@ export const CONNECT_TIMEOUT_MS = 5_000;
  * a request while there is no leader (3 s) and two elections, so a timeout means that the node or the network is down.
  */
 export const REPLY_TIMEOUT_MS = 15_000;
-/** For each MiB that is sent at once, the reply may take a second longer. A node allows a large command a minute. */
+/**
+ * The reply timeout grows by 1 s for each MiB of a socket write, up to the minute that a node allows a large command.
+ */
 export const LARGE_WRITE_BYTES: number = 1024 * 1024;
 export const LARGE_WRITE_EXTRA_MS = 1_000;
 export const LARGE_WRITE_EXTRA_MS_MAX = 60_000;

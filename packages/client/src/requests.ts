@@ -8,7 +8,15 @@ import { Call, type Request, type Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
 import { TransactionLock } from "./transaction-lock.ts";
 
-/** Options that every call accepts. */
+/**
+ * Options that every call accepts.
+ *
+ * @example
+ * ```ts
+ * const controller = new AbortController();
+ * await client.get("greeting", { timeoutMs: 500, signal: controller.signal });
+ * ```
+ */
 export interface CallOptions {
   /** Aborting the signal makes the call reject with `Aborted`. A write that was already sent may still take effect. */
   readonly signal?: AbortSignal | undefined;
@@ -17,7 +25,7 @@ export interface CallOptions {
 }
 
 /** Maximum number of keys that a multi-key call submits at a time. */
-const MULTI_KEY_BATCH_MAX = 4_096;
+const CONCURRENT_KEYS_MAX = 4_096;
 
 /** Wraps the router's callback interface in promises, and adds abort signals and tracing hooks. */
 export class Requests {
@@ -32,8 +40,8 @@ export class Requests {
     this.#hooks = hooks;
   }
 
-  /** Submits a request and resolves with `read(reply)`. If `read` throws, the promise rejects with that error. */
-  run<T>(request: Request, read: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
+  /** Submits a request and resolves with `decode(reply)`. If `decode` throws, the promise rejects with that error. */
+  run<T>(request: Request, decode: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
     return new Promise((resolve, reject) => {
       const onCallEnd = this.#hooks.onCall === undefined ? undefined : this.#notifyCallStart(request);
       const call = new Call(request, options?.timeoutMs ?? this.timeoutMs, (result) => {
@@ -44,7 +52,7 @@ export class Requests {
           if (error !== undefined) return reject(error);
         }
         try {
-          resolve(read(result as RespValue));
+          resolve(decode(result as RespValue));
         } catch (thrown) {
           reject(thrown as Error);
         }
@@ -54,7 +62,7 @@ export class Requests {
     });
   }
 
-  /** Calls `call` for each item, in batches of bounded size. Rejects with `PartialFailure` if any call fails. */
+  /** Calls `call` for each item, with bounded concurrency. Rejects with `PartialFailure` if any call fails. */
   async runForEach<I, T>(items: readonly I[], call: (item: I) => Promise<T>): Promise<T[]> {
     const results: T[] = new Array(items.length);
     const errors = new Map<number, ClientError>();
@@ -66,9 +74,9 @@ export class Requests {
         errors.set(at, error);
       }
     };
-    for (let from = 0; from < items.length; from += MULTI_KEY_BATCH_MAX) {
+    for (let from = 0; from < items.length; from += CONCURRENT_KEYS_MAX) {
       await this.router.waitForCallsAtMost(CALLS_MAX / 2);
-      const count = Math.min(MULTI_KEY_BATCH_MAX, items.length - from);
+      const count = Math.min(CONCURRENT_KEYS_MAX, items.length - from);
       await Promise.all(Array.from({ length: count }, (_, at) => one(from + at)));
     }
     if (errors.size > 0) throw new PartialFailure(errors, results);

@@ -54,7 +54,7 @@ async function attempt<V, T>(
   body: (transaction: Transaction<V>) => T | Promise<T>,
   remaining: () => RemainingOptions,
 ): Promise<{ readonly result?: T; readonly status: AttemptStatus }> {
-  let clean = false;
+  let isConnectionClean = false;
   // Nothing is written until the body returns, so a timeout in the body has the outcome `not-done`.
   const { timeoutMs, signal } = remaining();
   const deadline = new Deadline(timeoutMs, signal, "not-done");
@@ -62,7 +62,7 @@ async function attempt<V, T>(
     const result = await deadline.race(Promise.resolve(transaction).then(body));
     if (transaction.interruption !== undefined) return { status: { interrupted: transaction.interruption } };
     const status = await commit(requests, transaction, remaining());
-    clean = true;
+    isConnectionClean = true;
     return { result, status };
   } catch (error) {
     if (transaction.interruption !== undefined) return { status: { interrupted: transaction.interruption } };
@@ -73,7 +73,7 @@ async function attempt<V, T>(
     throw error;
   } finally {
     deadline.end();
-    transaction.end(clean);
+    transaction.end(isConnectionClean);
   }
 }
 
@@ -83,7 +83,7 @@ async function commit<V>(
   options: CallOptions,
 ): Promise<AttemptStatus> {
   const { writes, reads, spansSlots } = transaction;
-  // The server looks for the session in the shard of the first queued command.
+  // The key of the first write routes the transaction, because the server looks for the session in that key's shard.
   const key = writes[0]?.[1] ?? transaction.key;
   if (key === undefined) return "done";
   const connection = await transaction.connection;

@@ -3,7 +3,7 @@ import { bytesOf, type Key } from "./arguments.ts";
 import { keySlot, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 
-/** Options of `Client.scan`. `timeoutMs` applies to the fetch of each page. */
+/** Options of `Client.scan`. `timeoutMs` applies to each SCAN request. */
 export interface ScanOptions extends CallOptions {
   /** Returns only the keys that start with this prefix. The prefix is literal, not a pattern. */
   readonly prefix?: Key;
@@ -13,9 +13,9 @@ export interface ScanOptions extends CallOptions {
   readonly pageKeys?: number;
 }
 
-const PAGE_KEYS = 1_000;
+const SCAN_COUNT_DEFAULT = 1_000;
 /** Characters that must be escaped in a glob pattern. */
-const SPECIAL = /[*?[\]\\^]/g;
+const GLOB_SPECIAL = /[*?[\]\\^]/g;
 const decoder = new TextDecoder();
 
 /**
@@ -32,7 +32,7 @@ const decoder = new TextDecoder();
 export class Scan implements AsyncIterable<string> {
   readonly #requests: Requests;
   readonly #options: ScanOptions;
-  /** The server's cursor for the page that contains `#last`. */
+  /** The cursor of the SCAN request whose reply contains `#lastKey`. */
   #serverCursor: string;
   #lastKey: Uint8Array | undefined;
 
@@ -53,13 +53,21 @@ export class Scan implements AsyncIterable<string> {
       : `${this.#serverCursor}:${Buffer.from(this.#lastKey).toString("base64url")}`;
   }
 
+  /** Iterates over the keys, decoded as UTF-8. */
   async *[Symbol.asyncIterator](): AsyncGenerator<string, void, void> {
     for await (const key of this.bytes()) yield decoder.decode(key);
   }
 
-  /** Iterates over the keys as bytes, for keys that are not UTF-8. */
+  /**
+   * Iterates over the keys as bytes, for keys that are not UTF-8.
+   *
+   * @example
+   * ```ts
+   * for await (const key of client.scan().bytes()) await client.delete(key);
+   * ```
+   */
   async *bytes(): AsyncGenerator<Uint8Array, void, void> {
-    const { prefix, pageKeys = PAGE_KEYS } = this.#options;
+    const { prefix, pageKeys = SCAN_COUNT_DEFAULT } = this.#options;
     const match = prefix === undefined ? [] : ["MATCH", patternOf(bytesOf(prefix))];
     for (;;) {
       const args = ["SCAN", this.#serverCursor, "COUNT", String(pageKeys), ...match];
@@ -87,5 +95,5 @@ function isAfter(key: Uint8Array, last: Uint8Array): boolean {
 
 /** Builds the glob pattern for a prefix. Latin-1 maps each byte to one character, so binary prefixes are preserved. */
 function patternOf(prefix: Uint8Array): Uint8Array {
-  return Buffer.from(`${Buffer.from(prefix).toString("latin1").replace(SPECIAL, "\\$&")}*`, "latin1");
+  return Buffer.from(`${Buffer.from(prefix).toString("latin1").replace(GLOB_SPECIAL, "\\$&")}*`, "latin1");
 }

@@ -23,6 +23,12 @@ export const addressName = (address: Address): string => `${address.host}:${addr
 /**
  * Parses `host:port`, and returns undefined if it is malformed. A server omits the host to refer to its own; the result
  * then has `defaultHost`.
+ *
+ * @example
+ * ```ts
+ * parseAddress("10.0.0.1:7379", "localhost"); // { host: "10.0.0.1", port: 7379 }
+ * parseAddress(":7379", "localhost"); // { host: "localhost", port: 7379 }
+ * ```
  */
 export function parseAddress(name: string, defaultHost: string): Address | undefined {
   const colon = name.lastIndexOf(":");
@@ -79,6 +85,12 @@ const isSlot = (value: unknown): value is number =>
 /**
  * Parses a reply to CLUSTER SLOTS, `[[from, to, [host, port, id, ...], replica...], ...]`, in which each range lists
  * its leader first. For an error reply or a malformed reply, returns a string that describes the problem.
+ *
+ * @example
+ * ```ts
+ * const ranges = parseClusterSlots(await connection.call(["CLUSTER", "SLOTS"]), connection.host);
+ * if (typeof ranges === "string") throw new Error(ranges);
+ * ```
  */
 export function parseClusterSlots(reply: RespValue, askedHost: string): SlotRange[] | string {
   if (reply instanceof RespError) return reply.message;

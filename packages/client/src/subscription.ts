@@ -31,6 +31,12 @@ export interface Message<V> {
  *
  * The subscription lasts until `close` is called or the `for await` loop exits. It buffers up to 65,536 unread
  * messages. If more arrive, it ends, and the iterator throws `Busy` after the buffered messages.
+ *
+ * @example
+ * ```ts
+ * await using news = await client.subscribe("news.*", { patterns: true, onGap: () => console.warn("reconnected") });
+ * for await (const { channel, message } of news) console.log(channel, message);
+ * ```
  */
 export class Subscription<V = string> implements AsyncIterableIterator<Message<V>>, AsyncDisposable {
   readonly #router: Router;
@@ -47,7 +53,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
   #reconnectTimer: NodeJS.Timeout | undefined;
   #delayMs = RETRY_DELAY_MS_MIN;
   /** Selects the node to connect to. It advances with each connection attempt. */
-  #nodeAt = Math.floor(Math.random() * 1_000);
+  #nodeIndex = Math.floor(Math.random() * 1_000);
   /** Unregisters the listener from the abort signal. */
   #removeAbortListener: (() => void) | undefined;
   readonly #endWithClient = (): void => this.#end();
@@ -69,7 +75,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     options: SubscribeOptions,
   ): Promise<Subscription<V>> {
     const subscription = new Subscription(router, names, codec, options);
-    let last = "";
+    let lastError = "";
     for (const _ of router.nodes.all) {
       const result = await subscription.#subscribe();
       if (result instanceof RespError) throw errorFromReply(result);
@@ -79,11 +85,12 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
         else router.destroyCallbacks.add(subscription.#endWithClient);
         return subscription;
       }
-      last = result.message;
+      lastError = result.message;
     }
-    throw new Unavailable(last);
+    throw new Unavailable(lastError);
   }
 
+  /** Resolves with the next message, and waits for one if none is buffered. */
   next(): Promise<IteratorResult<Message<V>>> {
     const message = this.#messages.shift();
     if (message !== undefined) return Promise.resolve({ done: false, value: message });
@@ -137,8 +144,8 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
 
   #nextNode(): Address {
     const { all } = this.#router.nodes;
-    this.#nodeAt += 1;
-    return all[this.#nodeAt % all.length] as Address;
+    this.#nodeIndex += 1;
+    return all[this.#nodeIndex % all.length] as Address;
   }
 
   #handleSubscribed(connection: RespConnection): void {

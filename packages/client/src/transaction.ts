@@ -14,6 +14,16 @@ const NOT_LEADER_ERRORS = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINAT
  *
  * Writes are buffered, and reads do not see them. When the body returns, the writes are committed atomically, provided
  * that no key that was read has changed.
+ *
+ * @example
+ * ```ts
+ * await client.transaction(async (transaction) => {
+ *   const name = await transaction.get("draft:7");
+ *   if (name === null) return;
+ *   transaction.put("name:7", name);
+ *   transaction.delete("draft:7");
+ * });
+ * ```
  */
 export class Transaction<V> {
   readonly #router: Router;
@@ -22,7 +32,7 @@ export class Transaction<V> {
   #key: Uint8Array | undefined;
   #slot = -1;
   #spansSlots = false;
-  #acquired: Promise<RespConnection> | undefined;
+  #connection: Promise<RespConnection> | undefined;
   #reads = 0;
   #interruption: string | undefined;
   #ended = false;
@@ -42,13 +52,13 @@ export class Transaction<V> {
   async getBytes(key: Key): Promise<Uint8Array | null> {
     // The body can keep running after the timeout. A connection that it acquired then would never be released.
     if (this.#ended) throw new TypeError("The transaction has ended, so it cannot read any more keys.");
-    const name = this.#use(key);
+    const name = this.#recordKey(key);
     this.#reads += 1;
-    if (this.#acquired === undefined) {
-      this.#acquired = this.#router.pool.acquire(this.#router.leaderOf(this.#slot));
-      if (this.#spansSlots) this.#forward();
+    if (this.#connection === undefined) {
+      this.#connection = this.#router.pool.acquire(this.#router.leaderOf(this.#slot));
+      if (this.#spansSlots) this.#enableForwarding();
     }
-    const connection = await this.#acquired;
+    const connection = await this.#connection;
     const [watched, value] = await sendAll(connection, ["WATCH", name], ["GET", name]);
     for (const result of [watched, value]) {
       if (result instanceof ClientError || (result instanceof RespError && NOT_LEADER_ERRORS.test(result.message))) {
@@ -63,12 +73,12 @@ export class Transaction<V> {
 
   /** Buffers a SET, which replaces the key's value and TTL. */
   put(key: Key, value: V, ttl?: TtlOptions): void {
-    this.#writes.push(["SET", this.#use(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
+    this.#writes.push(["SET", this.#recordKey(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
   }
 
   /** Buffers a DEL. */
   delete(key: Key): void {
-    this.#writes.push(["DEL", this.#use(key)]);
+    this.#writes.push(["DEL", this.#recordKey(key)]);
   }
 
   /**
@@ -76,12 +86,12 @@ export class Transaction<V> {
    * writes still take effect, as in Redis.
    */
   increment(key: Key, by: number | bigint = 1): void {
-    this.#writes.push(["INCRBY", this.#use(key), String(by)]);
+    this.#writes.push(["INCRBY", this.#recordKey(key), String(by)]);
   }
 
-  /**
-   * The first key that was read or written, if any. This member and the following ones are for the client's own use.
-   */
+  // --- The remaining members are for the client's own use. Applications should not call them.
+
+  /** The first key that was read or written, if any. */
   get key(): Uint8Array | undefined {
     return this.#key;
   }
@@ -106,17 +116,17 @@ export class Transaction<V> {
 
   /** The connection that watches the keys that were read. */
   get connection(): Promise<RespConnection> | undefined {
-    return this.#acquired;
+    return this.#connection;
   }
 
   /** Ends the attempt and releases its connection. `clean` means that the connection no longer watches any keys. */
   end(clean: boolean): void {
     this.#ended = true;
     // This is not awaited, because the wait for a pooled connection can outlast the transaction's deadline.
-    void this.#acquired?.then((connection) => this.#router.pool.release(connection, clean));
+    void this.#connection?.then((connection) => this.#router.pool.release(connection, clean));
   }
 
-  #use(key: Key): Uint8Array {
+  #recordKey(key: Key): Uint8Array {
     const bytes = bytesOf(key);
     const slot = keySlot(bytes);
     if (this.#key === undefined) {
@@ -124,14 +134,14 @@ export class Transaction<V> {
       this.#slot = slot;
     } else if (slot !== this.#slot && !this.#spansSlots) {
       this.#spansSlots = true;
-      this.#forward();
+      this.#enableForwarding();
     }
     return bytes;
   }
 
-  /** Lets the connection take any keys. If the server cannot do that, it refuses the keys of the other slots. */
-  #forward(): void {
-    if (!this.#ended) void this.#acquired?.then((connection) => connection.send(FORWARD, () => {}));
+  /** Makes the node accept keys of any slot on this connection. A server that cannot do so rejects those keys later. */
+  #enableForwarding(): void {
+    if (!this.#ended) void this.#connection?.then((connection) => connection.send(FORWARD, () => {}));
   }
 }
 

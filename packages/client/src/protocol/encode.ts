@@ -6,7 +6,14 @@ const STAR = 0x2a;
 const DOLLAR = 0x24;
 const DIGIT_ZERO = 0x30;
 
-/** Encodes a command as a RESP array of bulk strings, which every server accepts. Strings are encoded as UTF-8. */
+/**
+ * Encodes a command as a RESP array of bulk strings, which every server accepts. Strings are encoded as UTF-8.
+ *
+ * @example
+ * ```ts
+ * encodeCommand(["GET", "a"]); // the bytes of "*2\r\n$3\r\nGET\r\n$1\r\na\r\n"
+ * ```
+ */
 export function encodeCommand(args: readonly (string | Uint8Array)[]): Uint8Array<ArrayBuffer> {
   const parts: Uint8Array[] = [];
   let length = headerBytes(args.length);

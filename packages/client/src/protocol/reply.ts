@@ -18,6 +18,7 @@ export class RespError {
  * A RESP3 map, in wire order. It is not a `Map`, because most keys are byte arrays, which a `Map` compares by identity.
  */
 export class RespMap {
+  /** The pairs of keys and values. */
   readonly entries: readonly (readonly [RespValue, RespValue])[];
 
   constructor(entries: readonly (readonly [RespValue, RespValue])[]) {
@@ -27,6 +28,7 @@ export class RespMap {
 
 /** A RESP3 push message (`>`). The server sends it out of band, not as the reply to a command. */
 export class RespPush {
+  /** The elements of the message. The first is its kind, such as `message` or `invalidate`. */
   readonly items: readonly RespValue[];
 
   constructor(items: readonly RespValue[]) {
@@ -91,6 +93,13 @@ const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
 /**
  * An incremental parser for RESP2 and RESP3 replies. The stream can be split into chunks at any byte. No byte is parsed
  * twice, so the cost of a chunk depends on its own length, not on the length of the reply that it belongs to.
+ *
+ * @example
+ * ```ts
+ * const parser = new RespReplyParser();
+ * parser.push(Buffer.from("+OK\r\n:4")); // ["OK"]
+ * parser.push(Buffer.from("2\r\n")); // [42]
+ * ```
  */
 export class RespReplyParser {
   /** The input buffer. `#bytes[#at .. #end)` has not been parsed yet. */

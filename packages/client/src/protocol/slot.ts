@@ -18,6 +18,12 @@ const CLOSE = 0x7d; // }
  * Returns the hash slot of a key, from 0 to 16383. If the key has a non-empty hash tag, the text between the first `{`
  * and the next `}`, only the tag is hashed. Keys with the same tag therefore share a slot (Redis Cluster specification,
  * "Hash tags").
+ *
+ * @example
+ * ```ts
+ * keySlot(Buffer.from("foo")); // 12182
+ * keySlot(Buffer.from("{foo}:bar")); // 12182
+ * ```
  */
 export function keySlot(key: Uint8Array): number {
   let from = 0;

@@ -15,29 +15,36 @@ const SHORT_ARG_MAX = 512;
 const HEADER_BYTES_MAX = 12;
 
 /**
- * Encodes short commands into shared buffers to reduce garbage collection. The output equals that of `encodeCommand`.
+ * Encodes short commands into shared buffers to reduce garbage collection. The output equals that of `encodeCommand`,
+ * and stays valid after later calls.
+ *
+ * @example
+ * ```ts
+ * const writer = new CommandWriter();
+ * socket.write(writer.encode(["SET", "greeting", "hello"]));
+ * ```
  */
 export class CommandWriter {
   #chunk: Uint8Array = new Uint8Array(CHUNK_BYTES);
   #at = 0;
 
-  /** Encodes a command. The arguments in `before` are placed in front of `args`. */
-  encode(args: readonly (string | Uint8Array)[], before: readonly string[] = []): Uint8Array {
+  /** Encodes a command. The arguments in `prefix` are placed in front of `args`. */
+  encode(args: readonly (string | Uint8Array)[], prefix: readonly string[] = []): Uint8Array {
     let bytesNeeded = HEADER_BYTES_MAX;
     for (const arg of args) bytesNeeded += arg.length > SHORT_ARG_MAX ? CHUNK_BYTES : arg.length + HEADER_BYTES_MAX;
-    for (const arg of before) bytesNeeded += arg.length + HEADER_BYTES_MAX;
-    if (bytesNeeded > CHUNK_BYTES) return encodeCommand([...before, ...args]);
+    for (const arg of prefix) bytesNeeded += arg.length + HEADER_BYTES_MAX;
+    if (bytesNeeded > CHUNK_BYTES) return encodeCommand([...prefix, ...args]);
     if (this.#at + bytesNeeded > CHUNK_BYTES) {
       this.#chunk = new Uint8Array(CHUNK_BYTES);
       this.#at = 0;
     }
     const from = this.#at;
-    this.#header(STAR, before.length + args.length);
-    const complete = before.every((arg) => this.#text(arg)) && args.every((arg) => this.#argument(arg));
+    this.#header(STAR, prefix.length + args.length);
+    const complete = prefix.every((arg) => this.#text(arg)) && args.every((arg) => this.#argument(arg));
     if (complete) return this.#chunk.subarray(from, this.#at);
     // An argument is not ASCII, so its UTF-8 length differs from its character count. Use the general encoder.
     this.#at = from;
-    return encodeCommand([...before, ...args]);
+    return encodeCommand([...prefix, ...args]);
   }
 
   #argument(arg: string | Uint8Array): boolean {

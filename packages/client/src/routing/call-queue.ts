@@ -23,7 +23,7 @@ export class CallQueue {
 
   removeFirst(): void {
     this.#firstIndex += 1;
-    // Consumed entries are dropped in batches, so that a dequeue does not have to move the whole array.
+    // Dequeued calls are removed many at a time, so that a dequeue does not have to move the whole array.
     if (this.#firstIndex === this.#calls.length || this.#firstIndex >= 1_024) {
       this.#calls = this.#calls.slice(this.#firstIndex);
       this.#firstIndex = 0;

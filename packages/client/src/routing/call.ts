@@ -8,6 +8,7 @@ import type { Session } from "./session.ts";
 /** A command: its name, then its arguments. Byte arrays must not change until the call completes. */
 export type Args = readonly (string | Uint8Array)[];
 
+/** What a call sends: one command, or one transaction. */
 export interface Request {
   /** The routing key, which selects the shard. It must also appear in `args`, wherever the command expects it. */
   readonly key: Key;
@@ -28,10 +29,12 @@ export interface Request {
 }
 
 /**
- * A transaction with watched keys is sent only once, on the connection that watches them. If its outcome is unknown,
- * the client sends the no-op transaction `fallback` with the same sequence number until a reply arrives. If the
- * original was applied, deduplication returns the original's reply. Otherwise the reply is that of `fallback`, which
- * has used up the sequence number, so the original can never be applied.
+ * The state of a transaction with watched keys. Such a transaction can be sent only once, on the connection that
+ * watches the keys. If its outcome is unknown, the client sends `fallback`, a transaction that changes nothing, with
+ * the same sequence number. There are two possible results:
+ * - The original was applied. The shard takes `fallback` for a retry, and returns the original's reply.
+ * - The original was not applied. `fallback` runs and uses up the sequence number, so the original can never be
+ *   applied.
  */
 export interface Watched {
   readonly connection: RespConnection;
@@ -132,8 +135,8 @@ export class Call {
     this.#sentAtMs = 0;
     if (this.rebuildArgs !== undefined) this.args = this.rebuildArgs();
     const { transaction, session } = this;
-    const number = session && ["SHERD.ONCE", session.id, String(this.sequence), String(session.ackedBelow)];
-    if (transaction === undefined) return writer.encode(this.args, number);
-    return [writer.encode(MULTI), ...transaction.map((args) => writer.encode(args)), writer.encode(EXEC, number)];
+    const oncePrefix = session && ["SHERD.ONCE", session.id, String(this.sequence), String(session.ackedBelow)];
+    if (transaction === undefined) return writer.encode(this.args, oncePrefix);
+    return [writer.encode(MULTI), ...transaction.map((args) => writer.encode(args)), writer.encode(EXEC, oncePrefix)];
   }
 }

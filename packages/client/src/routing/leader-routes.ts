@@ -3,7 +3,10 @@ import type { ClientError } from "../errors.ts";
 import type { Nodes, SharedConnectionOptions } from "../nodes.ts";
 import { type Address, addressName } from "../slot-map.ts";
 
-/** Makes a connection to a cluster port forward its commands, and take keys of any slots. */
+/**
+ * On a cluster port, makes the node forward the connection's commands instead of redirecting them, and accept commands
+ * whose keys are in several slots.
+ */
 export const FORWARD: readonly string[] = ["SHERD.FORWARD"];
 
 /**
@@ -35,7 +38,7 @@ export class LeaderRoutes {
     return direct;
   }
 
-  /** Like `to`, but the connection always forwards, and so takes commands whose keys are in several slots. */
+  /** Like `routeTo`, but the connection always forwards, and so accepts commands whose keys are in several slots. */
   forwardingRouteTo(leader: Address): RespConnection {
     const route = this.routeTo(leader);
     if (this.isForwarding(route)) return route;

@@ -11,7 +11,7 @@ import { Shard, type ShardRouter } from "./shard.ts";
 export const closedError = (): ClientError =>
   new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
 
-const spanningName = (name: string): string => `${name} spanning`;
+const multiSlotName = (name: string): string => `${name} multi-slot`;
 
 /**
  * Routes each call to its shard, follows changes of the slot map, and enforces deadlines and the limit on pending
@@ -22,11 +22,12 @@ export class Router implements ShardRouter {
   readonly routes: LeaderRoutes;
   readonly pool: ConnectionPool;
   #shardOfSlot: Shard[] = new Array(SLOT_COUNT);
-  /** The current shards by name. `#former` holds shards that left the slot map and may still have calls in flight. */
+  /** The current shards, by name. */
   #shards = new Map<string, Shard>();
+  /** The shards that are no longer in the slot map, and may still have calls in flight. */
   #removedShards: Shard[] = [];
   #calls = 0;
-  /** The number of multi-step operations in progress. See `track`. */
+  /** The number of multi-step operations in progress. See `runMultiStep`. */
   #multiStepCalls = 0;
   #order = 0;
   #deadlineTimer: NodeJS.Timeout | undefined;
@@ -156,15 +157,15 @@ export class Router implements ShardRouter {
   }
 
   /**
-   * Calls that span slots have a queue, a session and a connection of their own. They take longer and depend on other
-   * shards, and must not hold up the calls that need only this one.
+   * Calls whose keys are in several slots go to a second `Shard` object, with its own queue, session and connection.
+   * They take longer and depend on other shards, so they must not hold up the calls that need only this shard.
    */
   #ownerOf({ slot, spansSlots }: Call): Shard {
     const shard = this.#shardOf(slot);
     if (!spansSlots) return shard;
-    const spanning = this.#shards.get(spanningName(shard.name)) ?? new Shard(this, shard.name, shard.leader, true);
-    this.#shards.set(spanningName(shard.name), spanning);
-    return spanning;
+    const multiSlot = this.#shards.get(multiSlotName(shard.name)) ?? new Shard(this, shard.name, shard.leader, true);
+    this.#shards.set(multiSlotName(shard.name), multiSlot);
+    return multiSlot;
   }
 
   #shardOf(slot: number): Shard {
@@ -178,33 +179,33 @@ export class Router implements ShardRouter {
   }
 
   #applySlotMap(ranges: readonly SlotRange[]): void {
-    const before = this.#shards;
+    const previous = this.#shards;
     this.#shards = new Map();
     this.#shardOfSlot = new Array(SLOT_COUNT);
     for (const range of ranges) {
       const name = `${range.from}-${range.to}`;
-      const shard = before.get(name) ?? new Shard(this, name, range.leader);
-      before.delete(name);
+      const shard = previous.get(name) ?? new Shard(this, name, range.leader);
+      previous.delete(name);
       this.#shards.set(name, shard);
-      const spanning = before.get(spanningName(name));
-      before.delete(spanningName(name));
-      if (spanning !== undefined) this.#shards.set(spanningName(name), spanning);
+      const multiSlot = previous.get(multiSlotName(name));
+      previous.delete(multiSlotName(name));
+      if (multiSlot !== undefined) this.#shards.set(multiSlotName(name), multiSlot);
       this.#shardOfSlot.fill(shard, range.from, range.to + 1);
     }
-    for (const shard of before.values()) {
+    for (const shard of previous.values()) {
       this.#removedShards.push(shard);
       for (const call of shard.takeQueued()) this.requeue(call);
     }
     for (const { from, leader } of ranges) {
       const shard = this.#shardOf(from);
       shard.setLeader(leader);
-      this.#shards.get(spanningName(shard.name))?.setLeader(leader);
+      this.#shards.get(multiSlotName(shard.name))?.setLeader(leader);
     }
   }
 
   /**
    * Fails calls that have timed out, and refreshes the slot map if a leader may have failed silently. One timer serves
-   * all calls, because a timer costs more than a call.
+   * all calls, because a timer per call would cost more than the call.
    */
   #checkDeadlines(): void {
     const nowMs = performance.now();

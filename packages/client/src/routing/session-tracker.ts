@@ -11,9 +11,9 @@ export interface SessionEvents {
   /** Sends the SHERD.OPEN call. It is retried like a read. */
   readonly send: (opening: Call) => void;
   /** Signals that the writes that were waiting for a session can be tried again. */
-  readonly changed: () => void;
+  readonly onReady: () => void;
   /** Fails the waiting writes, because the shard has reached its session limit. */
-  readonly refuse: (error: ClientError) => void;
+  readonly onSessionLimit: (error: ClientError) => void;
 }
 
 /**
@@ -33,7 +33,7 @@ export class SessionTracker {
 
   /**
    * Assigns a sequence number to a write. Returns false if the write must wait, either for the session to open
-   * (`changed`) or for another write to complete and free the window.
+   * (`onReady`) or for another write to complete and free the window.
    */
   assignSequence(call: Call): boolean {
     if (!call.writes || call.session !== undefined) return true;
@@ -79,13 +79,13 @@ export class SessionTracker {
     this.#opening = false;
     if (result instanceof RespError) {
       if (result.kind === "SESSIONLIMIT") {
-        this.#events.refuse(new SessionLimit(result.message));
+        this.#events.onSessionLimit(new SessionLimit(result.message));
         return;
       }
       this.#sessionlessUntilMs = performance.now() + SESSIONLESS_MS;
     } else if (!(result instanceof ClientError)) {
       this.#session = new Session(textOf(result), base);
     }
-    this.#events.changed();
+    this.#events.onReady();
   }
 }

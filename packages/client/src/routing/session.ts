@@ -1,9 +1,12 @@
 import { SESSION_WINDOW } from "../limits.ts";
 
-/** `SHERD.OPEN` accepts a base from 1 to this value. */
+/**
+ * A session's sequence numbers start above its base, a random number that the client passes to `SHERD.OPEN`. The server
+ * accepts a base from 1 to this value.
+ */
 const BASE_MAX = 2 ** 50;
 
-/** Only a session with at least this base moves with its slots. */
+/** When slots move to another shard, the server copies only the sessions with at least this base. */
 const BASE_MIN = 2 ** 32;
 
 export const randomBase = (): number => BASE_MIN + Math.floor(Math.random() * (BASE_MAX - BASE_MIN));

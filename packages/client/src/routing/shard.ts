@@ -34,7 +34,7 @@ const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   "READONLY",
   "MASTERDOWN",
 ]);
-/** The reply of an older node without session support that is on the route to a shard that has sessions. */
+/** During an upgrade, a write in a session can reach an older node that does not know sessions. This is its reply. */
 const SESSIONS_UNSUPPORTED = /unknown command.*SHERD\.ONCE/i;
 
 /** Combines the results of a command group into the first error or, if there is none, the last reply. */
@@ -44,8 +44,8 @@ const groupResult = (results: readonly CommandResult[]): CommandResult =>
 
 /**
  * Sends and retries the calls to one shard. Normally a call is sent as soon as it is submitted. After a failure, the
- * failed call and all later calls are queued. Following a backoff, one call is sent alone as a probe; once it gets a
- * reply, the others follow in order.
+ * failed call and all later calls are queued. Following a backoff, one call is sent alone as a probe, as in a half-open
+ * circuit breaker. Once the probe gets a reply, the others follow in order.
  */
 export class Shard implements CallOwner {
   readonly name: string;
@@ -59,7 +59,7 @@ export class Shard implements CallOwner {
   #connection: RespConnection | undefined;
   /** The only call that is sent until the shard is known to be available again. */
   #probe: Call | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #backoffTimer: NodeJS.Timeout | undefined;
   /** The current backoff. It is 0 while the shard is healthy. */
   #delayMs = 0;
 
@@ -74,8 +74,8 @@ export class Shard implements CallOwner {
         call.owner = this;
         this.#send(call);
       },
-      changed: () => this.#drain(),
-      refuse: (error) => {
+      onReady: () => this.#sendQueued(),
+      onSessionLimit: (error) => {
         for (const call of this.#queue.all()) if (call.writes && call.session === undefined) this.#finish(call, error);
       },
     });
@@ -91,43 +91,43 @@ export class Shard implements CallOwner {
 
   submit(call: Call): void {
     call.owner = this;
-    const free = this.#queue.length === 0 && this.#delayMs === 0 && this.#inflight.size < SHARD_INFLIGHT_MAX;
-    if (free && this.#sessions.assignSequence(call)) {
+    const maySendNow = this.#queue.length === 0 && this.#delayMs === 0 && this.#inflight.size < SHARD_INFLIGHT_MAX;
+    if (maySendNow && this.#sessions.assignSequence(call)) {
       this.#send(call);
       return;
     }
     this.#queue.add(call);
-    this.#drain();
+    this.#sendQueued();
   }
 
   /** Queues a call to be retried after the backoff. */
   retryLater(call: Call): void {
     call.owner = this;
     this.#queue.add(call);
-    if (this.#timer !== undefined) return;
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined;
-      this.#drain();
+    if (this.#backoffTimer !== undefined) return;
+    this.#backoffTimer = setTimeout(() => {
+      this.#backoffTimer = undefined;
+      this.#sendQueued();
     }, this.#delayMs);
     this.#delayMs = Math.min(Math.max(this.#delayMs * 2, RETRY_DELAY_MS_MIN), RETRY_DELAY_MS_MAX);
   }
 
   /**
    * Sets the shard's leader. If the route changes, the calls in flight are resent on the new route, in order, because
-   * the old leader may never reply. Only calls that are safe to retry are resent. `refused` is a call that was
-   * redirected, and so certainly had no effect.
+   * the old leader may never reply. Only calls that are safe to retry are resent. `redirected` is a call that got
+   * MOVED, and so certainly had no effect.
    */
-  setLeader(leader: Address, refused?: Call): void {
+  setLeader(leader: Address, redirected?: Call): void {
     this.#leader = leader;
     if (this.#connection === undefined) return;
     const route = this.#route();
     if (route === this.#connection) {
-      if (refused !== undefined) this.#send(refused);
+      if (redirected !== undefined) this.#send(redirected);
       return;
     }
     this.#connection = route;
     for (const call of this.#inflight) {
-      if (call !== refused) {
+      if (call !== redirected) {
         if (!call.retrySafe || call.watched !== undefined) continue;
         call.inDoubt = call.writes;
       }
@@ -152,16 +152,16 @@ export class Shard implements CallOwner {
 
   handleResult(call: Call, attempt: number, result: CommandResult): void {
     if (call.finished) return;
-    const newest = attempt === call.attempt;
+    const isLatestAttempt = attempt === call.attempt;
     if (result instanceof ClientError) {
       if (call.writes && result.outcome === "unknown") call.inDoubt = true;
-      if (newest) this.#handleConnectionError(call, result);
+      if (isLatestAttempt) this.#handleConnectionError(call, result);
       return;
     }
-    // If several attempts are in flight, the first reply wins, unless it only says that its own attempt was not
-    // applied.
-    if (result instanceof RespError && this.#handleErrorReply(call, newest, result)) return;
-    if (!newest && call.rebuildArgs !== undefined) return;
+    // If several attempts are in flight, the first reply completes the call. The exception is an error that concerns
+    // only one attempt, such as a redirection.
+    if (result instanceof RespError && this.#handleErrorReply(call, isLatestAttempt, result)) return;
+    if (!isLatestAttempt && call.rebuildArgs !== undefined) return;
     this.#delayMs = 0;
     // An ACL denial of a retry does not reveal whether an earlier attempt took effect, so the outcome is unknown.
     const deniedInDoubt = call.inDoubt && result instanceof RespError && errorFromReply(result) instanceof Denied;
@@ -169,8 +169,8 @@ export class Shard implements CallOwner {
   }
 
   abandon(call: Call, errorOf: (outcome: Outcome) => ClientError): void {
-    const mayHappen = call.writes && (call.inDoubt || this.#inflight.has(call));
-    this.#finish(call, errorOf(mayHappen ? "unknown" : "not-done"));
+    const mayTakeEffect = call.writes && (call.inDoubt || this.#inflight.has(call));
+    this.#finish(call, errorOf(mayTakeEffect ? "unknown" : "not-done"));
   }
 
   /** Fails the queued calls when the client closes. The calls in flight fail when their connections close. */
@@ -180,8 +180,8 @@ export class Shard implements CallOwner {
 
   /** Removes and returns the queued calls, for example because the shard's slots now belong to other shards. */
   takeQueued(): Call[] {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#backoffTimer);
+    this.#backoffTimer = undefined;
     return this.#queue.removeAll();
   }
 
@@ -193,11 +193,12 @@ export class Shard implements CallOwner {
     return new Promise((resolve) => connection.send(command, resolve));
   }
 
-  #drain(): void {
+  #sendQueued(): void {
     if (this.#router.closed) return;
     for (let call = this.#queue.first; call !== undefined; call = this.#queue.first) {
       if (!call.finished) {
-        if (this.#timer !== undefined || this.#probe !== undefined || this.#inflight.size >= SHARD_INFLIGHT_MAX) return;
+        if (this.#backoffTimer !== undefined || this.#probe !== undefined || this.#inflight.size >= SHARD_INFLIGHT_MAX)
+          return;
         if (!this.#sessions.assignSequence(call)) return;
         if (this.#delayMs > 0) this.#probe = call;
       }
@@ -252,24 +253,24 @@ export class Shard implements CallOwner {
   }
 
   /** Handles an error reply about routing, availability or sessions. Returns false if the reply is for the caller. */
-  #handleErrorReply(call: Call, newest: boolean, reply: RespError): boolean {
+  #handleErrorReply(call: Call, isLatestAttempt: boolean, reply: RespError): boolean {
     const { kind } = reply;
     if (kind === "INDETERMINATE") {
       call.inDoubt = call.writes;
       if (!call.retrySafe) this.#finish(call, new Indeterminate(reply.message, call.context));
-      else if (newest) this.#retry(call, reply.message);
+      else if (isLatestAttempt) this.#retry(call, reply.message);
       return true;
     }
     if (kind === "MOVED" || kind === "ASK") {
-      if (newest) this.#handleRedirection(call, reply.message);
+      if (isLatestAttempt) this.#handleRedirection(call, reply.message);
       return true;
     }
     if (TRANSIENT_ERRORS.has(kind) || (call.session !== undefined && SESSIONS_UNSUPPORTED.test(reply.message))) {
-      if (newest) this.#retry(call, reply.message);
+      if (isLatestAttempt) this.#retry(call, reply.message);
       return true;
     }
     if (kind === "SESSIONACKED" || kind === "SESSIONUNKNOWN") {
-      if (newest) this.#handleSessionError(call, reply);
+      if (isLatestAttempt) this.#handleSessionError(call, reply);
       return true;
     }
     return false;
@@ -287,7 +288,7 @@ export class Shard implements CallOwner {
     this.#inflight.delete(call);
     this.#queue.add(call);
     if (this.#probe === call) this.#probe = undefined;
-    this.#drain();
+    this.#sendQueued();
   }
 
   #handleRedirection(call: Call, message: string): void {
@@ -348,6 +349,6 @@ export class Shard implements CallOwner {
     call.session?.complete(call.sequence);
     this.#router.finished(call);
     call.done(result);
-    if (this.#queue.length > 0) this.#drain();
+    if (this.#queue.length > 0) this.#sendQueued();
   }
 }
