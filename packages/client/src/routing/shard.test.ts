@@ -48,3 +48,20 @@ test("a late reply to an attempt from before a shard split does not block other 
   last?.send(integer(1));
   expect(await client.increment("n")).toBe(2);
 });
+
+test("a write that waits for its retry may have happened when the client is destroyed", async () => {
+  let writes = 0;
+  const server: FakeServer = await serve(([name]) => {
+    if (name === "CLUSTER") return slotsReply([0, 16_383, server.port]);
+    if (name === "SHERD.OPEN") return integer(1);
+    writes += 1;
+    if (writes <= 2) return "-INDETERMINATE the leader has changed\r\n";
+    // This is the retry of the first write, and the second write is queued behind it.
+    client?.destroy();
+    return undefined;
+  });
+  client = await connect({ addresses: [`127.0.0.1:${server.port}`] });
+  const results = await Promise.allSettled([client.increment("a"), client.increment("b")]);
+  const failed = { status: "rejected", reason: { code: "SHERD_CLIENT_CLOSED", outcome: "unknown" } };
+  expect(results).toMatchObject([failed, failed]);
+});

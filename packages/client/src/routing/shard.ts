@@ -348,7 +348,8 @@ export class Shard implements CallOwner {
     if (this.#probe === call) this.#probe = undefined;
     call.session?.complete(call.sequence);
     this.#router.finished(call);
-    call.done(result);
+    // An error may know only that the latest attempt had no effect, but an earlier one may have had.
+    call.done(call.inDoubt && result instanceof ClientError ? result.withOutcome("unknown") : result);
     if (this.#queue.length > 0) this.#sendQueued();
   }
 }
