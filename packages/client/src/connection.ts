@@ -70,8 +70,8 @@ const ALREADY_CALLED: ResultHandler = () => {};
 
 /**
  * One pipelined connection to one node. Commands can be sent before the connection is open and without waiting for
- * earlier replies; replies arrive in command order. Commands sent in the same event-loop iteration are combined into one
- * socket write.
+ * earlier replies; replies arrive in command order. Commands sent in the same event-loop iteration are combined into
+ * one socket write.
  *
  * Every command completes exactly once. `inflightMax`, `unsentBytesMax` and the two timeouts bound memory and waiting
  * time. The connection never reconnects.

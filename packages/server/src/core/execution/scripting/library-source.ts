@@ -1,4 +1,4 @@
-/** What FUNCTION LOAD reads from a library's first line and from its registrations. The error texts are those of Valkey. */
+/** Parses a library's first line and the functions that it registers. The error texts are those of Valkey. */
 
 import { latin1 } from "../../base/index.ts";
 import { type ErrorReply, err, type LibraryFunction, type Reply } from "../commands/index.ts";

@@ -36,7 +36,8 @@ export class StoredLibraries {
   }
 
   /**
-   * Ignores an update that is not newer. A handover of slots includes the source's libraries, which this shard usually has already.
+   * Ignores an update that is not newer. That is the usual case for a handover of slots, which always includes the
+   * source's libraries.
    */
   update(update: LibraryUpdate): void {
     if (update.version > this.current.version) this.current = applyLibraryUpdate(this.current.libraries, update);

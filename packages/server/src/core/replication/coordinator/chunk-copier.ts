@@ -80,8 +80,8 @@ export class ChunkCopier {
   }
 
   /**
-   * Exports the next chunk and starts its import. Returns undefined on a failure. If the range is locked, the last chunk
-   * also contains the changes for the handover.
+   * Exports the next chunk and starts its import. Returns undefined on a failure. If the range is locked, the last
+   * chunk also contains the changes for the handover.
    */
   *copyChunk(isRangeLocked: boolean): Task<ExportedChunk | undefined> {
     const { shards, counts } = this.#services;

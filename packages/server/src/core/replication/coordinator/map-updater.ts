@@ -16,7 +16,7 @@ export class MapUpdater {
     this.#changes = new ChangeDetector(services);
   }
 
-  /** Proposes an edit if the map is out of date. Call this on every tick, which also repeats an edit that has failed. */
+  /** Proposes an edit if the map is out of date. Call this on every tick, so that a failed edit is repeated. */
   update(): void {
     const { deps, shards } = this.#services;
     if (this.#isEditInFlight || !this.#changes.hasChanged) return;

@@ -35,8 +35,8 @@ export interface TransferProgress extends TransferJob {
  * One attempt to move a range of slots, or to clean up the rows that a move has left behind. A move works like the live
  * migration of a virtual machine (pre-copy, then stop-and-copy):
  *
- * 1. The source scans the range, and its rows are copied while clients keep writing. The rows that change meanwhile form
- *    the backlog, which is copied too.
+ * 1. The source scans the range, and its rows are copied while clients keep writing. The rows that change meanwhile
+ *    form the backlog, which is copied too.
  * 2. When the backlog is small, the writers are paused by a lock on the range, and the rest of the backlog is copied.
  * 3. Under the same lock, a two-phase commit hands the range over to the destination.
  *
