@@ -3,7 +3,7 @@
 export const SAMPLE_MS = 10_000;
 const KEPT_MS = 3_600_000;
 /** The newest samples are left out for this long, because some nodes may not have taken theirs yet. */
-const SETTLE_MS = 1_500;
+const SAMPLE_GRACE_MS = 1_500;
 /** The periods that a chart can show. */
 export const PERIODS_MS: readonly number[] = [300_000, 900_000, KEPT_MS];
 
@@ -30,7 +30,7 @@ export interface Series<S extends Timed> {
 export const NO_SERIES: Series<never> = { byNode: new Map(), endMs: 0, present: [], afterMs: 0 };
 
 export function extended<S extends Timed>(series: Series<S>, { nowMs, reports }: Batch<S>): Series<S> {
-  const endMs = Math.floor((nowMs - SETTLE_MS) / SAMPLE_MS) * SAMPLE_MS;
+  const endMs = Math.floor((nowMs - SAMPLE_GRACE_MS) / SAMPLE_MS) * SAMPLE_MS;
   const byNode = new Map<string, Map<number, S>>();
   const add = (node: string, samples: Iterable<S>): void => {
     for (const sample of samples) {

@@ -35,11 +35,11 @@ export function describePlan({ before, lost, groups }: RecoveryPlan): string {
   const names = lost.map(({ name }) => name).join(", ");
   const mayLoseKeys = ({ group, kind }: GroupFate): boolean =>
     kind !== "intact" && group !== META_GROUP && group !== before.coordinator;
-  const head = ["SHARD", "SLOTS", "QUORUM", "BEST SURVIVOR", "KEYS", "WHAT MAY BE LOST"];
+  const headings = ["SHARD", "SLOTS", "QUORUM", "BEST SURVIVOR", "KEYS", "WHAT MAY BE LOST"];
   return [
     `Lost nodes: ${names}`,
     "",
-    ...table([head, ...groups.map((fate) => rowOf(before, fate))]),
+    ...table([headings, ...groups.map((fate) => rowOf(before, fate))]),
     "",
     "Each shard that has lost its quorum continues from its best survivor, or empty if it has none.",
     "Acknowledged writes that the survivor lacks are lost.",

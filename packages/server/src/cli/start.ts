@@ -34,8 +34,8 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   const { clients } = tlsSettings(resolved.values);
   const cluster = await openLocalCluster({ data, nodes, shards, replicas, host, listen, ports: resolved.values });
   try {
-    const newOn = cluster.created ? cluster.file.nodes[0]?.host : undefined;
-    await checkSharedSettings(resolved.values, { newOn, warn: print });
+    const newClusterHost = cluster.created ? cluster.file.nodes[0]?.host : undefined;
+    await checkSharedSettings(resolved.values, { newClusterHost, warn: print });
     await checkPortsFree(cluster.file);
     await cluster.save();
     print(describeBeginning(cluster, data));
@@ -51,27 +51,27 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       },
       print,
     });
-    let asked = false;
+    let isStopRequested = false;
     onStopSignals(
       process,
       ["SIGINT", "SIGTERM", "SIGHUP"],
       () => {
-        asked = true;
+        isStopRequested = true;
         print("Stopping ...");
         void launcher.stop();
       },
       () => launcher.kill(),
     );
     launcher.start();
-    void launcher.settled.then(() => {
-      if (!asked) {
+    void launcher.startupComplete.then(() => {
+      if (!isStopRequested) {
         const self = selfCommand(process.argv[1] ?? "sherd", process.cwd());
-        print(describeReady(cluster.file, new Set(launcher.serving), performance.now() - startedMs, self, clients));
+        print(describeReady(cluster.file, new Set(launcher.readyNodes), performance.now() - startedMs, self, clients));
       }
     });
     await launcher.ended;
-    print(asked ? "Stopped." : "No node is running any more.");
-    return asked ? EXIT.ok : EXIT.error;
+    print(isStopRequested ? "Stopped." : "No node is running any more.");
+    return isStopRequested ? EXIT.ok : EXIT.error;
   } finally {
     await cluster.release();
   }
@@ -104,12 +104,12 @@ export function selfCommand(program: string, workingDirectory: string): string {
 
 export function describeReady(
   file: ClusterFile,
-  serving: ReadonlySet<string>,
+  readyNodes: ReadonlySet<string>,
   tookMs: number,
   self: string,
   tls?: TlsSettings["clients"],
 ): string {
-  const nodes = file.nodes.filter((node) => serving.has(node.name));
+  const nodes = file.nodes.filter((node) => readyNodes.has(node.name));
   const first = nodes[0];
   if (first === undefined) return "No node is ready.";
   const missing = file.nodes.length - nodes.length;

@@ -88,11 +88,11 @@ export function formatStatus(status: ClusterStatus): string {
     group.replicas.map(describeReplica).join(", "),
   ]);
   // A problem that several nodes report is printed once.
-  const sayers = new Map<string, string[]>();
+  const reportersByProblem = new Map<string, string[]>();
   for (const { name, problems } of status.nodes) {
-    for (const { text } of problems) sayers.set(text, [...(sayers.get(text) ?? []), name]);
+    for (const { text } of problems) reportersByProblem.set(text, [...(reportersByProblem.get(text) ?? []), name]);
   }
-  const problems = [...sayers].map(([text, names]) => `${names.join(", ")}: ${text}`);
+  const problems = [...reportersByProblem].map(([text, names]) => `${names.join(", ")}: ${text}`);
   const leaderless = allGroupsOf(status).filter((group) => group.leader === undefined).length;
   const verdict = status.ok
     ? "Every shard has a leader."

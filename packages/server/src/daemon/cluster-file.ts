@@ -116,7 +116,7 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
   });
 
 /** Formats a path within the file, such as `nodes[1].respPort`. */
-function place(path: readonly PropertyKey[]): string {
+function formatPath(path: readonly PropertyKey[]): string {
   let text = "";
   for (const step of path) {
     if (typeof step === "number") text += `[${step}]`;
@@ -126,7 +126,7 @@ function place(path: readonly PropertyKey[]): string {
 }
 
 const described = ({ path, message }: z.core.$ZodIssue): string =>
-  path.length === 0 ? message : `${place(path)}: ${message}`;
+  path.length === 0 ? message : `${formatPath(path)}: ${message}`;
 
 /** Lists every validation problem with its path. */
 export const describeIssues = ({ issues }: z.ZodError): string => issues.map(described).join("; ");
@@ -209,7 +209,7 @@ export const originalNodesOf = ({ nodes }: Pick<ClusterFile, "nodes">): readonly
   nodes.filter(({ joined }) => joined === undefined);
 
 /** Returns a join token derived from the cluster file. It proves that a node has the file, which is kept private. */
-export const proofOf = (cluster: string): string => hexDigest(`join ${cluster}`);
+export const joinTokenOf = (cluster: string): string => hexDigest(`join ${cluster}`);
 
 /** Returns the id of an original node. It depends only on the cluster and the name, so it survives address changes. */
 export const nodeIdOf = (file: Pick<ClusterFile, "cluster">, nodeName: string): NodeId =>

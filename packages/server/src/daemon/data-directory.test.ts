@@ -29,7 +29,7 @@ test("a node that joins as a new member keeps nothing of its attempt to bootstra
   const directory = await openDataDirectory(join(parent, "a"), FILE, "a");
   const leftovers = ["peers", "log/00000001.segment", "store/CURRENT"].map((name) => join(directory.path, name));
   for (const path of leftovers) writeFileSync(path, "");
-  directory.enter(clusterId("b".repeat(40)));
+  directory.recordAdmission(clusterId("b".repeat(40)));
   await directory.release();
   expect(leftovers.filter((path) => existsSync(path))).toEqual([]);
 });

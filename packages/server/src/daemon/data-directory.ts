@@ -42,11 +42,11 @@ export interface DataDirectory {
   /** True if the directory has never been part of a cluster. */
   readonly isNew: boolean;
   /** Durably records that an existing cluster has admitted the node, and returns the new identity. */
-  enter(cluster: ClusterId): Identity;
+  recordAdmission(cluster: ClusterId): Identity;
   /** Durably increments the boot counter for another start within this process, and returns the new identity. */
-  countStart(): Identity;
+  incrementBootCounter(): Identity;
   /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
-  writeRunFile(news: Partial<RunFile>): void;
+  writeRunFile(changes: Partial<RunFile>): void;
   release(): Promise<void>;
 }
 
@@ -84,13 +84,13 @@ export async function openDataDirectory(
         identity: opened,
         isNew: !isMember(opened) && !isBootstrapped(path),
         levels: new DirectoryLevels(opened.levels, (levels) => void write({ ...identity, levels })),
-        enter: (cluster) => {
+        recordAdmission: (cluster) => {
           discardBootstrapAttempt(path);
           return write(asMember(identity, cluster));
         },
-        countStart: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
-        writeRunFile: (news) => {
-          run = { ...run, ...news };
+        incrementBootCounter: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
+        writeRunFile: (changes) => {
+          run = { ...run, ...changes };
           writeFileDurably(dataPaths(path).runFile, `${JSON.stringify(run, undefined, 2)}\n`);
         },
         release: () => lock.release(),

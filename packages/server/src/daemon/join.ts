@@ -32,13 +32,13 @@ export async function joinOrBootstrap(
   for (let attempts = 1, refusals = 0; ; attempts += 1) {
     const verdicts = await ask(config, joinState, env, network);
     const admitted = verdicts.find(({ kind }) => kind === "in");
-    if (admitted !== undefined) return { ...config, ...joinState.enter(admitted.cluster) };
+    if (admitted !== undefined) return { ...config, ...joinState.recordAdmission(admitted.cluster) };
     const refusal = verdicts.find(({ kind }) => kind === "no");
     const other = verdicts.find(({ kind }) => kind === "other");
     if (refusal !== undefined) {
       refusals += 1;
       const why = `${refusal.detail}.`;
-      if (refusals >= REFUSALS_MIN && !joinState.waits(why)) {
+      if (refusals >= REFUSALS_MIN && !joinState.onOperatorNeeded(why)) {
         throw new SherdError(joinState.plan === undefined ? "SHERD_JOIN_REFUSED" : "SHERD_DATA_EMPTIED", why);
       }
     } else if (other !== undefined) {
@@ -50,7 +50,7 @@ export async function joinOrBootstrap(
         ? `${config.name} has no address of another node (--seeds)`
         : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
       const why = `${asked}${joinState.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${joinState.begun}`}.`;
-      if (!joinState.waits(why)) throw new SherdError("SHERD_UNREACHABLE", why);
+      if (!joinState.onOperatorNeeded(why)) throw new SherdError("SHERD_UNREACHABLE", why);
     }
     await sleep(JOIN_RETRY_MS);
   }

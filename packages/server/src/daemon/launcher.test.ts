@@ -52,8 +52,8 @@ const pidOf = (name: string): number => events(name).at(-1)?.pid as number;
 
 test("all nodes start, become ready, and stop on request", async () => {
   launcher.start();
-  await launcher.settled;
-  expect(launcher.serving).toEqual(["node-1", "node-2", "node-3"]);
+  await launcher.startupComplete;
+  expect(launcher.readyNodes).toEqual(["node-1", "node-2", "node-3"]);
   await launcher.stop();
   for (const { name } of file.nodes) expect(eventNames(name)).toEqual(["start-serve", "ready", "stop"]);
   expect(said).toEqual([]);
@@ -62,13 +62,13 @@ test("all nodes start, become ready, and stop on request", async () => {
 test("a warning that all nodes report is printed once", async () => {
   behave({ "node-1": "warn", "node-2": "warn", "node-3": "warn" });
   launcher.start();
-  await launcher.settled;
+  await launcher.startupComplete;
   expect(said).toEqual(["a setting is passed over"]);
 });
 
 test("a killed node is restarted while the others keep running", async () => {
   launcher.start();
-  await launcher.settled;
+  await launcher.startupComplete;
   const before = pidOf("node-2");
   process.kill(before, "SIGKILL");
   await vi.waitFor(
@@ -83,8 +83,8 @@ test("a killed node is restarted while the others keep running", async () => {
 test("a node that refuses to start is reported and not restarted, and the others become ready", async () => {
   behave({ "node-3": "refuse" });
   launcher.start();
-  await launcher.settled;
-  expect(launcher.serving).toEqual(["node-1", "node-2"]);
+  await launcher.startupComplete;
+  expect(launcher.readyNodes).toEqual(["node-1", "node-2"]);
   expect(said).toEqual([
     "node-3: SHERD_LOG_DAMAGED: the fake log is damaged.",
     "node-3 will not be restarted until the problem is fixed",
@@ -97,7 +97,7 @@ test("the launcher finishes when every node has refused to start", async () => {
   behave({ "node-1": "refuse", "node-2": "refuse", "node-3": "refuse" });
   launcher.start();
   await launcher.ended;
-  expect(launcher.serving).toEqual([]);
+  expect(launcher.readyNodes).toEqual([]);
 });
 
 test("a node that crashes on startup is restarted with increasing delays", async () => {
@@ -105,7 +105,7 @@ test("a node that crashes on startup is restarted with increasing delays", async
   launcher.start();
   await vi.waitFor(() => expect(eventNames("node-1").length).toBeGreaterThanOrEqual(3), 20_000);
   behave({});
-  await launcher.settled;
+  await launcher.startupComplete;
   expect(said.slice(0, 2)).toEqual([
     "node-1 exited with code 1; restarting it now",
     "node-1 exited with code 1; restarting it in 0.5 s",
@@ -124,7 +124,7 @@ test("a node whose event loop is blocked is killed and restarted", async () => {
 
 test("a stopped process (SIGSTOP) is killed and restarted", async () => {
   launcher.start();
-  await launcher.settled;
+  await launcher.startupComplete;
   process.kill(pidOf("node-2"), "SIGSTOP");
   await vi.waitFor(() => expect(eventNames("node-2").filter((event) => event === "ready")).toHaveLength(2), 20_000);
   expect(said[1]).toBe("node-2 was killed by SIGKILL; restarting it now");
@@ -133,7 +133,7 @@ test("a stopped process (SIGSTOP) is killed and restarted", async () => {
 test("kill stops nodes that ignore the request to stop", async () => {
   behave({ "node-1": "deaf" });
   launcher.start();
-  await launcher.settled;
+  await launcher.startupComplete;
   const stopping = launcher.stop();
   await vi.waitFor(() => expect(eventNames("node-2").at(-1)).toBe("stop"), 20_000);
   launcher.kill();

@@ -30,11 +30,11 @@ export class Launcher {
   readonly #watchMs: number;
   readonly #warnings: Set<string> = new Set();
   #watch: NodeJS.Timeout | undefined;
-  #resolveSettled: () => void = () => {};
+  #resolveStartupComplete: () => void = () => {};
   #resolveEnded: () => void = () => {};
   /** Resolves when every node is ready, has refused to start, or is waiting for an operator. */
-  readonly settled: Promise<void> = new Promise((resolve) => {
-    this.#resolveSettled = resolve;
+  readonly startupComplete: Promise<void> = new Promise((resolve) => {
+    this.#resolveStartupComplete = resolve;
   });
   /** Resolves when no node is running and none will be restarted. */
   readonly ended: Promise<void> = new Promise((resolve) => {
@@ -56,7 +56,7 @@ export class Launcher {
   }
 
   /** The names of the nodes that are ready. */
-  get serving(): string[] {
+  get readyNodes(): string[] {
     return this.#nodes.filter((node) => node.supervision.state === "serving").map((node) => node.name);
   }
 
@@ -85,7 +85,7 @@ export class Launcher {
 
   #changed(): void {
     const states = this.#nodes.map((node) => node.supervision.state);
-    if (!states.includes("starting") && !states.includes("stopped")) this.#resolveSettled();
+    if (!states.includes("starting") && !states.includes("stopped")) this.#resolveStartupComplete();
     const over = this.#nodes.every(
       (node) => !node.running && (node.supervision.state === "refused" || node.supervision.state === "stopped"),
     );

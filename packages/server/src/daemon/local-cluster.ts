@@ -72,7 +72,7 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const file = checkClusterFile({ ...asked, nodes }, found === undefined ? "The cluster" : path);
       const save = (): Promise<void> =>
         usingDirectory(options.data, () => writeFileDurably(path, formatClusterFile(file)));
-      const running = { ...file, nodes: runningOf(file, options.data) };
+      const running = { ...file, nodes: remainingNodesOf(file, options.data) };
       const shards = currentShardsOf(file, options.data);
       return { file: running, path, shards, created: found === undefined, save, release: () => lock.release() };
     } catch (error) {
@@ -137,7 +137,7 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
       `The cluster in ${path} was created with --replicas ${found.replicas}, so it cannot start with --replicas ${options.replicas}: omit the option, or choose another --data.`,
     );
   }
-  const running = runningOf(found, options.data).length;
+  const running = remainingNodesOf(found, options.data).length;
   const wanted = options.nodes ?? running;
   if (wanted < running) {
     throw new SherdError(
@@ -166,7 +166,7 @@ function newNode(nodes: readonly ClusterFileNode[]): ClusterFileNode {
 /**
  * Returns the nodes that were not removed. Removed nodes stay in the file so that their names and ports are not reused.
  */
-const runningOf = ({ nodes }: ClusterFile, data: string): readonly ClusterFileNode[] =>
+const remainingNodesOf = ({ nodes }: ClusterFile, data: string): readonly ClusterFileNode[] =>
   nodes.filter(({ name }) => !wasRemoved(join(data, name)));
 
 /** Returns the ports of the node at index `at` on its host, given the ports of the first node. */

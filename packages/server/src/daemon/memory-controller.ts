@@ -8,9 +8,9 @@ const MIB = 1024 * 1024;
  */
 const RUNTIME_BYTES = 124 * MIB;
 /** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
-const FRAGMENTATION_PART = 1 / 8;
+const FRAGMENTATION_FRACTION = 1 / 8;
 /** The part of the budget for garbage. The smaller it is, the more often a full collection has to be forced. */
-const GARBAGE_PART = 1 / 10;
+const GARBAGE_FRACTION = 1 / 10;
 const GARBAGE_BYTES_MAX = 512 * MIB;
 /** The row cache keeps this much under any pressure, so that hot keys do not go to the engine. */
 const ROW_CACHE_BYTES_MIN = 16 * MIB;
@@ -56,7 +56,7 @@ export class MemoryController implements BudgetUse {
   constructor(budget: MemoryBudget, users: MemoryUsers) {
     this.#budget = budget;
     this.#users = users;
-    this.#garbageBytes = Math.min(GARBAGE_BYTES_MAX, budget.totalBytes * GARBAGE_PART);
+    this.#garbageBytes = Math.min(GARBAGE_BYTES_MAX, budget.totalBytes * GARBAGE_FRACTION);
     this.rowCacheLimitBytes = Math.min(budget.rowCacheBytes, ROW_CACHE_BYTES_MIN);
     users.limitRowCache(this.rowCacheLimitBytes);
     this.tick();
@@ -68,7 +68,8 @@ export class MemoryController implements BudgetUse {
     const { totalBytes, memtableBytes, rowCacheBytes } = this.#budget;
     this.engineBytes = users.engineBytes();
     this.#raftPeakBytes = Math.max(this.#raftPeakBytes, users.raftBytes());
-    const heapBytesMax = totalBytes * (1 - FRAGMENTATION_PART) - RUNTIME_BYTES - this.engineBytes - this.#raftPeakBytes;
+    const heapBytesMax =
+      totalBytes * (1 - FRAGMENTATION_FRACTION) - RUNTIME_BYTES - this.engineBytes - this.#raftPeakBytes;
     const heapBytes = users.heap.bytes();
     const rows = users.rows();
     const othersBytes = heapBytes - rows.cacheBytes - Math.min(rows.memtableBytes, memtableBytes);

@@ -46,9 +46,9 @@ export interface JoinState {
   /** The evidence that the cluster is already bootstrapped, so this node must join it. Undefined if there is none. */
   readonly begun: string | undefined;
   /** Called when the node needs an operator's action to join. Returns true to keep waiting, or false to fail. */
-  readonly waits: (why: string) => boolean;
+  readonly onOperatorNeeded: (why: string) => boolean;
   /** Durably records that the node was admitted as a new member. */
-  readonly enter: (cluster: ClusterId) => Pick<NodeConfig, "nodeId" | "clusterId" | "plan">;
+  readonly recordAdmission: (cluster: ClusterId) => Pick<NodeConfig, "nodeId" | "clusterId" | "plan">;
 }
 
 /** The complete configuration of a node. */
@@ -57,7 +57,7 @@ export interface NodeConfig extends GivenSettings {
   readonly nodeId: NodeId;
   /** The id that handshakes compare. It covers the bootstrap plan (see `clusterIdOf`). */
   readonly clusterId: ClusterId;
-  /** The join token of nodes that have the cluster file (see `proofOf`). */
+  /** The join token of nodes that have the cluster file (see `joinTokenOf`). */
   readonly proof?: string;
   readonly directoryId: DirectoryId;
   /** The number of this start. It is already durable. */

@@ -11,9 +11,9 @@ import {
   checkName,
   clusterIdOf,
   DEFAULT_PORTS,
+  joinTokenOf,
   nodeOfFile,
   PORT_NAMES,
-  proofOf,
   readClusterFile,
 } from "./cluster-file.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
@@ -148,7 +148,7 @@ async function run(
     ...given,
     nodeId: identity.node,
     clusterId: identity.plan.clusterId,
-    ...(file !== undefined && { proof: proofOf(file.cluster) }),
+    ...(file !== undefined && { proof: joinTokenOf(file.cluster) }),
     directoryId: identity.directory,
     bootCounter: identity.bootCounter,
     levels: directory.levels,
@@ -161,14 +161,15 @@ async function run(
     logger: log.logger,
     ...(users !== undefined && { users }),
     fatal: lifecycle.fatal,
-    restart: () => lifecycle.restart(() => serve(configAgain(config, directory), startNode, lifecycle, Date.now())),
+    restart: () =>
+      lifecycle.restart(() => serve(configForRestart(config, directory), startNode, lifecycle, Date.now())),
   };
   await serve(config, startNode, lifecycle, startedAtMs);
 }
 
 /** The node may have joined its cluster since the first start, which has changed its ids. */
-function configAgain(config: NodeConfig, directory: DataDirectory): NodeConfig {
-  const { node, plan, bootCounter } = directory.countStart();
+function configForRestart(config: NodeConfig, directory: DataDirectory): NodeConfig {
+  const { node, plan, bootCounter } = directory.incrementBootCounter();
   return { ...config, nodeId: node, clusterId: plan.clusterId, plan, bootCounter, joinState: undefined };
 }
 
@@ -190,7 +191,7 @@ async function serve(
 }
 
 function joinState(
-  { identity, enter }: DataDirectory,
+  { identity, recordAdmission }: DataDirectory,
   file: ClusterFile | undefined,
   options: NodeOptions,
   lifecycle: NodeLifecycle,
@@ -199,13 +200,13 @@ function joinState(
   return {
     plan: identity.plan.nodes.size === 0 ? undefined : { cluster: identity.plan.clusterId, node: identity.node },
     begun: file === undefined ? undefined : bootstrapEvidence(file, options),
-    token: join?.token ?? (file === undefined ? undefined : proofOf(file.cluster)),
-    waits: (why) => {
-      if (patient) lifecycle.waits(why);
+    token: join?.token ?? (file === undefined ? undefined : joinTokenOf(file.cluster)),
+    onOperatorNeeded: (why) => {
+      if (patient) lifecycle.reportWaiting(why);
       return patient;
     },
-    enter: (cluster) => {
-      const { node, plan } = enter(cluster);
+    recordAdmission: (cluster) => {
+      const { node, plan } = recordAdmission(cluster);
       return { nodeId: node, clusterId: plan.clusterId, plan };
     },
   };
@@ -364,7 +365,7 @@ class NodeLifecycle {
   }
 
   /** Reports why the node waits. Each reason is reported once, because the wait can last for days. */
-  waits(why: string): void {
+  reportWaiting(why: string): void {
     const text = `${this.#options.name} is waiting to join: ${why}`;
     if (text === this.#waitsFor) return;
     this.#waitsFor = text;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { checkSharedSettings } from "./shared-settings.ts";
 
-const on = (newOn?: string) => ({ newOn, warn: expect.unreachable });
+const on = (newClusterHost?: string) => ({ newClusterHost, warn: expect.unreachable });
 
 test("settings that every node would reject are rejected before any node starts", async () => {
   await expect(checkSharedSettings({ aclFile: "/nowhere" }, on())).rejects.toMatchObject({

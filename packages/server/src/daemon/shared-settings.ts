@@ -6,19 +6,19 @@ import { usersOfSettings } from "./users.ts";
 
 /**
  * Validates the settings that all nodes of a supervisor share, so that an error is reported once and before anything is
- * written. `newOn` is the host of a new cluster. It is undefined for an existing cluster, whose exposure cannot be
+ * written. `newClusterHost` is the host of a new cluster. It is undefined for an existing cluster, whose exposure cannot be
  * checked here because only its nodes know its stored users.
  */
 export async function checkSharedSettings(
   values: SettingValues,
-  { newOn, warn }: { readonly newOn: string | undefined; warn(text: string): void },
+  { newClusterHost, warn }: { readonly newClusterHost: string | undefined; warn(text: string): void },
 ): Promise<void> {
   const { aclFile, requirePass, insecure } = values;
   const users = usersOfSettings({ aclFile, requirePass }, warn);
   const tls = tlsSettings(values);
   const opened = await NodeTls.open(tls, () => undefined);
   opened.close();
-  if (newOn !== undefined) {
-    await checkExposure({ listenHost: newOn, tls, passwords: hasPasswords(users ?? []), insecure });
+  if (newClusterHost !== undefined) {
+    await checkExposure({ listenHost: newClusterHost, tls, passwords: hasPasswords(users ?? []), insecure });
   }
 }

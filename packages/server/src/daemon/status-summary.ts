@@ -108,11 +108,11 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly usage?: readonly ShardUsage[] | undefined;
 };
 
-/** Combines the nodes' reports. `silent` has the reason for each node that did not reply. */
+/** Combines the nodes' reports. `noReplyReasons` has the reason for each node that did not reply. */
 export function summarize(
   map: ClusterMap,
   replies: ReadonlyMap<NodeId, NodeReport>,
-  silent: ReadonlyMap<NodeId, string> = new Map(),
+  noReplyReasons: ReadonlyMap<NodeId, string> = new Map(),
 ): ClusterStatus {
   const nameOf = (node: NodeId): string => map.nodes.get(node)?.name ?? node;
   const replicaAt = (node: NodeId, group: GroupId): ReplicaReport | undefined =>
@@ -159,7 +159,7 @@ export function summarize(
       replicas,
       leads: leads.get(info.id) ?? 0,
       levels: reply?.levels,
-      problems: reply === undefined ? [unreachable(silent.get(info.id))] : problemsOf(reply, replies),
+      problems: reply === undefined ? [unreachable(noReplyReasons.get(info.id))] : problemsOf(reply, replies),
     };
   });
   const ok = groups.every((group) => group.leader !== undefined);

@@ -78,22 +78,23 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
     throw new SherdError(code, `${socketText(host, httpPort)}: ${first.message}.`, { cause: first });
   }
   const replies = new Map<NodeId, StatusReply>([[first.id, first]]);
-  const silent = new Map<NodeId, string>();
+  const noReplyReasons = new Map<NodeId, string>();
   const askAll = async ({ nodes }: ClusterMap): Promise<void> => {
-    const others = [...nodes.values()].filter(({ id }) => !replies.has(id) && !silent.has(id));
+    const others = [...nodes.values()].filter(({ id }) => !replies.has(id) && !noReplyReasons.has(id));
     await Promise.all(
       others.map(async ({ id, addresses }) => {
         const reply = await askNode(addresses.host, addresses.httpPort, options);
-        if (reply instanceof Error) silent.set(id, reply.message);
+        if (reply instanceof Error) noReplyReasons.set(id, reply.message);
         else if (reply.id === id && isSameCluster(reply, first)) replies.set(id, reply);
-        else silent.set(id, `a different node is listening at ${socketText(addresses.host, addresses.httpPort)}`);
+        else
+          noReplyReasons.set(id, `a different node is listening at ${socketText(addresses.host, addresses.httpPort)}`);
       }),
     );
   };
   await askAll(first.map);
   const newest = [...replies.values()].map(({ map }) => map).reduce(newerOf);
   await askAll(newest);
-  return summarize(newest, replies, silent);
+  return summarize(newest, replies, noReplyReasons);
 }
 
 /** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */

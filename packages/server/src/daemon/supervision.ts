@@ -130,9 +130,9 @@ export class Supervision {
       return [{ kind: "print", text: `${this.#name} will not be restarted until the problem is fixed` }];
     }
     const isStable = this.#isStable(nowMs);
-    const waits = RESTART_BACKOFF_MS;
+    const delaysMs = RESTART_BACKOFF_MS;
     const longest = this.#state === "serving" ? READY_BACKOFF_MS_MAX : Number.POSITIVE_INFINITY;
-    const wait = waits[Math.min(isStable ? 0 : this.#failures, waits.length - 1)] as number;
+    const wait = delaysMs[Math.min(isStable ? 0 : this.#failures, delaysMs.length - 1)] as number;
     const afterMs = Math.min(wait, longest);
     this.#failures = isStable ? 1 : this.#failures + 1;
     this.#state = "starting";

@@ -25,7 +25,7 @@ type Values = Pick<
 /** Throws SHERD_CONFIG_INVALID if the settings are incomplete, so that a partial setup never silently disables TLS. */
 export function tlsSettings(values: Values): TlsSettings {
   const clients = clientSettings(values);
-  const own = together(values, ["peerTlsCert", "peerTlsKey", "peerTlsCa"]);
+  const own = areSetTogether(values, ["peerTlsCert", "peerTlsKey", "peerTlsCa"]);
   const { peerTlsCert, peerTlsKey, peerTlsCa } = values;
   if (own && peerTlsCert !== undefined && peerTlsKey !== undefined) {
     return { clients, peers: { cert: peerTlsCert, key: peerTlsKey, ca: peerTlsCa } };
@@ -36,7 +36,7 @@ export function tlsSettings(values: Values): TlsSettings {
 
 function clientSettings(values: Values): TlsSettings["clients"] {
   const { tlsCert, tlsKey, tlsCa, tlsClientAuth } = values;
-  if (!together(values, ["tlsCert", "tlsKey"]) || tlsCert === undefined || tlsKey === undefined) {
+  if (!areSetTogether(values, ["tlsCert", "tlsKey"]) || tlsCert === undefined || tlsKey === undefined) {
     for (const name of ["tlsCa", "tlsClientAuth"] as const) {
       if (values[name] !== undefined) throw incomplete(name, ["tlsCert", "tlsKey"]);
     }
@@ -50,7 +50,7 @@ function clientSettings(values: Values): TlsSettings["clients"] {
 }
 
 /** Returns whether the settings are all set. Throws if only some of them are. */
-function together(values: Values, names: readonly (keyof Values)[]): boolean {
+function areSetTogether(values: Values, names: readonly (keyof Values)[]): boolean {
   const missing = names.filter((name) => values[name] === undefined);
   const given = names.find((name) => values[name] !== undefined);
   if (given !== undefined && missing.length > 0) throw incomplete(given, missing);

@@ -99,16 +99,16 @@ export class SavedUsers {
 }
 
 function decode(bytes: Uint8Array): UserList {
-  const damaged = (why: string): SherdError =>
+  const corrupt = (why: string): SherdError =>
     new SherdError("SHERD_DATA_FORMAT", `The file ${FILE} in the data directory cannot be read (${why}).`);
   let plain: Partial<UserList> & { readonly format?: unknown };
   try {
     plain = JSON.parse(utf8(bytes)) as typeof plain;
   } catch {
-    throw damaged("it is not JSON");
+    throw corrupt("it is not JSON");
   }
   const { format, version, list } = plain;
-  if (format !== FORMAT) throw damaged(`it has format ${String(format)}`);
-  if (!Number.isSafeInteger(version) || !isUserList(list)) throw damaged("it holds no users");
+  if (format !== FORMAT) throw corrupt(`it has format ${String(format)}`);
+  if (!Number.isSafeInteger(version) || !isUserList(list)) throw corrupt("it holds no users");
   return { version: version as number, list };
 }

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { ClusterView, Gathered, Topic } from "../../model/api.ts";
+import type { ClusterView, CollectedReports, Topic } from "../../model/api.ts";
 import { escaped, latin1Bytes } from "../../model/bytes.ts";
 import { clock, count, duration, latency, rate, sum } from "../../model/format.ts";
 import { type Loaded, linkToKey, useReports, useSeries } from "../common/hooks.ts";
@@ -34,7 +34,7 @@ export function Activity({ cluster }: { readonly cluster: ClusterView | undefine
 interface ListProps {
   readonly title: string;
   readonly note: string;
-  readonly loaded: Loaded<Gathered<Topic>>;
+  readonly loaded: Loaded<CollectedReports<Topic>>;
   readonly columns: readonly string[];
   readonly minor: readonly number[];
   readonly empty: string;

@@ -31,13 +31,13 @@ export function Dialog({ title, action, isDangerous = false, onConfirm, onClose,
     setBusy(true);
     setError(undefined);
     isSent.current = true;
-    const settle = (failure?: Error): void => {
+    const showResult = (failure?: Error): void => {
       isSent.current = false;
       setError(failure);
       if (failure === undefined) close();
       else setBusy(false);
     };
-    onConfirm().then(() => settle(), settle);
+    onConfirm().then(() => showResult(), showResult);
   };
   return (
     <dialog

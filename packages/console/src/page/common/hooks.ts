@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import type { Gathered, Reports, Session, Topic } from "../../model/api.ts";
+import type { CollectedReports, Reports, Session, Topic } from "../../model/api.ts";
 import { extended, NO_SERIES, type Series } from "../../model/series.ts";
 import type { NodeAccess } from "./node.ts";
 
@@ -56,10 +56,10 @@ export function usePoll<Value>(
 }
 
 /** Polls the reports of all nodes, unless the user may not see them. */
-export function useReports<T extends Topic>(topic: T, intervalMs: number): Loaded<Gathered<T>> {
+export function useReports<T extends Topic>(topic: T, intervalMs: number): Loaded<CollectedReports<T>> {
   const { node, session } = useSignedIn();
   const refusal = session.refusals[topic];
-  const loaded = usePoll(refusal === undefined ? () => node.get<Gathered<T>>(topic) : undefined, intervalMs);
+  const loaded = usePoll(refusal === undefined ? () => node.get<CollectedReports<T>>(topic) : undefined, intervalMs);
   return refusal === undefined ? loaded : { error: new Error(refusal) };
 }
 
@@ -71,7 +71,7 @@ export function useSeries<T extends "history" | "load">(topic: T): Loaded<Series
   const { node, session } = useSignedIn();
   const refusal = session.refusals[topic];
   const load = async (series: Known = NO_SERIES): Promise<Known> =>
-    extended<Reports[T][number]>(series, await node.get<Gathered<T>>(`${topic}?after=${series.afterMs}`));
+    extended<Reports[T][number]>(series, await node.get<CollectedReports<T>>(`${topic}?after=${series.afterMs}`));
   const loaded = usePoll(refusal === undefined ? load : undefined, SERIES_POLL_MS);
   return refusal === undefined ? loaded : { error: new Error(refusal) };
 }

@@ -3,7 +3,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, removalBlocker } from "../../daemon/agent/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "../exit.ts";
 import { table } from "../text-table.ts";
-import { describe, type FoundNode, findNodes, labelOf, nodesOf, placeOf, waitUntilReady } from "./nodes.ts";
+import { describe, type FoundNode, findNodes, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import { type AgentClient, type AgentOptions, addAgentOptions, agentClient } from "./options.ts";
 import { readdress } from "./readdress.ts";
 
@@ -85,12 +85,12 @@ async function list(request: AgentClient, machines: readonly AgentAddress[], jso
       }
     }),
   );
-  const silent = listed.flatMap((one) => ("problem" in one ? [one.problem] : []));
+  const unreachable = listed.flatMap((one) => ("problem" in one ? [one.problem] : []));
   if (json) print(JSON.stringify(listed, undefined, 2));
   else if (nodes.length > 0) for (const line of asTable(nodes)) print(line);
-  else if (silent.length === 0) print("There are no nodes. Create a cluster with `sherd cluster create`.");
-  if (!json) for (const problem of silent) print(problem);
-  return silent.length === 0 ? EXIT.ok : EXIT.no;
+  else if (unreachable.length === 0) print("There are no nodes. Create a cluster with `sherd cluster create`.");
+  if (!json) for (const problem of unreachable) print(problem);
+  return unreachable.length === 0 ? EXIT.ok : EXIT.no;
 }
 
 function asTable(nodes: readonly FoundNode[]): string[] {
@@ -120,7 +120,7 @@ function startable(nodes: readonly FoundNode[]): readonly FoundNode[] {
 }
 
 async function start(request: AgentClient, nodes: readonly FoundNode[]): Promise<ExitCode> {
-  await Promise.all(nodes.map((found) => request(found.machine, "start", placeOf(found))));
+  await Promise.all(nodes.map((found) => request(found.machine, "start", nodeRefOf(found))));
   const missing = await waitUntilReady(request, nodes);
   for (const line of missing) process.stderr.write(`${line}\n`);
   if (missing.length === 0) print(`${nodes.map(labelOf).join(", ")}: ready`);
@@ -128,7 +128,7 @@ async function start(request: AgentClient, nodes: readonly FoundNode[]): Promise
 }
 
 async function end(request: AgentClient, nodes: readonly FoundNode[], how: "stop" | "kill"): Promise<ExitCode> {
-  await Promise.all(nodes.map((found) => request(found.machine, how, placeOf(found))));
+  await Promise.all(nodes.map((found) => request(found.machine, how, nodeRefOf(found))));
   print(`${nodes.map(labelOf).join(", ")}: ${how === "stop" ? "stopped" : "killed"}`);
   return EXIT.ok;
 }
@@ -146,7 +146,7 @@ async function restart(
       const detail = `${labelOf(found)} was not restarted, because another node is not ready: ${describe(away)}`;
       throw new SherdError("SHERD_MACHINE_REFUSED", detail);
     }
-    await request(found.machine, "stop", placeOf(found));
+    await request(found.machine, "stop", nodeRefOf(found));
     const code = await start(request, [found]);
     if (code !== EXIT.ok) return code;
   }
@@ -158,7 +158,7 @@ async function logs(request: AgentClient, machines: readonly AgentAddress[], wha
   if (found === undefined || others.length > 0) {
     throw new SherdError("SHERD_CONFIG_INVALID", `${what} is a cluster. Name one node, such as ${what}/node-1.`);
   }
-  process.stdout.write((await request(found.machine, "logs", placeOf(found))).text);
+  process.stdout.write((await request(found.machine, "logs", nodeRefOf(found))).text);
   return EXIT.ok;
 }
 
@@ -169,7 +169,7 @@ async function remove(request: AgentClient, nodes: readonly FoundNode[], data: b
     if (why !== undefined) throw new SherdError("SHERD_LOCATION_KEPT", `${labelOf(found)} ${why}.`);
   }
   // Remove sequentially, because removing a cluster's last node on a host also deletes the cluster's directory.
-  for (const found of nodes) await request(found.machine, "remove", { ...placeOf(found), data });
+  for (const found of nodes) await request(found.machine, "remove", { ...nodeRefOf(found), data });
   print(`${nodes.map(labelOf).join(", ")}: removed`);
   return EXIT.ok;
 }

@@ -10,7 +10,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import { type ClusterFile, checkClusterFile, type PortName } from "../../daemon/cluster-file.ts";
 import { checkHosts, takenPorts } from "./host-checks.ts";
-import { type FoundNode, nodesOf, placeOf, waitUntilReady } from "./nodes.ts";
+import { type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
 export interface CreationRequest {
@@ -96,7 +96,7 @@ export class ClusterCreation {
     try {
       const nodes = await this.#nodes(this.#made);
       if (isBootstrapped(nodes)) return stays;
-      await Promise.all(nodes.map((found) => this.#request(found.machine, "stop", placeOf(found))));
+      await Promise.all(nodes.map((found) => this.#request(found.machine, "stop", nodeRefOf(found))));
       if (isBootstrapped(await this.#nodes(this.#made))) {
         await this.#startAll(nodes);
         return stays;
@@ -110,7 +110,7 @@ export class ClusterCreation {
   }
 
   async #startAll(nodes: readonly FoundNode[]): Promise<void> {
-    await Promise.all(nodes.map((found) => this.#request(found.machine, "start", placeOf(found))));
+    await Promise.all(nodes.map((found) => this.#request(found.machine, "start", nodeRefOf(found))));
   }
 
   async #nodes(machines: readonly AgentAddress[]): Promise<FoundNode[]> {

@@ -8,7 +8,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { checkHosts, takenPorts } from "./host-checks.ts";
-import { type FoundNode, nodesOf, placeOf, waitUntilReady } from "./nodes.ts";
+import { type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
 /** What one of its nodes reports about a running cluster. */
@@ -66,7 +66,7 @@ async function startNew(
   const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
   const all = machines.flatMap((machine, at) => nodesOf(machine, reports[at] as HostReport));
   const fresh = all.filter((found) => found.location === location && !found.report.begun);
-  await Promise.all(fresh.map((found) => request(found.machine, "start", placeOf(found))));
+  await Promise.all(fresh.map((found) => request(found.machine, "start", nodeRefOf(found))));
   const missing = await waitUntilReady(request, fresh);
   if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.join("; "));
   return fresh;

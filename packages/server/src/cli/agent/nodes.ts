@@ -11,7 +11,7 @@ export interface FoundNode {
 }
 
 export const labelOf = ({ location, report }: FoundNode): string => `${location}/${report.name}`;
-export const placeOf = ({ location, report }: FoundNode): { location: string; name: string } => ({
+export const nodeRefOf = ({ location, report }: FoundNode): { location: string; name: string } => ({
   location,
   name: report.name,
 });
@@ -36,12 +36,12 @@ export async function findNodes(
   machines: readonly AgentAddress[],
   wanted: readonly string[],
 ): Promise<FoundNode[]> {
-  const asked = await Promise.allSettled(machines.map((machine) => allNodes(request, [machine])));
-  const all = asked.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+  const results = await Promise.allSettled(machines.map((machine) => allNodes(request, [machine])));
+  const all = results.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const isNode = (what: string): boolean => all.some((found) => labelOf(found) === what);
   const isCluster = (what: string): boolean => all.some(({ location }) => location === what);
-  const silent = asked.find((answer) => answer.status === "rejected");
-  if (silent !== undefined && !wanted.every(isNode)) throw silent.reason;
+  const unreachable = results.find((answer) => answer.status === "rejected");
+  if (unreachable !== undefined && !wanted.every(isNode)) throw unreachable.reason;
   const missing = wanted.find((what) => !isNode(what) && !isCluster(what));
   if (missing !== undefined) {
     throw new SherdError(

@@ -1,7 +1,7 @@
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress } from "../../daemon/agent/index.ts";
 import { checkHosts } from "./host-checks.ts";
-import { type FoundNode, nodesOf, placeOf } from "./nodes.ts";
+import { type FoundNode, nodeRefOf, nodesOf } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
 /**
@@ -34,11 +34,11 @@ export async function readdress(
   // hosts.
   for (const machine of new Set(all.map((one) => one.machine))) if (!moving.has(machine)) await tell(machine);
   try {
-    await Promise.all(wanted.map((one) => request(one.machine, "stop", placeOf(one))));
+    await Promise.all(wanted.map((one) => request(one.machine, "stop", nodeRefOf(one))));
     for (const machine of moving) await tell(machine);
   } catch (error) {
     // Restart the nodes, or a retry would assume that an operator stopped them and would leave them stopped.
-    await Promise.allSettled(wanted.map((one) => request(one.machine, "start", placeOf(one))));
+    await Promise.allSettled(wanted.map((one) => request(one.machine, "start", nodeRefOf(one))));
     throw error;
   }
   return wanted;

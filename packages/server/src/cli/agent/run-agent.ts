@@ -46,11 +46,11 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
       ...nodeEnvironment(resolved, process.env),
       [variableName("joinToken")]: token,
     }),
-    checkSettings: (newOn) => checkSharedSettings(values, { newOn, warn: print }),
+    checkSettings: (newClusterHost) => checkSharedSettings(values, { newClusterHost, warn: print }),
     print,
   });
   try {
-    let end: (asked: boolean) => void = () => {};
+    let end: (isStopRequested: boolean) => void = () => {};
     const ended = new Promise<boolean>((resolve) => {
       end = resolve;
     });
@@ -69,9 +69,9 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
     );
     print(`Listening on ${formatAgentAddress(service)}; nodes are stored in ${options.storage}.`);
     await machine.startDesired();
-    const asked = await ended;
+    const isStopRequested = await ended;
     await service.close();
-    if (!asked && options.stopNodes === true) await machine.stopAll();
+    if (!isStopRequested && options.stopNodes === true) await machine.stopAll();
   } finally {
     await machine.close();
     tls.close();

@@ -10,7 +10,7 @@ export class Findings {
   readonly #write: (line: string) => void;
   readonly #lines = { damaged: 0, "at risk": 0, note: 0 };
   /** A key can have several lines, and counts once. */
-  readonly #damagedKeys: Set<string> = new Set();
+  readonly #corruptKeys: Set<string> = new Set();
   #keysAtRisk = 0;
   #otherProblems = 0;
 
@@ -27,8 +27,8 @@ export class Findings {
     const where = `shard ${group}, database ${database}, slot ${slot}`;
     if (key !== undefined) {
       const id = `${where} ${latin1(key)}`;
-      if (severity === undefined) this.#damagedKeys.add(id);
-      else if (this.#damagedKeys.has(id)) return;
+      if (severity === undefined) this.#corruptKeys.add(id);
+      else if (this.#corruptKeys.has(id)) return;
       else if (severity === "at risk") this.#keysAtRisk += 1;
     } else if (severity === undefined) this.#otherProblems += 1;
     const label = severity ?? "damaged";
@@ -40,7 +40,7 @@ export class Findings {
   summary({ keys, values, pages }: ValuesChecked): string {
     const checked = `${count(keys, "key")}, ${values.toLocaleString("en")} of them with ${count(pages, "page")}`;
     if (this.isOk) return `ok: ${checked}\n`;
-    const found = [count(this.#damagedKeys.size, "damaged key")];
+    const found = [count(this.#corruptKeys.size, "damaged key")];
     if (this.#keysAtRisk > 0)
       found.push(`${count(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
     if (this.#otherProblems > 0) found.push(count(this.#otherProblems, "other problem"));

@@ -27,8 +27,8 @@ const METHODS = Object.keys(COMPRESSIONS) as Compression[];
 export const compressionOfName = (path: string): Compression | undefined =>
   METHODS.find((method) => path.toLowerCase().endsWith(COMPRESSIONS[method].suffix));
 
-export const compressionOfContent = (head: Buffer): Compression | undefined =>
-  METHODS.find((method) => COMPRESSIONS[method].magic.test(head.toString("hex", 0, 8)));
+export const compressionOfContent = (firstBytes: Buffer): Compression | undefined =>
+  METHODS.find((method) => COMPRESSIONS[method].magic.test(firstBytes.toString("hex", 0, 8)));
 
 export const compressor = (method: Compression): Duplex =>
   method === "gzip" ? createGzip({ level: GZIP_LEVEL, chunkSize: ZLIB_CHUNK_BYTES }) : filter(method, ["-c"]);

@@ -1,4 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
+import { ClusterSnapshot } from "./cluster-snapshot.ts";
 import { databasesOf, totalKeys } from "./databases.ts";
 import type { Extras } from "./extras.ts";
 import { describeFunctions, readFunctions } from "./functions.ts";
@@ -6,7 +7,6 @@ import { readStore } from "./read-store.ts";
 import type { Sink } from "./record.ts";
 import { describeScripts, describeUsers } from "./report.ts";
 import { readScripts } from "./scripts.ts";
-import { Snapshot } from "./snapshot.ts";
 import type { Store } from "./store.ts";
 import { readUsers } from "./users.ts";
 
@@ -38,8 +38,8 @@ export interface SourceOptions {
 
 /** Takes a snapshot of the store. If it gives none, the source scans the store's keys. */
 export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {
-  const snapshot = await Snapshot.open(store);
-  if (snapshot instanceof Snapshot) {
+  const snapshot = await ClusterSnapshot.open(store);
+  if (snapshot instanceof ClusterSnapshot) {
     try {
       const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
       return {

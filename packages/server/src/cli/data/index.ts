@@ -18,7 +18,6 @@
  * It does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
 export * as backups from "./backups.ts";
-export { Budget } from "./budget.ts";
 export { EXPIRY_TOLERANCE_MS } from "./compare.ts";
 export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
@@ -48,6 +47,7 @@ export {
 export { outageOf, type RetryOptions } from "./retrier.ts";
 export { scanAllKeys } from "./scan.ts";
 export { readScripts, type StoredScripts, storeScripts } from "./scripts.ts";
+export { WeightedSemaphore } from "./semaphore.ts";
 export { keyInSlot } from "./slot-keys.ts";
 export { Source } from "./source.ts";
 export { Store } from "./store.ts";

@@ -5,7 +5,7 @@ import { type Compression, compressionOfContent, decompressor } from "./compress
 import { fileError, STANDARD } from "./file-errors.ts";
 
 /** Enough to tell every format and compression from the others. */
-const HEAD_BYTES = 16;
+const MAGIC_BYTES_MIN = 16;
 const READ_BYTES = 256 * 1024;
 
 /** The bytes of a file or of standard input, decompressed if they are compressed. */
@@ -14,8 +14,8 @@ export interface Input {
   readonly name: string;
   /** True for a regular file. Other inputs can be opened only once. */
   readonly isRepeatable: boolean;
-  /** The first HEAD_BYTES or more, unless the input is shorter. */
-  readonly head: Buffer;
+  /** The first MAGIC_BYTES_MIN or more, unless the input is shorter. */
+  readonly firstBytes: Buffer;
   /** Its errors are of the type `SherdError`. */
   open(): AsyncIterable<Buffer>;
 }
@@ -26,11 +26,11 @@ export async function openInput(path: string): Promise<Input> {
   const start = async (): Promise<Peeked> => {
     const source = path === STANDARD ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES });
     const raw = await peek(naming(source, (cause) => fileError(name, cause)));
-    const method = compressionOfContent(raw.head);
+    const method = compressionOfContent(raw.firstBytes);
     return method === undefined ? raw : peek(decompressed(raw.bytes, method, name));
   };
   let first: Peeked | undefined = await start();
-  const archive = archiveOf(first.head);
+  const archive = archiveOf(first.firstBytes);
   if (archive !== undefined) {
     // Leaving the loop closes the input.
     for await (const _ of first.bytes) break;
@@ -39,7 +39,7 @@ export async function openInput(path: string): Promise<Input> {
   return {
     name,
     isRepeatable: path !== STANDARD && statSync(path).isFile(),
-    head: first.head,
+    firstBytes: first.firstBytes,
     async *open() {
       const { bytes } = first ?? (await start());
       first = undefined;
@@ -49,35 +49,35 @@ export async function openInput(path: string): Promise<Input> {
 }
 
 /** Recognizes an archive if the head is long enough, which it is unless a pipe delivers very small pieces. */
-function archiveOf(head: Buffer): "tar" | "zip" | undefined {
-  if (head.toString("hex", 0, 4) === "504b0304") return "zip";
-  const isTar = /^7573746172(00|20)$/.test(head.toString("hex", 257, 263));
+function archiveOf(firstBytes: Buffer): "tar" | "zip" | undefined {
+  if (firstBytes.toString("hex", 0, 4) === "504b0304") return "zip";
+  const isTar = /^7573746172(00|20)$/.test(firstBytes.toString("hex", 257, 263));
   // A value in an export or a file of Redis may have tar's magic bytes at the same offset.
-  return isTar && !/^(REDIS\d|VALKEY\d|\*\d|#TS:|\{)/.test(head.toString("latin1", 0, 8)) ? "tar" : undefined;
+  return isTar && !/^(REDIS\d|VALKEY\d|\*\d|#TS:|\{)/.test(firstBytes.toString("latin1", 0, 8)) ? "tar" : undefined;
 }
 
 interface Peeked {
-  readonly head: Buffer;
+  readonly firstBytes: Buffer;
   /** All bytes, including the head. */
   readonly bytes: AsyncIterable<Buffer>;
 }
 
 async function peek(source: AsyncGenerator<Buffer>): Promise<Peeked> {
-  let head = Buffer.alloc(0);
-  while (head.length < HEAD_BYTES) {
+  let firstBytes = Buffer.alloc(0);
+  while (firstBytes.length < MAGIC_BYTES_MIN) {
     const next = await source.next();
     if (next.done === true) break;
-    head = Buffer.concat([head, next.value]);
+    firstBytes = Buffer.concat([firstBytes, next.value]);
   }
   async function* bytes(): AsyncGenerator<Buffer> {
     try {
-      if (head.length > 0) yield head;
+      if (firstBytes.length > 0) yield firstBytes;
       yield* source;
     } finally {
       await source.return(undefined);
     }
   }
-  return { head, bytes: bytes() };
+  return { firstBytes, bytes: bytes() };
 }
 
 async function* naming(source: AsyncIterable<Buffer>, errorOf: (cause: Error) => SherdError): AsyncGenerator<Buffer> {

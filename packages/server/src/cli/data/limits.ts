@@ -32,11 +32,11 @@ export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
 /** Keys that are read in one transaction. More of them gain no speed. */
 export const BATCH_KEYS_MAX = 64;
 /** Keys that one SCAN looks at: a shard's leader reads that many at a time. */
-export const PAGE_KEYS = 1_000;
+export const SCAN_COUNT = 1_000;
 /** Key ranges that are scanned concurrently: a leader reads that many pages at once. */
-export const WALKS_AT_ONCE_MAX = 4;
+export const CONCURRENT_SCANS_MAX = 4;
 /** Slots of one key range, so that the scans spread over the leaders even when there are few shards. */
-export const WALK_SLOTS_MAX = 1_024;
+export const SCAN_RANGE_SLOTS_MAX = 1_024;
 /** A collection that the server estimates at up to this size is read in one transaction, a larger one in pages. */
 export const SMALL_COLLECTION_BYTES_MAX: number = 512 * KIB;
 /** A collection that changed while its pages were read is read in one transaction after all, up to this cost. */
@@ -46,9 +46,9 @@ export const SIZE_SAMPLES = 256;
 /** The assumed size of a member where the server refuses MEMORY USAGE. */
 export const MEMBER_BYTES_ASSUMED: number = 4 * KIB;
 /** Members of the first page, whose sizes are not known yet. Later pages grow towards CHUNK_BYTES, ... */
-export const PAGE_MEMBERS_FIRST = 4;
+export const READ_MEMBERS_FIRST = 4;
 /** ... up to this many members. */
-export const PAGE_MEMBERS_MAX = 1_000;
+export const READ_MEMBERS_MAX = 1_000;
 /** Pending entries that are buffered for all groups of a stream together, beyond one for each group. */
 export const PENDING_BUFFERED_MAX = 50_000;
 /** Attempts to read a value that changes meanwhile. Each may take as long as the value is large. */

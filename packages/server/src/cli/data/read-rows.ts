@@ -2,11 +2,11 @@ import { type Slot, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { stored } from "../../core/execution/commands/index.ts";
 import { type Element, pagedStringLength } from "../../core/storage/btree/index.ts";
 import { NEVER_MS, RowKind } from "../../core/storage/store/index.ts";
-import { Budget } from "./budget.ts";
 import { CHUNK_BYTES, IN_FLIGHT_BYTES_MAX, PAGED_VALUES_AT_ONCE_MAX } from "./limits.ts";
 import type { PageLoader } from "./page-loader.ts";
 import type { DataRecord, Sink } from "./record.ts";
-import { Unreadable } from "./source.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
+import { UnreadableKey } from "./source.ts";
 import { readStoredStream } from "./stored-stream.ts";
 import { ChunkedValue, type Item, type Value, type ValueType, withFieldExpiry } from "./value.ts";
 import { inlineElementsOf, ValueWalk } from "./value-walk.ts";
@@ -56,7 +56,7 @@ const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
 };
 
 /** The large values of all calls share this budget, so that reading several shards at once takes no more memory. */
-const largeValues = new Budget(IN_FLIGHT_BYTES_MAX);
+const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
 
 /**
  * Decodes stored rows (docs/formats/values.md), and resolves when the sink has received each key as a record or as left
@@ -93,7 +93,7 @@ export async function readRows(keys: StoredKeys, sink: Sink): Promise<void> {
       heldBytes = 0;
       await sink.take(records.splice(0));
     } catch (error) {
-      if (!(error instanceof Unreadable)) throw error;
+      if (!(error instanceof UnreadableKey)) throw error;
       await sink.leaveOut({ database, key: row.key, reason: error.message });
     } finally {
       walk.end();
@@ -129,7 +129,7 @@ async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Pro
     });
   }
   if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, value));
-  if (kind !== RowKind.pagedString) throw new Unreadable(`its row has the unknown kind ${kind}`);
+  if (kind !== RowKind.pagedString) throw new UnreadableKey(`its row has the unknown kind ${kind}`);
   if (pagedStringLength(walk.head) > VALUE_BYTES_MAX) {
     return filled("string", async (value) => {
       for await (const piece of walk.stringPieces()) value.add([piece]);

@@ -1,14 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { bulksOf, type Command, fieldsOf, firstError, isTooLarge, listOf, showsChange, textOf } from "./replies.ts";
-import {
-  type Attempt,
-  addChecked,
-  fieldExpiryCommands,
-  type KeySnapshot,
-  type Source,
-  withExpiries,
-} from "./source.ts";
+import { type Attempt, addChecked, fieldExpiryCommands, type KeyReplies, type Source, withExpiries } from "./source.ts";
 import { compareIds, type Pending, type StreamSource, stepsOf } from "./stream-steps.ts";
 import { ChunkedValue, type Item, itemsOf, type ValueType } from "./value.ts";
 
@@ -24,27 +17,27 @@ export async function readWhole(source: Source, key: Uint8Array, type: ValueType
   if (type === "string") return readString(source, key);
   if (type === "hash") return readHash(source, key);
   if (type === "stream") return readStream(source, key);
-  const found = await snapshot(source, key, [READ_ALL[type](key)]);
+  const found = await readAtomically(source, key, [READ_ALL[type](key)]);
   return "status" in found ? found : collected(type, itemsOf(type, bulksOf(found.replies[0])), found.expiresAtMs);
 }
 
 /** The replies, none of which is an error, or the outcome of the attempt if there are none. */
-async function snapshot(
+async function readAtomically(
   source: Source,
   key: Uint8Array,
   reads: readonly Command[],
   method?: "watch",
-): Promise<KeySnapshot | Attempt> {
-  const result = await source.snapshot([key], () => reads, method);
+): Promise<KeyReplies | Attempt> {
+  const result = await source.readAtomically([key], () => reads, method);
   if (result === "changed") return { status: "changed" };
-  const found = result instanceof RespError ? undefined : (result[0] as KeySnapshot);
+  const found = result instanceof RespError ? undefined : (result[0] as KeyReplies);
   if (found?.exists === false) return { status: "gone" };
   const error = found === undefined ? (result as RespError) : firstError(found.replies);
-  if (error === undefined) return found as KeySnapshot;
+  if (error === undefined) return found as KeyReplies;
   if (showsChange(error)) return { status: "changed" };
   // Redis 5 has no XINFO STREAM FULL.
   if (isTooLarge(error) || /syntax error|wrong number of arguments/i.test(error.message))
-    return { status: "needs-pages" };
+    return { status: "too-large" };
   throw source.store.failure("reading", key, error);
 }
 
@@ -70,26 +63,30 @@ const collected = (type: ValueType, items: readonly Item[], expiresAtMs: number 
 async function readString(source: Source, key: Uint8Array): Promise<Attempt> {
   // One byte more than the limit shows that the string has grown beyond it.
   const reads = [["GETRANGE", key, "0", String(VALUE_BYTES_MAX)]];
-  let found = await snapshot(source, key, reads);
+  let found = await readAtomically(source, key, reads);
   // The longest strings exceed the limit that sherd 0.1.0 has for the replies of a transaction.
-  if ("status" in found && found.status === "needs-pages") found = await snapshot(source, key, reads, "watch");
+  if ("status" in found && found.status === "too-large") found = await readAtomically(source, key, reads, "watch");
   if ("status" in found) return found;
   const value = found.replies[0] as Uint8Array;
-  if (value.length > VALUE_BYTES_MAX) return { status: "needs-pages" };
+  if (value.length > VALUE_BYTES_MAX) return { status: "too-large" };
   return { status: "read", value, expiresAtMs: found.expiresAtMs };
 }
 
 /** HPEXPIRETIME needs the names of the fields, so a hash that may have expiring fields is read twice. */
 async function readHash(source: Source, key: Uint8Array): Promise<Attempt> {
   const readAll = ["HGETALL", key];
-  const first = await snapshot(source, key, source.hasFieldExpiry ? [readAll, ["OBJECT", "ENCODING", key]] : [readAll]);
+  const first = await readAtomically(
+    source,
+    key,
+    source.hasFieldExpiry ? [readAll, ["OBJECT", "ENCODING", key]] : [readAll],
+  );
   if ("status" in first) return first;
   const asked = itemsOf("hash", bulksOf(first.replies[0]));
   // No server keeps expiring fields in the plain listpack encoding.
   if (!source.hasFieldExpiry || textOf(first.replies[1]) === "listpack")
     return collected("hash", asked, first.expiresAtMs);
 
-  const second = await snapshot(source, key, [readAll, ...fieldExpiryCommands(key, asked)]);
+  const second = await readAtomically(source, key, [readAll, ...fieldExpiryCommands(key, asked)]);
   if ("status" in second) return second;
   const fields = itemsOf("hash", bulksOf(second.replies[0]));
   const answers = second.replies.slice(1).flatMap(listOf);
@@ -113,13 +110,13 @@ async function readGrowingHash(source: Source, key: Uint8Array): Promise<Attempt
   // The user may lack the right to run scripts, or the hash may be too large for one. The next attempt may meet no
   // write.
   if (reply instanceof RespError) return { status: "changed" };
-  const { replies, expiresAtMs } = source.snapshotOf(key, listOf(reply));
+  const { replies, expiresAtMs } = source.parseKeyReplies(key, listOf(reply));
   const fields = withExpiries(itemsOf("hash", bulksOf(replies[0])), listOf(replies[1]).flatMap(listOf));
   return collected("hash", fields, expiresAtMs);
 }
 
 async function readStream(source: Source, key: Uint8Array): Promise<Attempt> {
-  const found = await snapshot(source, key, [["XINFO", "STREAM", key, "FULL", "COUNT", "0"]]);
+  const found = await readAtomically(source, key, [["XINFO", "STREAM", key, "FULL", "COUNT", "0"]]);
   if ("status" in found) return found;
   const info = fieldsOf(found.replies[0]);
   const groups = listOf(info.get("groups")).map(fieldsOf);

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot, RespError } from "@sherd/client";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { Budget } from "./budget.ts";
 import {
   BATCH_KEYS_MAX,
   BUSY_COLLECTION_BYTES_MAX,
@@ -14,14 +13,15 @@ import {
   SIZE_SAMPLES,
   SMALL_COLLECTION_BYTES_MAX,
 } from "./limits.ts";
-import { LENGTH_COMMAND, readPages } from "./read-pages.ts";
+import { LENGTH_COMMAND, readIncrementally } from "./read-incrementally.ts";
 import { readWhole } from "./read-whole.ts";
 import type { DataRecord, Sink } from "./record.ts";
-import { type Attempt, type KeySnapshot, type Source, Unreadable } from "./source.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
+import { type Attempt, type KeyReplies, type Source, UnreadableKey } from "./source.ts";
 import { isValueType, type ValueType } from "./value.ts";
 
 /** Members take several times the memory here that they take in a server's compact encodings. */
-const EXPANSION = 8;
+const MEMORY_EXPANSION_FACTOR = 8;
 
 const REASONS = {
   changed: `it was written during each of ${READ_ATTEMPTS_MAX} attempts to read it`,
@@ -33,7 +33,7 @@ const REASONS = {
  */
 export class Reader {
   readonly source: Source;
-  readonly #budget: Budget = new Budget(IN_FLIGHT_BYTES_MAX);
+  readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
 
   constructor(source: Source) {
     this.source = source;
@@ -71,14 +71,14 @@ export class Reader {
     const others: Uint8Array[] = [];
     await this.#budget.run(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
       const records: DataRecord[] = [];
-      const snapshots = await this.#prefixes(keys);
+      const prefixes = await this.#readPrefixes(keys);
       for (const [at, key] of keys.entries()) {
-        const found = snapshots[at];
-        if (found?.exists === false) continue;
-        const value = found?.replies[0];
+        const prefix = prefixes[at];
+        if (prefix?.exists === false) continue;
+        const value = prefix?.replies[0];
         if (value instanceof RespError && value.kind !== "WRONGTYPE") throw store.failure("reading", key, value);
         if (value instanceof Uint8Array && value.length < SHORT_VALUE_BYTES_MAX) {
-          records.push({ database: store.database, key, value, expiresAtMs: found?.expiresAtMs });
+          records.push({ database: store.database, key, value, expiresAtMs: prefix?.expiresAtMs });
         } else others.push(key);
       }
       if (records.length > 0) await sink.take(records);
@@ -87,22 +87,22 @@ export class Reader {
   }
 
   /** The first bytes of each key as a string. The result is undefined for a key that kept changing. */
-  async #prefixes(keys: readonly Uint8Array[]): Promise<(KeySnapshot | undefined)[]> {
+  async #readPrefixes(keys: readonly Uint8Array[]): Promise<(KeyReplies | undefined)[]> {
     const last = String(SHORT_VALUE_BYTES_MAX - 1);
-    const result = await this.source.snapshot(keys, (key) => [["GETRANGE", key, "0", last]]);
+    const result = await this.source.readAtomically(keys, (key) => [["GETRANGE", key, "0", last]]);
     if (Array.isArray(result)) return result;
     if (keys.length === 1 && result === "changed") return [undefined];
     if (keys.length === 1) throw this.source.store.failure("reading", keys[0] as Uint8Array, result);
     // The values together may be more than sherd loads for one transaction.
     const middle = keys.length >> 1;
-    return [...(await this.#prefixes(keys.slice(0, middle))), ...(await this.#prefixes(keys.slice(middle)))];
+    return [...(await this.#readPrefixes(keys.slice(0, middle))), ...(await this.#readPrefixes(keys.slice(middle)))];
   }
 
   async #readAlone(key: Uint8Array, sink: Sink): Promise<void> {
     try {
       await this.#readUntilConsistent(key, sink);
     } catch (error) {
-      if (!(error instanceof Unreadable)) throw error;
+      if (!(error instanceof UnreadableKey)) throw error;
       await this.#leaveOut(key, error.message, sink);
     }
   }
@@ -122,8 +122,8 @@ export class Reader {
       });
       if (attempt.status === "read" || attempt.status === "gone") return;
       previous = attempt;
-      if (attempt.status === "needs-pages") continue;
-      if (attempts === READ_ATTEMPTS_MAX) throw new Unreadable(REASONS[attempt.status]);
+      if (attempt.status === "too-large") continue;
+      if (attempts === READ_ATTEMPTS_MAX) throw new UnreadableKey(REASONS[attempt.status]);
       await sleep(RETRY_DELAY_MS * attempts);
       attempts += 1;
     }
@@ -138,7 +138,7 @@ export class Reader {
     ]);
     if (type === "none") return undefined;
     if (typeof type !== "string") throw store.failure("reading", key, type);
-    if (!isValueType(type)) throw new Unreadable(`the type ${type} is not supported`);
+    if (!isValueType(type)) throw new UnreadableKey(`the type ${type} is not supported`);
     if (type !== "string" && typeof usage === "number") return { type, bytes: usage };
     const length = await store.call(key, [LENGTH_COMMAND[type], key]);
     // An error here comes again when the value is read, and is handled there.
@@ -157,15 +157,17 @@ interface Plan {
 }
 
 /** Two values are read in pages at a time. */
-const IN_PAGES: Plan = { read: readPages, cost: IN_FLIGHT_BYTES_MAX / 2 };
+const INCREMENTAL: Plan = { read: readIncrementally, cost: IN_FLIGHT_BYTES_MAX / 2 };
 
 function planOf(type: ValueType, bytes: number, previous: Attempt | undefined): Plan {
-  if (previous?.status === "needs-pages") return IN_PAGES;
-  if (type === "string") return bytes <= VALUE_BYTES_MAX ? { read: readWhole, cost: KEY_COST_BYTES + bytes } : IN_PAGES;
-  if (bytes <= SMALL_COLLECTION_BYTES_MAX) return { read: readWhole, cost: KEY_COST_BYTES + bytes * EXPANSION };
+  if (previous?.status === "too-large") return INCREMENTAL;
+  if (type === "string")
+    return bytes <= VALUE_BYTES_MAX ? { read: readWhole, cost: KEY_COST_BYTES + bytes } : INCREMENTAL;
+  if (bytes <= SMALL_COLLECTION_BYTES_MAX)
+    return { read: readWhole, cost: KEY_COST_BYTES + bytes * MEMORY_EXPANSION_FACTOR };
   // Pages never succeed for a key that is written all the time. One transaction does, at the price of memory.
   const measured = previous?.status === "changed" ? previous.cost : undefined;
   const fits =
     measured !== undefined && measured <= BUSY_COLLECTION_BYTES_MAX && bytes <= 2 * BUSY_COLLECTION_BYTES_MAX;
-  return fits ? { read: readWhole, cost: IN_FLIGHT_BYTES_MAX } : IN_PAGES;
+  return fits ? { read: readWhole, cost: IN_FLIGHT_BYTES_MAX } : INCREMENTAL;
 }

@@ -5,7 +5,7 @@ import { scanAllKeys } from "./scan.ts";
 import { Store } from "./store.ts";
 
 /** Scans a sherd whose only key is `a`. `answer` gets the options of each SCAN, and a page with that key. */
-async function scanned(answer: (options: string, page: string) => string): Promise<string[]> {
+async function scanned(answer: (options: string, reply: string) => string): Promise<string[]> {
   const server: FakeServer = await FakeServer.start(([name, cursor, ...options]) => {
     if (name === "HELLO") return array(bulk("sherd_version"), bulk("0"));
     if (name === "CLUSTER") return slotsReply([0, SLOT_COUNT - 1, server.port]);
@@ -23,11 +23,11 @@ async function scanned(answer: (options: string, page: string) => string): Promi
 
 test("a key is found although its slot has moved to a shard that another node leads", async () => {
   const nothing = array(bulk("0"), array());
-  expect(await scanned((options, page) => (options.endsWith("SHARDS ALL") ? page : nothing))).toEqual(["a"]);
+  expect(await scanned((options, reply) => (options.endsWith("SHARDS ALL") ? reply : nothing))).toEqual(["a"]);
 });
 
 test("an older release is scanned without the option that it does not know", async () => {
-  expect(await scanned((options, page) => (options.includes("SHARDS") ? "-ERR syntax error\r\n" : page))).toEqual([
+  expect(await scanned((options, reply) => (options.includes("SHARDS") ? "-ERR syntax error\r\n" : reply))).toEqual([
     "a",
   ]);
 });

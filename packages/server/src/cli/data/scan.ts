@@ -10,7 +10,7 @@ import {
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
-import { PAGE_KEYS, WALK_SLOTS_MAX, WALKS_AT_ONCE_MAX } from "./limits.ts";
+import { CONCURRENT_SCANS_MAX, SCAN_COUNT, SCAN_RANGE_SLOTS_MAX } from "./limits.ts";
 import { textOf } from "./replies.ts";
 import { keyInSlot } from "./slot-keys.ts";
 import { leadersOf, type Store } from "./store.ts";
@@ -29,7 +29,7 @@ export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
   const work = async (): Promise<void> => {
     for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) await task();
   };
-  await Promise.all(Array.from({ length: WALKS_AT_ONCE_MAX }, work));
+  await Promise.all(Array.from({ length: CONCURRENT_SCANS_MAX }, work));
   if (isRedisCluster) await mustNotMoveSlots(store);
 }
 
@@ -72,10 +72,10 @@ type Range = Pick<SlotRange, "from" | "to">;
  */
 function splitRanges(ranges: readonly Range[]): Range[] {
   const split: Range[] = [];
-  for (let offset = 0; offset < SLOT_COUNT; offset += WALK_SLOTS_MAX) {
+  for (let offset = 0; offset < SLOT_COUNT; offset += SCAN_RANGE_SLOTS_MAX) {
     for (const { from, to } of ranges) {
       const start = from + offset;
-      if (start <= to) split.push({ from: start, to: Math.min(to, start + WALK_SLOTS_MAX - 1) });
+      if (start <= to) split.push({ from: start, to: Math.min(to, start + SCAN_RANGE_SLOTS_MAX - 1) });
     }
   }
   return split;
@@ -96,16 +96,16 @@ async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Pro
   for (let cursor = String(from); ; ) {
     const replies = await store.pipeline(witness, [
       ["EXISTS", witness],
-      ["SCAN", cursor, "COUNT", String(PAGE_KEYS), ...scope],
+      ["SCAN", cursor, "COUNT", String(SCAN_COUNT), ...scope],
       ["EXISTS", witness],
     ]);
     if (scope.length > 0 && replies[1] instanceof RespError && replies[1].message === "ERR syntax error") {
       scope = [];
       continue;
     }
-    const page = pageOf(replies[1], store.name);
+    const step = parseScanReply(replies[1], store.name);
     const keys: Uint8Array[] = [];
-    for (const key of page.keys) {
+    for (const key of step.keys) {
       // A new leader restarts a slot that was scanned halfway. The keys of a slot come in byte order.
       if (last !== undefined && keySlot(key) === keySlot(last) && Buffer.compare(key, last) <= 0) continue;
       if (keySlot(key) > to) break;
@@ -113,8 +113,8 @@ async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Pro
       last = key;
     }
     await take(keys);
-    if (page.cursor === "0" || Number(BigInt(page.cursor) % BigInt(SLOT_COUNT)) > to) return;
-    cursor = page.cursor;
+    if (step.cursor === "0" || Number(BigInt(step.cursor) % BigInt(SLOT_COUNT)) > to) return;
+    cursor = step.cursor;
   }
 }
 
@@ -123,14 +123,14 @@ function scanServer(store: Store, server: Address, take: TakeKeys): Promise<void
   return store.withConnection(server, async (connection) => {
     let cursor = "0";
     do {
-      const page = pageOf(await connection.call(["SCAN", cursor, "COUNT", String(PAGE_KEYS)]), store.name);
-      await take(page.keys);
-      cursor = page.cursor;
+      const step = parseScanReply(await connection.call(["SCAN", cursor, "COUNT", String(SCAN_COUNT)]), store.name);
+      await take(step.keys);
+      cursor = step.cursor;
     } while (cursor !== "0");
   });
 }
 
-function pageOf(
+function parseScanReply(
   reply: RespValue | undefined,
   name: string,
 ): { readonly cursor: string; readonly keys: readonly Uint8Array[] } {

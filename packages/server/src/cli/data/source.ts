@@ -1,6 +1,6 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { ELEMENT_BYTES_MAX } from "../../core/base/index.ts";
-import { ITEM_PARTS_MAX, PAGE_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
+import { ITEM_PARTS_MAX, READ_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
 import { type Command, clockMs, firstError, isUnknownCommand, listOf } from "./replies.ts";
 import type { Store } from "./store.ts";
 import { bytesOfItem, type ChunkedValue, type Item, type Value, withFieldExpiry } from "./value.ts";
@@ -13,23 +13,23 @@ export type Attempt =
   | { readonly status: "changed"; readonly cost?: number }
   | { readonly status: "disconnected" }
   /** The server cannot return the value in one reply. */
-  | { readonly status: "needs-pages" };
+  | { readonly status: "too-large" };
 
 /** Thrown for a key that no further attempt can read. The message is the reason for leaving it out. */
-export class Unreadable extends Error {}
+export class UnreadableKey extends Error {}
 
 /** Adds an item that was read from a store, unless it is too large for a line of an export and for sherd. */
 export function addChecked(value: ChunkedValue, item: Item): void {
   if (bytesOfItem(item) > ELEMENT_BYTES_MAX || item.length > ITEM_PARTS_MAX)
-    throw new Unreadable(`a member is larger than ${ELEMENT_BYTES_MAX} bytes`);
+    throw new UnreadableKey(`a member is larger than ${ELEMENT_BYTES_MAX} bytes`);
   value.add(item);
 }
 
 /** The commands that ask when these fields of a hash expire. */
 export function fieldExpiryCommands(key: Uint8Array, fields: readonly Item[]): Command[] {
   const commands: Command[] = [];
-  for (let from = 0; from < fields.length; from += PAGE_MEMBERS_MAX) {
-    const names = fields.slice(from, from + PAGE_MEMBERS_MAX).map(([name]) => name as Uint8Array);
+  for (let from = 0; from < fields.length; from += READ_MEMBERS_MAX) {
+    const names = fields.slice(from, from + READ_MEMBERS_MAX).map(([name]) => name as Uint8Array);
     commands.push(["HPEXPIRETIME", key, "FIELDS", String(names.length), ...names]);
   }
   return commands;
@@ -48,7 +48,7 @@ export const withExpiries = (fields: readonly Item[], expiries: readonly RespVal
   );
 
 /** The replies about one key, all from one moment. */
-export interface KeySnapshot {
+export interface KeyReplies {
   readonly replies: readonly RespValue[];
   readonly exists: boolean;
   readonly expiresAtMs: number | undefined;
@@ -78,12 +78,12 @@ export class Source {
     return new Source(store, !isUnknownCommand(expiry), !isUnknownCommand(fieldExpiry));
   }
 
-  /** The commands whose replies `snapshotOf` expects after those of the reads. */
+  /** The commands whose replies `parseKeyReplies` expects after those of the reads. */
   expiryCommands(key: Uint8Array): Command[] {
     return this.#hasExpireTime ? [["PEXPIRETIME", key]] : [["TIME"], ["PTTL", key]];
   }
 
-  snapshotOf(key: Uint8Array, all: readonly RespValue[]): KeySnapshot {
+  parseKeyReplies(key: Uint8Array, all: readonly RespValue[]): KeyReplies {
     const replies = all.slice(0, this.#hasExpireTime ? -1 : -2);
     const expiry = all.at(-1);
     const refusal = firstError(all.slice(replies.length));
@@ -99,7 +99,7 @@ export class Source {
    * The transaction whose EXEC returns null if a watched key was written. It is empty for Redis, which may be at
    * `maxmemory`.
    */
-  watchCheck(key: Uint8Array): Command[] {
+  watchCheckCommands(key: Uint8Array): Command[] {
     return [["MULTI"], ...(this.store.topology.kind === "sherd" ? [["EXISTS", key]] : []), ["EXEC"]];
   }
 
@@ -107,20 +107,20 @@ export class Source {
    * Runs the same number of reads for each key, and asks for its expiry time, all at one moment. The keys must be in
    * one slot. Returns the error if the server refused the transaction as a whole.
    */
-  async snapshot(
+  async readAtomically(
     keys: readonly Uint8Array[],
     readsOf: (key: Uint8Array) => readonly Command[],
     method: "transaction" | "watch" = "transaction",
-  ): Promise<KeySnapshot[] | RespError | "changed"> {
+  ): Promise<KeyReplies[] | RespError | "changed"> {
     const reads = keys.flatMap((key) => [...readsOf(key), ...this.expiryCommands(key)]);
     const usesWatch = method === "watch" || this.#refusesTransactions;
-    const replies = await (usesWatch ? this.#watching(keys, reads) : this.#inTransaction(keys, reads));
+    const replies = await (usesWatch ? this.#readWithWatch(keys, reads) : this.#readInTransaction(keys, reads));
     if (replies === "changed" || replies instanceof RespError) return replies;
     const each = reads.length / keys.length;
-    return keys.map((key, at) => this.snapshotOf(key, replies.slice(at * each, (at + 1) * each)));
+    return keys.map((key, at) => this.parseKeyReplies(key, replies.slice(at * each, (at + 1) * each)));
   }
 
-  async #inTransaction(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
+  async #readInTransaction(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
     const key = keys[0] as Uint8Array;
     const replies = await this.store.pipeline(key, [["MULTI"], ...reads, ["EXEC"]]);
     if (Array.isArray(replies.at(-1))) return listOf(replies.at(-1));
@@ -128,17 +128,17 @@ export class Source {
     if (refusal === undefined) throw this.store.failure("reading", key, refusal);
     if (refusal.kind !== "OOM") return refusal;
     this.#refusesTransactions = true;
-    return this.#watching(keys, reads);
+    return this.#readWithWatch(keys, reads);
   }
 
-  async #watching(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
+  async #readWithWatch(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
     const key = keys[0] as Uint8Array;
     // The caller splits a batch in which some key changes.
     for (let left = keys.length > 1 ? 1 : WATCH_ATTEMPTS_MAX; left > 0; left -= 1) {
       const [watch, ...replies] = await this.store.pipeline(key, [
         ["WATCH", ...keys],
         ...reads,
-        ...this.watchCheck(key),
+        ...this.watchCheckCommands(key),
       ]);
       const refusal = firstError([watch, ...replies.slice(reads.length)]);
       if (refusal !== undefined) return refusal;

@@ -13,14 +13,14 @@ import {
   type Root,
   rootsOf,
 } from "../../core/storage/btree/index.ts";
-import type { Budget } from "./budget.ts";
 import { CHUNK_BYTES, LEAVES_AT_ONCE_MAX, SMALL_PAGED_BYTES_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import type { PageLoader } from "./page-loader.ts";
-import { Unreadable } from "./source.ts";
+import type { WeightedSemaphore } from "./semaphore.ts";
+import { UnreadableKey } from "./source.ts";
 
 /** No leaf or inner page is larger. */
 const TREE_PAGE_BYTES = 4_096;
-const DAMAGED = "its stored pages are missing or inconsistent; `sherd check --data` tells more";
+const CORRUPT_VALUE_REASON = "its stored pages are missing or inconsistent; `sherd check --data` tells more";
 
 const pagesIn = (loaded: ReadonlyMap<number, Uint8Array>): OverflowPages => ({
   has: () => true,
@@ -67,28 +67,28 @@ function* batchesOf(leaves: readonly Uint8Array[]): Generator<EntryBatch> {
 
 /**
  * Reads the pages of one stored value, with about CHUNK_BYTES of them in memory at a time. Its methods throw
- * `Unreadable` for a damaged value. The caller must call `end`.
+ * `UnreadableKey` for a damaged value. The caller must call `end`.
  *
  * The head row does not tell the size of a value, so many are read at once, and one that turns out to be large waits
- * for a place in `large`.
+ * for a place in `largeValues`.
  */
 export class ValueWalk {
   readonly head: Uint8Array;
   readonly #slot: Slot;
   readonly #loader: PageLoader;
-  readonly #large: Budget;
+  readonly #largeValues: WeightedSemaphore;
   #bytes = 0;
   #isLarge = false;
 
-  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, large: Budget) {
+  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, largeValues: WeightedSemaphore) {
     this.head = head;
     this.#slot = slot;
     this.#loader = loader;
-    this.#large = large;
+    this.#largeValues = largeValues;
   }
 
   end(): void {
-    if (this.#isLarge) this.#large.leave(UNSPOOLED_BYTES_MAX);
+    if (this.#isLarge) this.#largeValues.release(UNSPOOLED_BYTES_MAX);
     this.#isLarge = false;
   }
 
@@ -105,7 +105,7 @@ export class ValueWalk {
         yield positions.map(([leaf, entry]) => elementAt(leaf, entry, overflow));
       }
     }
-    if (count !== root.elementCount) throw new Unreadable(DAMAGED);
+    if (count !== root.elementCount) throw new UnreadableKey(CORRUPT_VALUE_REASON);
   }
 
   /** Goes down level by level. Only the numbers of a level's pages are kept, which take a few thousandths of its size. */
@@ -119,7 +119,7 @@ export class ValueWalk {
       for (let at = 0; at < numbers.length; at += LEAVES_AT_ONCE_MAX) {
         const some = numbers.slice(at, at + LEAVES_AT_ONCE_MAX);
         const pages = await this.#load(some, some.length * TREE_PAGE_BYTES);
-        if (pages.some((one) => heightOf(one) !== height)) throw new Unreadable(DAMAGED);
+        if (pages.some((one) => heightOf(one) !== height)) throw new UnreadableKey(CORRUPT_VALUE_REASON);
         if (height === 0) yield pages;
         else for (const one of pages) below.push(...childrenOf(one));
       }
@@ -159,14 +159,14 @@ export class ValueWalk {
   async #load(numbers: readonly number[], bytes: number): Promise<readonly Uint8Array[]> {
     await this.#reserve(bytes);
     const pages = await this.#loader.load(this.#slot, idOf(this.head), numbers);
-    if (pages.includes(undefined)) throw new Unreadable(DAMAGED);
+    if (pages.includes(undefined)) throw new UnreadableKey(CORRUPT_VALUE_REASON);
     return pages as readonly Uint8Array[];
   }
 
   async #reserve(bytes: number): Promise<void> {
     this.#bytes += bytes;
     if (this.#isLarge || this.#bytes <= SMALL_PAGED_BYTES_MAX) return;
-    await this.#large.enter(UNSPOOLED_BYTES_MAX);
+    await this.#largeValues.acquire(UNSPOOLED_BYTES_MAX);
     this.#isLarge = true;
   }
 }

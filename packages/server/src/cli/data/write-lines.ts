@@ -1,9 +1,9 @@
-import { Budget } from "./budget.ts";
 import type { Extras } from "./extras.ts";
 import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import { footerLine, functionLine, headerLine, leftOutLine, scriptLine, userLine, VERSION } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
 import { ChunkedValue, disposeValue } from "./value.ts";
 
 type Write = (bytes: string | Uint8Array) => Promise<void>;
@@ -27,7 +27,7 @@ class SectionWriter implements Sink {
   readonly leftOut: LeftOut = new LeftOut();
   readonly #write: Write;
   /** Keeps the lines of a chunked value together. */
-  readonly #mutex: Budget = new Budget(1);
+  readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
   constructor(write: Write) {

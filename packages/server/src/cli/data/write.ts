@@ -1,6 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { Budget } from "./budget.ts";
 import { compare } from "./compare.ts";
 import { restoreCommand, setCommand } from "./create-command.ts";
 import {
@@ -13,6 +12,7 @@ import {
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { type Command, textOf } from "./replies.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
 import { Source } from "./source.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
 import type { Call, Store } from "./store.ts";
@@ -48,7 +48,7 @@ export class Writer implements Sink {
   readonly #existing: Existing;
   /** Each database has its own connections, and a reader for comparing existing keys. */
   readonly #databases: Map<number, Promise<Reader>> = new Map();
-  readonly #budget: Budget = new Budget(IN_FLIGHT_BYTES_MAX);
+  readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
   /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
   #usesRestore: boolean;
   #failure: unknown;
@@ -73,9 +73,9 @@ export class Writer implements Sink {
   /** Resolves when all records are in flight. Rejects if an earlier record could not be stored. */
   async take(records: readonly DataRecord[]): Promise<void> {
     for (const { batch, cost } of batchesOf(records)) {
-      await this.#budget.enter(cost);
+      await this.#budget.acquire(cost);
       if (this.#failure !== undefined) {
-        this.#budget.leave(cost);
+        this.#budget.release(cost);
         throw this.#failure;
       }
       void this.#writeBatch(batch)
@@ -84,7 +84,7 @@ export class Writer implements Sink {
         })
         .finally(() => {
           for (const { value } of batch) disposeValue(value);
-          this.#budget.leave(cost);
+          this.#budget.release(cost);
         });
     }
   }
@@ -121,7 +121,7 @@ export class Writer implements Sink {
       if (command === undefined) others.push(record);
       else calls.push({ key: record.key, command, sends: 0, result: undefined, record });
     }
-    await settleAll([this.#writeTogether(reader, calls), ...others.map((record) => this.#writeAlone(reader, record))]);
+    await awaitAll([this.#writeTogether(reader, calls), ...others.map((record) => this.#writeAlone(reader, record))]);
   }
 
   #commandOf(record: DataRecord): Command | undefined {
@@ -146,7 +146,7 @@ export class Writer implements Sink {
         refused.push(record);
       } else throw store.failure("storing", record.key, result as RespValue);
     }
-    await settleAll([this.#keep(reader, existing), ...refused.map((record) => this.#writeAlone(reader, record))]);
+    await awaitAll([this.#keep(reader, existing), ...refused.map((record) => this.#writeAlone(reader, record))]);
   }
 
   async #writeAlone(reader: Reader, record: DataRecord, isRetry = false): Promise<void> {
@@ -189,7 +189,7 @@ export class Writer implements Sink {
       else if (comparisons[at] === "gone" && !isRetry) gone.push(record);
       else written.differing.add(record);
     }
-    await settleAll(gone.map((record) => this.#writeAlone(reader, record, true)));
+    await awaitAll(gone.map((record) => this.#writeAlone(reader, record, true)));
   }
 }
 
@@ -207,7 +207,7 @@ const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
   expiresAtMs !== undefined && expiresAtMs <= nowMs;
 
 /** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
-async function settleAll(work: readonly Promise<void>[]): Promise<void> {
+async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
 }
 

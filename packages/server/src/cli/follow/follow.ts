@@ -42,7 +42,7 @@ export function follow(
     const { target, only, notify } = options;
     const masters = new Masters(options.source);
     const keys = masters.list.map((_, index) => new CheckpointKey(target, String(index)));
-    if (options.startsOver) await flush(keys[0] as CheckpointKey, only);
+    if (options.startsOver) await clearTarget(keys[0] as CheckpointKey, only);
     for (const [index, key] of keys.entries()) {
       const found = await key.claim();
       if (found?.phase === "releasing") throw stopped("The copy is being finished. Run the command with --finish.");
@@ -127,7 +127,7 @@ async function withSpool<T>({ spoolDirectory }: FollowOptions, body: () => Promi
 }
 
 /** This also deletes all checkpoints. */
-async function flush(key: CheckpointKey, only: Scope["only"]): Promise<void> {
+async function clearTarget(key: CheckpointKey, only: Scope["only"]): Promise<void> {
   const command = [only === undefined ? "FLUSHALL" : "FLUSHDB"];
   await key.read().catch((error: unknown) => {
     // A checkpoint that cannot be parsed is deleted too.

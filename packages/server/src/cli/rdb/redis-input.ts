@@ -22,7 +22,8 @@ export interface RedisInput {
 }
 
 /** Whether the input is an RDB file or an append-only file. */
-export const isRedisFile = ({ head }: Input): boolean => isRdb(head) || /^(\*\d|#TS:)/.test(head.toString("latin1"));
+export const isRedisFile = ({ firstBytes }: Input): boolean =>
+  isRdb(firstBytes) || /^(\*\d|#TS:)/.test(firstBytes.toString("latin1"));
 
 /** Whether the path names the append-only directory of Redis 7 and newer, or its manifest. */
 export const isAppendOnlyDirectory = (path: string): boolean =>

@@ -1,7 +1,6 @@
 import { SherdError } from "../../core/base/index.ts";
 import { RdbFileWriter, type RdbTarget } from "../../core/rdb/index.ts";
 import {
-  Budget,
   type DataRecord,
   describeLeftOut,
   disposeValue,
@@ -9,6 +8,7 @@ import {
   LeftOut,
   type LeftOutKey,
   type Sink,
+  WeightedSemaphore,
 } from "../data/index.ts";
 import { sourceOf } from "./from-value.ts";
 
@@ -46,7 +46,7 @@ class RdbSink implements Sink {
   readonly #write: (bytes: Uint8Array) => Promise<void>;
   readonly #nowMs: number;
   /** Keeps the parts of a large value together. */
-  readonly #mutex = new Budget(1);
+  readonly #mutex = new WeightedSemaphore(1);
 
   constructor(file: RdbFileWriter, write: (bytes: Uint8Array) => Promise<void>, nowMs: number) {
     this.#file = file;
@@ -56,15 +56,15 @@ class RdbSink implements Sink {
 
   take(records: readonly DataRecord[]): Promise<void> {
     const file = this.#file;
-    const flush = (): Promise<void> => this.#write(file.take());
+    const writeBuffered = (): Promise<void> => this.#write(file.take());
     return this.#mutex.run(1, async () => {
       for (const record of records) {
         const value = sourceOf(record.value, this.#nowMs);
         if (!file.canHold(value)) this.leftOut.add({ ...record, reason: FIELD_TTLS });
         // Once the file is incomplete, the export goes on only to name all such keys.
         if (this.leftOut.isEmpty)
-          for (const _ of file.key(record, value)) if (file.bufferedBytes >= WRITE_BYTES) await flush();
-        if (file.bufferedBytes >= WRITE_BYTES) await flush();
+          for (const _ of file.key(record, value)) if (file.bufferedBytes >= WRITE_BYTES) await writeBuffered();
+        if (file.bufferedBytes >= WRITE_BYTES) await writeBuffered();
         disposeValue(record.value);
         this.keys += 1;
       }

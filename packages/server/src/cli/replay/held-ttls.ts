@@ -49,7 +49,7 @@ const RELEASE_FIELDS = `for at, ms in ipairs(redis.call('hpexpiretime', KEYS[1],
   if ${HELD_IN_LUA} then redis.call('hpexpireat', KEYS[1], ${RELEASED_IN_LUA}, 'fields', 1, ARGV[at]) end
 end`;
 /** The fields that are asked for at a time. Up to 4,000 hashes are in flight. */
-const PAGE_FIELDS = 100;
+const HSCAN_COUNT = 100;
 
 /** Gives all keys and fields in the scope their real expiry times. It can be repeated after an interruption. */
 export async function releaseTtls(target: Store, scope: Scope, held: Held): Promise<void> {
@@ -86,9 +86,9 @@ async function releaseFields(store: Store, key: Uint8Array): Promise<boolean> {
   let found = false;
   let cursor = "0";
   do {
-    const page = listOf(await call(store, key, ["HSCAN", key, cursor, "COUNT", String(PAGE_FIELDS), "NOVALUES"]));
-    cursor = page.length === 0 ? "0" : textOf(page[0]);
-    const names = bulksOf(page[1]);
+    const reply = listOf(await call(store, key, ["HSCAN", key, cursor, "COUNT", String(HSCAN_COUNT), "NOVALUES"]));
+    cursor = reply.length === 0 ? "0" : textOf(reply[0]);
+    const names = bulksOf(reply[1]);
     if (names.length === 0) continue;
     const times = listOf(await call(store, key, ["HPEXPIRETIME", key, "FIELDS", String(names.length), ...names]));
     const heldNames = names.filter((_, at) => isHeld(Number(times[at])));

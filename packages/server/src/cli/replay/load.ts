@@ -37,9 +37,9 @@ export function mustBeEmpty(target: Store, scope: Scope, advice: string): Promis
 /** Deletes the keys of an earlier snapshot if the checkpoint asks for that. */
 export async function clearIfNeeded(key: CheckpointKey, scope: Scope): Promise<void> {
   if (key.current?.phase !== "clearing") return;
-  const flush = { database: scope.only?.to ?? 0, command: [scope.only === undefined ? "FLUSHALL" : "FLUSHDB"] };
+  const clear = { database: scope.only?.to ?? 0, command: [scope.only === undefined ? "FLUSHALL" : "FLUSHDB"] };
   if (scope.slots !== undefined) await deleteKeys(key.store, scope);
-  await key.update({ phase: "loading" }, scope.slots === undefined ? [flush] : []);
+  await key.update({ phase: "loading" }, scope.slots === undefined ? [clear] : []);
 }
 
 export interface LoadHooks {

@@ -93,7 +93,7 @@ export class Replayer {
   }
 
   /** Stores the count of omissions, which otherwise goes into the next checkpoint. */
-  async flush(): Promise<void> {
+  async saveOmissionCount(): Promise<void> {
     if (this.#key.current?.omissions !== this.#omissions) await this.#key.update({ omissions: this.#omissions });
   }
 
@@ -112,13 +112,13 @@ export class Replayer {
       from = at;
     }
     await this.#commit(steps.slice(from));
-    await this.flush();
+    await this.saveOmissionCount();
   }
 
   async #runAlone(step: Step): Promise<void> {
     const { action } = step;
     const { store } = this.#key;
-    if (action.kind === "flush") return deleteKeys(store, action.scope);
+    if (action.kind === "clear") return deleteKeys(store, action.scope);
     if (action.kind === "unsupported") return this.#refuse(step, action.reason);
     if (action.kind !== "code") return;
     const reply = await store.call(Buffer.alloc(0), action.command);

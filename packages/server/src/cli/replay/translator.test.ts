@@ -61,7 +61,7 @@ test.each([
 
 test("a master of a cluster flushes only its slots, and may not receive others", async () => {
   const scope: Scope = { only: undefined, slots: [[0, 9]] };
-  expect(await translated("flushall", scope)).toBe("flush");
+  expect(await translated("flushall", scope)).toBe("clear");
   await expect(translated("restore-asking k 0 x", scope)).rejects.toThrow(/Slots of the source cluster have moved/);
 });
 

@@ -15,7 +15,7 @@ export type Action =
   /** A command on functions or scripts. It runs by itself, and may run twice. */
   | { readonly kind: "code"; readonly command: Command }
   /** A flush by one master of a cluster. It runs by itself, and may run twice. */
-  | { readonly kind: "flush"; readonly scope: Scope }
+  | { readonly kind: "clear"; readonly scope: Scope }
   | { readonly kind: "unsupported"; readonly reason: string };
 
 const NOTHING: Action = { kind: "nothing" };
@@ -64,7 +64,7 @@ export class Translator {
   #onKeys(name: string, words: readonly Uint8Array[]): Action | Promise<Action> {
     const scope = this.#scope;
     if (name === "restore-asking" && scope.slots !== undefined) throw slotsMove();
-    if (name === "flushall") return this.#flush(scope.only?.to);
+    if (name === "flushall") return this.#clear(scope.only?.to);
     const database = databaseIn(scope, this.database);
     const action = (command: Command | undefined): Action =>
       database === undefined || command === undefined ? NOTHING : { kind: "command", database, command };
@@ -72,17 +72,17 @@ export class Translator {
       return action(withinOneDatabase(name, words, this.database, scope.only.from));
     if (database === undefined) return NOTHING;
     if (!(database < DATABASES)) throw new Unsupported(`only databases 0 to ${DATABASES - 1} are supported`);
-    if (name === "flushdb") return this.#flush(database);
+    if (name === "flushdb") return this.#clear(database);
     if (name === "swapdb") return action(words);
     const command = rewrite(name, words, this.#holder.hold, this.#target);
     return command instanceof Promise ? command.then(action) : action(command);
   }
 
   /** Undefined means all databases. */
-  #flush(database: number | undefined): Action {
+  #clear(database: number | undefined): Action {
     const { slots } = this.#scope;
     const only = database === undefined ? undefined : { from: database, to: database };
-    if (slots !== undefined) return { kind: "flush", scope: { only, slots } };
+    if (slots !== undefined) return { kind: "clear", scope: { only, slots } };
     const command = [database === undefined ? "flushall" : "flushdb"];
     return { kind: "command", database: database ?? 0, command };
   }

@@ -50,7 +50,7 @@ export class ReplayedShard {
   async replay(isStopped: () => boolean): Promise<void> {
     const { node, keyspace, last } = this.replica;
     const { applied } = this.machine;
-    await this.#noting(async () => {
+    await this.#runAndRecordProblem(async () => {
       while (applied.index < last.index && !isStopped()) {
         const end = index(Math.min(applied.index + READ_ENTRIES, last.index) + 1);
         for (const entry of node.log.readNow(keyspace.group, index(applied.index + 1), end)) await this.#apply(entry);
@@ -65,13 +65,13 @@ export class ReplayedShard {
   /** Does nothing after a problem, because a keyspace with corrupt rows completes no further fetch. */
   async commit(batch: BatchId): Promise<void> {
     if (this.problem !== undefined) return;
-    await this.#noting(async () => {
+    await this.#runAndRecordProblem(async () => {
       await this.#run(FINISH, [FINISH_CODEC.encode({ upTo: batch, committed: batch })]);
     });
   }
 
   /** The state after the last complete command is still worth exporting. */
-  async #noting(work: () => Promise<void>): Promise<void> {
+  async #runAndRecordProblem(work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {

@@ -12,13 +12,13 @@ import { readTail } from "./tail.ts";
 /** After this many missed polls the node is reported as hung. `Supervision` kills it later. */
 const MISSED_POLLS_HUNG = 3;
 /** A process that is not a child emits no exit event, so its exit is polled for. */
-const END_POLL_MS = 50;
+const EXIT_POLL_MS = 50;
 /** After SIGKILL, only a hung disk write keeps a process alive. */
 const KILL_MS_MAX = 5_000;
 /** The amount of a node's last output that a report includes. */
 const LAST_OUTPUT_BYTES_MAX = 2_048;
 
-export interface HostedNodeOptions extends Omit<ProcessOptions, "onEnd"> {
+export interface HostedNodeOptions extends Omit<ProcessOptions, "onExit"> {
   readonly node: () => ClusterFileNode;
   readonly limits?: SupervisionLimits | undefined;
 }
@@ -41,7 +41,7 @@ export class HostedNode {
 
   constructor(options: HostedNodeOptions) {
     this.#options = options;
-    this.#process = new HostedProcess({ ...options, onEnd: (code, signal) => this.#ended(code, signal) });
+    this.#process = new HostedProcess({ ...options, onExit: (code, signal) => this.#ended(code, signal) });
     this.#supervision = new Supervision(options.label, options.limits);
     this.#suspend();
   }
@@ -68,7 +68,7 @@ export class HostedNode {
     this.#stopping = true;
     try {
       this.#process.signal("SIGTERM");
-      if (await this.#endsWithin(pid, STOP_MS_MAX)) return;
+      if (await this.#exitsWithin(pid, STOP_MS_MAX)) return;
       this.#options.print(`${this.#options.label} has not stopped within ${STOP_MS_MAX / 1_000} s; killing it`);
       await this.#kill(pid);
     } finally {
@@ -192,16 +192,16 @@ export class HostedNode {
 
   async #kill(pid: number): Promise<void> {
     this.#process.signal("SIGKILL");
-    if (await this.#endsWithin(pid, KILL_MS_MAX)) return;
+    if (await this.#exitsWithin(pid, KILL_MS_MAX)) return;
     throw this.#process.stays("has not exited after SIGKILL");
   }
 
   /** Waits for the exit of the process `pid` specifically, because the node may get a new process meanwhile. */
-  async #endsWithin(pid: number, ms: number): Promise<boolean> {
+  async #exitsWithin(pid: number, ms: number): Promise<boolean> {
     const untilMs = performance.now() + ms;
     while (this.#process.pid === pid) {
       if (performance.now() >= untilMs) return false;
-      await sleep(END_POLL_MS);
+      await sleep(EXIT_POLL_MS);
       await this.poll();
     }
     return true;

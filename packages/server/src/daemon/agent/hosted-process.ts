@@ -22,7 +22,7 @@ export interface ProcessOptions {
   readonly environment: () => NodeJS.ProcessEnv;
   readonly print: (line: string) => void;
   /** Code and signal are both null if this agent did not start the process. */
-  readonly onEnd: (code: number | null, signal: NodeJS.Signals | null) => void;
+  readonly onExit: (code: number | null, signal: NodeJS.Signals | null) => void;
 }
 
 /** The process that serves a data directory: a child of this agent, or any other holder of the directory's lock. */
@@ -68,7 +68,7 @@ export class HostedProcess {
     if (child !== this.#child) return false;
     const before = this.#holder;
     this.#holder = holder;
-    if (this.pid === undefined && before !== undefined) this.#options.onEnd(null, null);
+    if (this.pid === undefined && before !== undefined) this.#options.onExit(null, null);
     return true;
   }
 
@@ -94,7 +94,7 @@ export class HostedProcess {
     child.once("exit", (code, signal) => {
       this.#child = undefined;
       this.#holder = undefined;
-      this.#options.onEnd(code, signal);
+      this.#options.onExit(code, signal);
     });
     child.once("error", (error) => {
       // A process that failed to spawn may emit no "exit" event.
@@ -127,6 +127,6 @@ export class HostedProcess {
 
   #failed(error: Error): void {
     this.#options.print(`${this.#options.label}: its process cannot be started: ${error.message}`);
-    this.#options.onEnd(EXIT_FAILED, null);
+    this.#options.onExit(EXIT_FAILED, null);
   }
 }

@@ -34,7 +34,7 @@ export interface AgentServiceOptions extends ListenOptions {
 }
 
 /** The read-only requests. */
-const READS: ReadonlySet<AgentCall> = new Set<AgentCall>(["list", "logs"]);
+const READ_ONLY_CALLS: ReadonlySet<AgentCall> = new Set<AgentCall>(["list", "logs"]);
 
 /** Rejects with the same errors as `listen`. */
 export function openAgentService(machine: HostAgent, options: AgentServiceOptions): Promise<Front> {
@@ -74,7 +74,7 @@ async function handle(
     throw new BadRequest(404, `known paths: /${Object.keys(requestSchemas).join(" /")}`);
   const args = requestSchemas[call].safeParse(parse(await bodyOf(request)));
   if (!args.success) throw new BadRequest(400, describeIssues(args.error));
-  if (!READS.has(call)) {
+  if (!READ_ONLY_CALLS.has(call)) {
     const { location = "", name } = args.data as Partial<NodeRef>;
     const what = name === undefined ? location : `${location}/${name}`;
     print(`${request.socket.remoteAddress} requests: ${call} ${what}`.trimEnd());

@@ -45,7 +45,7 @@ export interface ClusterView extends ClusterStatus {
 }
 
 /** The routes of the other topics. */
-export interface Gathered<T extends Topic> {
+export interface CollectedReports<T extends Topic> {
   readonly nowMs: number;
   readonly reports: readonly { readonly node: string; readonly report: Reports[T] }[];
   /** The names of the nodes whose reports are missing. */

@@ -8,7 +8,7 @@ import type { StatusReport } from "../../core/service/console/index.ts";
 import { bootstrapPlan } from "../plan.ts";
 import { fileWith, statusOf } from "../testing/status-replies.ts";
 import { clusterViewOf } from "./cluster-view.ts";
-import type { Silence } from "./gatherer.ts";
+import type { NoReplyReason } from "./report-collector.ts";
 
 const map = bootstrapPlan(fileWith([1, 2, 3]));
 const ids = [...map.nodes.keys()];
@@ -18,12 +18,12 @@ const node = {
   leaderOf: (group) => ({ node: membersOf(map, group)[0]?.node, term: term(3) }),
 } as NodeApi;
 
-type Reply = Silence | ((group: GroupStatus) => GroupStatus);
+type Reply = NoReplyReason | ((group: GroupStatus) => GroupStatus);
 const healthy: Reply = (group) => group;
 const follows: Reply = (group) => ({ ...group, role: Role.follower });
 
 function viewOf(...replies: Reply[]) {
-  const reportOf = (id: NodeId, reply: Reply): StatusReport | Silence =>
+  const reportOf = (id: NodeId, reply: Reply): StatusReport | NoReplyReason =>
     typeof reply === "string" ? reply : { ...statusOf(map, id, reply), version: "1", uptimeMs: 0, clients: 0 };
   return clusterViewOf(node, new Map(ids.map((id, at) => [id, reportOf(id, replies[at] as Reply)])), 0);
 }

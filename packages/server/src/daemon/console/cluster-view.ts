@@ -6,18 +6,18 @@ import { STATUS_TIMEOUT_MS } from "../limits.ts";
 import { type GroupSummary, type NodeReport, summarize } from "../status-summary.ts";
 import type { ClusterView, NodeDetails } from "./api.ts";
 import { findingsOf } from "./findings.ts";
-import type { Replies, Silence } from "./gatherer.ts";
+import type { NoReplyReason, Replies } from "./report-collector.ts";
 
 /** Combines the nodes' status reports, as seen from this node. */
 export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: number): ClusterView {
   const model = node.inspect();
-  const reasons: Record<Exclude<Silence, "older">, string> = {
+  const reasons: Record<Exclude<NoReplyReason, "older">, string> = {
     down: `${model.name} has no connection to it`,
     late: `no reply within ${STATUS_TIMEOUT_MS} ms`,
     unanswered: "it is still starting",
   };
   const reports = new Map<NodeId, NodeReport>();
-  const silent = new Map<NodeId, string>();
+  const noReplyReasons = new Map<NodeId, string>();
   const older = new Set<string | undefined>();
   const details: Record<string, NodeDetails> = {};
   const keys: Record<number, number> = {};
@@ -26,7 +26,7 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
       const report = reportOfOlder(node, id);
       reports.set(id, report);
       older.add(report.name);
-    } else if (typeof reply === "string") silent.set(id, reasons[reply]);
+    } else if (typeof reply === "string") noReplyReasons.set(id, reasons[reply]);
     else {
       reports.set(id, reply);
       const { version, uptimeMs, clients, numbers, groups } = reply;
@@ -34,7 +34,7 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
       for (const group of groups) if (group.role === Role.leader) keys[group.group] = group.keys;
     }
   }
-  const status = summarize(node.map, reports, silent);
+  const status = summarize(node.map, reports, noReplyReasons);
   const withKnownLags = (group: GroupSummary): GroupSummary =>
     older.has(group.leader) ? { ...group, replicas: group.replicas.map((one) => ({ ...one, lag: undefined })) } : group;
   return {

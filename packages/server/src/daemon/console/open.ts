@@ -3,7 +3,7 @@ import type { Connections } from "../../core/service/connection/index.ts";
 import { ConsolePolicy, HISTORY_SAMPLE_MS, History, Reporter } from "../../core/service/console/index.ts";
 import { consoleRoutes, type ExtraRoutes, type GrpcStatistics } from "../../front/index.ts";
 import type { NodeConfig } from "../node-config.ts";
-import { Gatherer } from "./gatherer.ts";
+import { ReportCollector } from "./report-collector.ts";
 import { NodeConsole } from "./service.ts";
 
 export interface OpenConsole {
@@ -37,7 +37,7 @@ export function openConsole(
 
   const { mode = "protected", hosts = [] } = config.console ?? {};
   const policy = new ConsolePolicy({ mode, hosts: [config.addresses.host, config.listenHost, ...hosts] });
-  const service = new NodeConsole(connections, policy, new Gatherer(node, queries, reporter));
+  const service = new NodeConsole(connections, policy, new ReportCollector(node, queries, reporter));
   return {
     routes: mode === "no" ? undefined : consoleRoutes(service, connections),
     close() {

@@ -18,7 +18,7 @@ import { consoleRoutes, startHttp } from "../../front/index.ts";
 import { InputThrottle } from "../../front/resp/input-throttle.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 import type { ClusterView, Session } from "./api.ts";
-import { Gatherer } from "./gatherer.ts";
+import { ReportCollector } from "./report-collector.ts";
 import { NodeConsole } from "./service.ts";
 
 type Headers = Record<string, string>;
@@ -35,8 +35,12 @@ async function start(users: readonly string[] = [], mode: ConsoleMode = "protect
   writeFileSync(join(directory, "index.html"), "the page");
   const slotLoad = new SlotLoad();
   const history = new History({ node, slotLoad, statistics: connections.statistics, calls: new Map() });
-  const gatherer = new Gatherer(node, { ask: () => "down" }, new Reporter({ node, slotLoad, connections, history }));
-  const service = new NodeConsole(connections, new ConsolePolicy({ mode, hosts: ["db.example"] }), gatherer);
+  const collector = new ReportCollector(
+    node,
+    { ask: () => "down" },
+    new Reporter({ node, slotLoad, connections, history }),
+  );
+  const service = new NodeConsole(connections, new ConsolePolicy({ mode, hosts: ["db.example"] }), collector);
   const further = consoleRoutes(service, connections, pathToFileURL(`${directory}/`));
   const front = await startHttp(node, { host: "127.0.0.1", port: 0, access: connections.access, further });
   onTestFinished(async () => {

@@ -14,9 +14,9 @@ import {
 } from "../../core/service/console/index.ts";
 import { userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
-import type { ClusterView, Gathered, PlanCheck, Session } from "./api.ts";
+import type { ClusterView, CollectedReports, PlanCheck, Session } from "./api.ts";
 import { clusterViewOf } from "./cluster-view.ts";
-import type { Gatherer } from "./gatherer.ts";
+import type { ReportCollector } from "./report-collector.ts";
 
 /** Every user may run HELLO, so checking it only authenticates. */
 const HELLO = commandsOf("hello")?.[0] as CommandSpec;
@@ -38,13 +38,13 @@ export class NodeConsole implements ConsoleService {
   readonly #node: NodeApi;
   readonly #connections: Connections;
   readonly #policy: ConsolePolicy;
-  readonly #gatherer: Gatherer;
+  readonly #collector: ReportCollector;
 
-  constructor(connections: Connections, policy: ConsolePolicy, gatherer: Gatherer) {
+  constructor(connections: Connections, policy: ConsolePolicy, collector: ReportCollector) {
     this.#node = connections.node;
     this.#connections = connections;
     this.#policy = policy;
-    this.#gatherer = gatherer;
+    this.#collector = collector;
   }
 
   admitToFiles(request: ConsoleRequest): Refused | undefined {
@@ -71,7 +71,7 @@ export class NodeConsole implements ConsoleService {
     if (user instanceof Refused) return user;
     if (route === "status") return this.#status();
     const afterMs = Number(query.get("after"));
-    return Number.isSafeInteger(afterMs) ? this.#gather(route, afterMs) : new Refused(400, "`after` must be a time.");
+    return Number.isSafeInteger(afterMs) ? this.#collect(route, afterMs) : new Refused(400, "`after` must be a time.");
   }
 
   onError(error: unknown): void {
@@ -122,12 +122,12 @@ export class NodeConsole implements ConsoleService {
   }
 
   async #status(): Promise<ClusterView> {
-    return clusterViewOf(this.#node, await this.#gatherer.gather("status", 0), Date.now());
+    return clusterViewOf(this.#node, await this.#collector.collect("status", 0), Date.now());
   }
 
-  async #gather<T extends Topic>(topic: T, afterMs: number): Promise<Gathered<T>> {
-    const replies = await this.#gatherer.gather(topic, afterMs);
-    const reports: Gathered<T>["reports"][number][] = [];
+  async #collect<T extends Topic>(topic: T, afterMs: number): Promise<CollectedReports<T>> {
+    const replies = await this.#collector.collect(topic, afterMs);
+    const reports: CollectedReports<T>["reports"][number][] = [];
     const missing: string[] = [];
     for (const [id, report] of replies) {
       if (typeof report === "string") missing.push(this.#nameOf(id));

@@ -148,11 +148,11 @@ interface Deferred<T> {
 }
 
 function deferred<T>(): Deferred<T> {
-  let settle: Pick<Deferred<T>, "resolve" | "reject"> | undefined;
+  let resolvers: Pick<Deferred<T>, "resolve" | "reject"> | undefined;
   const promise = new Promise<T>((resolve, reject) => {
-    settle = { resolve, reject };
+    resolvers = { resolve, reject };
   });
-  return { promise, ...(settle as Pick<Deferred<T>, "resolve" | "reject">) };
+  return { promise, ...(resolvers as Pick<Deferred<T>, "resolve" | "reject">) };
 }
 
 /** Prevents an unhandled rejection. Callers that await the promise still get the error. */
@@ -174,11 +174,11 @@ class ThreadNode implements EmbeddedNode {
   readonly #cluster: LocalCluster | undefined;
   #lastRequestId = 0;
   #failure: Error | undefined;
-  #listens = false;
+  #isListening = false;
   #stopping = false;
   #over = false;
   /** The timer that runs from the node's fatal error until its thread exits. */
-  #endLate: NodeJS.Timeout | undefined;
+  #exitTimer: NodeJS.Timeout | undefined;
 
   static async start(
     settings: SettingValues & { readonly name: string },
@@ -249,7 +249,7 @@ class ThreadNode implements EmbeddedNode {
   #onMessage(message: FromWorker): void {
     switch (message.kind) {
       case "listening":
-        this.#listens = true;
+        this.#isListening = true;
         this.#listening.resolve();
         break;
       case "ready":
@@ -261,7 +261,7 @@ class ThreadNode implements EmbeddedNode {
         break;
       case "failed":
         this.#failure ??= errorOf(message.failure);
-        this.#endLate ??= setTimeout(() => this.#abandonThread(), THREAD_END_MS_MAX);
+        this.#exitTimer ??= setTimeout(() => this.#abandonThread(), THREAD_END_MS_MAX);
         break;
       default:
         break;
@@ -284,7 +284,7 @@ class ThreadNode implements EmbeddedNode {
   async #exited(code: number): Promise<void> {
     if (this.#over) return;
     this.#over = true;
-    clearTimeout(this.#endLate);
+    clearTimeout(this.#exitTimer);
     if (code !== 0)
       this.#failure ??= new SherdError("SHERD_NODE_FAILED", `The node's thread exited with code ${code}.`);
     const gone = this.#gone();
@@ -295,12 +295,12 @@ class ThreadNode implements EmbeddedNode {
     for (const answer of this.#pendingStatus.values()) answer.reject(gone);
     this.#pendingStatus.clear();
     // A failed start is reported by `startNode`, and a later failure by `onFatal` if it is set.
-    if (!this.#listens || this.#onFatal !== undefined) ignoreRejection(this.#ended.promise);
+    if (!this.#isListening || this.#onFatal !== undefined) ignoreRejection(this.#ended.promise);
     if (this.#failure === undefined) {
       this.#ended.resolve();
       return;
     }
     this.#ended.reject(this.#failure);
-    if (this.#listens) this.#onFatal?.(this.#failure);
+    if (this.#isListening) this.#onFatal?.(this.#failure);
   }
 }

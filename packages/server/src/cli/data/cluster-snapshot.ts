@@ -29,7 +29,7 @@ interface Shard {
 }
 
 /** Why a store gives no snapshot. */
-export interface NoSnapshot {
+export interface SnapshotRefusal {
   /** A sentence. */
   readonly reason: string;
   /** The store could give one to a user with more rights, or to a newer version of this program. */
@@ -37,7 +37,7 @@ export interface NoSnapshot {
 }
 
 /** The state of a whole sherd cluster at one moment, which its replicas keep until `close`. */
-export class Snapshot {
+export class ClusterSnapshot {
   readonly timeMs: number;
   readonly cluster: string;
   /** Includes keys that have expired and were not deleted yet. */
@@ -58,7 +58,7 @@ export class Snapshot {
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();
   }
 
-  static async open(store: Store): Promise<Snapshot | NoSnapshot> {
+  static async open(store: Store): Promise<ClusterSnapshot | SnapshotRefusal> {
     if (store.topology.kind !== "sherd") return { reason: "Only sherd provides snapshots.", isAvoidable: false };
     const reply = await store.call(ANY_KEY, ["SHERD.SNAPSHOT", "OPEN"]);
     if (reply instanceof RespError) {
@@ -67,7 +67,7 @@ export class Snapshot {
         return { reason: "The cluster's upgrade is not finished (docs/run/upgrade.md).", isAvoidable: false };
       throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
     }
-    const snapshot = new Snapshot(store, listOf(reply));
+    const snapshot = new ClusterSnapshot(store, listOf(reply));
     if (Number(listOf(reply)[2]) <= LEVEL_NEWEST) return snapshot;
     await snapshot.close();
     return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };

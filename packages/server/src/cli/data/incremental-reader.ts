@@ -1,12 +1,12 @@
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { CHUNK_BYTES, PAGE_MEMBERS_FIRST, PAGE_MEMBERS_MAX } from "./limits.ts";
+import { CHUNK_BYTES, READ_MEMBERS_FIRST, READ_MEMBERS_MAX } from "./limits.ts";
 import { type Command, clockMs, isTooLarge, listOf, showsChange } from "./replies.ts";
 import { outageOf } from "./retrier.ts";
-import { Unreadable } from "./source.ts";
+import { UnreadableKey } from "./source.ts";
 import type { Store } from "./store.ts";
 
 /** Thrown to end an attempt that a later attempt may complete. */
-export class Abandoned extends Error {
+export class AttemptAborted extends Error {
   readonly status: "changed" | "disconnected";
 
   constructor(status: "changed" | "disconnected") {
@@ -16,14 +16,14 @@ export class Abandoned extends Error {
 }
 
 /** Page sizes grow and shrink by this factor at most. */
-const GROWTH = 4;
+const COUNT_GROWTH_FACTOR = 4;
 
 /** Sends the commands that read one key over a dedicated connection, and sizes their pages. */
-export class Pager {
+export class IncrementalReader {
   readonly key: Uint8Array;
   readonly #store: Store;
   readonly #connection: RespConnection;
-  #count = PAGE_MEMBERS_FIRST;
+  #count = READ_MEMBERS_FIRST;
 
   constructor(store: Store, connection: RespConnection, key: Uint8Array) {
     this.#store = store;
@@ -33,7 +33,7 @@ export class Pager {
 
   /** Throws if the reply is an error. */
   async call(command: Command): Promise<RespValue> {
-    return this.#checked(await this.#connection.call(command));
+    return this.#throwIfError(await this.#connection.call(command));
   }
 
   /** The server's clock. It is the local clock if the user may not run TIME. */
@@ -43,27 +43,28 @@ export class Pager {
   }
 
   /** Asks for as many members as should fill one chunk, judging by the previous page. */
-  async page(commandFor: (count: number) => Command): Promise<readonly RespValue[]> {
+  async nextMembers(commandFor: (count: number) => Command): Promise<readonly RespValue[]> {
     for (;;) {
       const count = this.#count;
       const reply = await this.#connection.call(commandFor(count));
       if (reply instanceof RespError && isTooLarge(reply) && count > 1) {
-        this.#count = Math.ceil(count / GROWTH);
+        this.#count = Math.ceil(count / COUNT_GROWTH_FACTOR);
         continue;
       }
       const fitting = Math.floor((count * CHUNK_BYTES) / (1 + bytesOfReply(reply)));
-      this.#count = Math.max(1, Math.min(fitting, count * GROWTH, PAGE_MEMBERS_MAX));
-      return listOf(this.#checked(reply));
+      this.#count = Math.max(1, Math.min(fitting, count * COUNT_GROWTH_FACTOR, READ_MEMBERS_MAX));
+      return listOf(this.#throwIfError(reply));
     }
   }
 
-  #checked(reply: RespValue): RespValue {
+  #throwIfError(reply: RespValue): RespValue {
     if (!(reply instanceof RespError)) return reply;
-    if (showsChange(reply)) throw new Abandoned("changed");
+    if (showsChange(reply)) throw new AttemptAborted("changed");
     if (outageOf(reply) !== undefined || ["MOVED", "ASK", "EXECABORT"].includes(reply.kind)) {
-      throw new Abandoned("disconnected");
+      throw new AttemptAborted("disconnected");
     }
-    if (isTooLarge(reply)) throw new Unreadable(`the server refused to return a part of the value: ${reply.message}`);
+    if (isTooLarge(reply))
+      throw new UnreadableKey(`the server refused to return a part of the value: ${reply.message}`);
     throw this.#store.failure("reading", this.key, reply);
   }
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Budget } from "./budget.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
 
 test("work starts in FIFO order when it fits, and work above the budget runs alone", async () => {
-  const budget = new Budget(10);
+  const budget = new WeightedSemaphore(10);
   const begun: string[] = [];
   const ends = new Map<string, () => void>();
   const work = (name: string, cost: number): Promise<void> =>
@@ -35,7 +35,7 @@ test("work starts in FIFO order when it fits, and work above the budget runs alo
 });
 
 test("work that fails releases its cost", async () => {
-  const budget = new Budget(1);
+  const budget = new WeightedSemaphore(1);
   await expect(budget.run(1, () => Promise.reject(new Error("no")))).rejects.toThrow("no");
   await budget.run(1, () => Promise.resolve());
   await budget.idle();

@@ -1,7 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import type { RespValue } from "@sherd/client";
-import { PAGE_MEMBERS_MAX, PENDING_BUFFERED_MAX } from "./limits.ts";
-import type { Pager } from "./pager.ts";
+import type { IncrementalReader } from "./incremental-reader.ts";
+import { PENDING_BUFFERED_MAX, READ_MEMBERS_MAX } from "./limits.ts";
 import { bulksOf, type Fields, fieldsOf, listOf, textOf } from "./replies.ts";
 import { compareIds, type Entry, type Pending, type StreamSource, stepsOf } from "./stream-steps.ts";
 import type { Item } from "./value.ts";
@@ -11,37 +11,37 @@ import type { Item } from "./value.ts";
  * notice XREADGROUP, XACK, XCLAIM, XGROUP or XSETID. So everything but the entries is read a second time, and the
  * hashes of both readings are compared.
  */
-export async function readStreamPages(pager: Pager, add: (step: Item) => void): Promise<boolean> {
+export async function readStreamIncrementally(reader: IncrementalReader, add: (step: Item) => void): Promise<boolean> {
   const [first, second] = [createHash("sha256"), createHash("sha256")];
-  await stepsOf(await openStream(pager, first), add);
-  await stepsOf({ ...(await openStream(pager, second)), entries: [] }, () => {});
+  await stepsOf(await openStream(reader, first), add);
+  await stepsOf({ ...(await openStream(reader, second)), entries: [] }, () => {});
   return first.digest().equals(second.digest());
 }
 
 /** Everything that the returned source reads, except entries and times, is added to `state`. */
-async function openStream(pager: Pager, state: Hash): Promise<StreamSource> {
-  const { key } = pager;
+async function openStream(reader: IncrementalReader, state: Hash): Promise<StreamSource> {
+  const { key } = reader;
   const note = (fields: Fields, ...names: readonly string[]): void =>
     noteIn(
       state,
       names.map((name) => fields.get(name)),
     );
-  const info = fieldsOf(await pager.call(["XINFO", "STREAM", key]));
+  const info = fieldsOf(await reader.call(["XINFO", "STREAM", key]));
   note(info, "length", "last-generated-id", "entries-added", "max-deleted-entry-id");
-  const groups = listOf(await pager.call(["XINFO", "GROUPS", key])).map(fieldsOf);
+  const groups = listOf(await reader.call(["XINFO", "GROUPS", key])).map(fieldsOf);
   for (const group of groups) note(group, "name", "consumers", "pending", "last-delivered-id", "entries-read");
   return {
     info,
     groups,
     async consumersOf(group) {
       if (group.get("consumers") === 0) return [];
-      const reply = await pager.call(["XINFO", "CONSUMERS", key, group.get("name") as Uint8Array]);
+      const reply = await reader.call(["XINFO", "CONSUMERS", key, group.get("name") as Uint8Array]);
       const consumers = listOf(reply).map(fieldsOf);
       for (const consumer of consumers) note(consumer, "name", "pending");
       return consumers;
     },
-    entries: entriesOf(pager, textOf(info.get("last-generated-id"))),
-    pending: pendingOf(pager, groups, state),
+    entries: entriesOf(reader, textOf(info.get("last-generated-id"))),
+    pending: pendingOf(reader, groups, state),
   };
 }
 
@@ -58,11 +58,11 @@ function idAfter(id: string): string | undefined {
   return ms < ID_PART_MAX ? `${ms + 1n}-0` : undefined;
 }
 
-async function* entriesOf(pager: Pager, lastId: string): AsyncGenerator<Entry> {
+async function* entriesOf(reader: IncrementalReader, lastId: string): AsyncGenerator<Entry> {
   for (let from: string | undefined = "0-0"; from !== undefined; ) {
     const start: string = from;
-    const page = await pager.page((count) => ["XRANGE", pager.key, start, lastId, "COUNT", String(count)]);
-    const entries = page.map(listOf).map(([id, fields]) => ({ id: textOf(id), fields: bulksOf(fields) }));
+    const reply = await reader.nextMembers((count) => ["XRANGE", reader.key, start, lastId, "COUNT", String(count)]);
+    const entries = reply.map(listOf).map(([id, fields]) => ({ id: textOf(id), fields: bulksOf(fields) }));
     yield* entries;
     const last = entries.at(-1);
     from = last === undefined ? undefined : idAfter(last.id);
@@ -82,7 +82,11 @@ interface Cursor {
 }
 
 /** Merges the pending entries of all groups in the order of their ids, with one page of each group in memory. */
-async function* pendingOf(pager: Pager, groups: readonly Fields[], state: Hash): AsyncGenerator<Pending, undefined> {
+async function* pendingOf(
+  reader: IncrementalReader,
+  groups: readonly Fields[],
+  state: Hash,
+): AsyncGenerator<Pending, undefined> {
   let cursors = groups
     .map(
       (group): Cursor => ({
@@ -93,9 +97,9 @@ async function* pendingOf(pager: Pager, groups: readonly Fields[], state: Hash):
       }),
     )
     .filter(({ unfetched }) => unfetched > 0);
-  const count = Math.min(PAGE_MEMBERS_MAX, Math.ceil(PENDING_BUFFERED_MAX / cursors.length));
+  const count = Math.min(READ_MEMBERS_MAX, Math.ceil(PENDING_BUFFERED_MAX / cursors.length));
   while (cursors.length > 0) {
-    for (const cursor of cursors) if (cursor.buffer.length === 0) await fetchPending(pager, cursor, count);
+    for (const cursor of cursors) if (cursor.buffer.length === 0) await fetchPending(reader, cursor, count);
     // Every group has been fetched at least up to this id.
     let horizon: string | undefined;
     for (const { from, buffer } of cursors) {
@@ -115,13 +119,13 @@ async function* pendingOf(pager: Pager, groups: readonly Fields[], state: Hash):
   return undefined;
 }
 
-async function fetchPending(pager: Pager, cursor: Cursor, count: number): Promise<void> {
+async function fetchPending(reader: IncrementalReader, cursor: Cursor, count: number): Promise<void> {
   const { group, from = "+" } = cursor;
-  const [nowMs, page] = await Promise.all([
-    pager.nowMs(),
-    pager.call(["XPENDING", pager.key, group, from, "+", String(count)]),
+  const [nowMs, reply] = await Promise.all([
+    reader.nowMs(),
+    reader.call(["XPENDING", reader.key, group, from, "+", String(count)]),
   ]);
-  cursor.buffer = listOf(page)
+  cursor.buffer = listOf(reply)
     .map(listOf)
     .map(([id, consumer, idleMs, deliveries]) => ({
       id: textOf(id),

@@ -4,20 +4,20 @@ import type { Reporter, Reports, Topic } from "../../core/service/console/index.
 import { STATUS_TIMEOUT_MS } from "../limits.ts";
 
 /** Equal requests within this time share their replies, so more open pages cause the other nodes no more work. */
-const SHARED_MS = 500;
+const REPLY_CACHE_MS = 500;
 /** An open page asks for the samples of about the last 40 s. A request for older ones gets all samples. */
 const RECENT_MS = 60_000;
 /** The topics whose reports are samples over time. */
 const SERIES: readonly Topic[] = ["history", "load"];
 
-export type Silence = QueryFailure | "late";
-export type Replies<T extends Topic> = ReadonlyMap<NodeId, Reports[T] | Silence>;
+export type NoReplyReason = QueryFailure | "late";
+export type Replies<T extends Topic> = ReadonlyMap<NodeId, Reports[T] | NoReplyReason>;
 
 /**
  * Collects the reports of all nodes. There is one query for each topic, and a second one for each series. So at most
  * eight are in flight whatever the clients ask for, and no request can keep another from being answered.
  */
-export class Gatherer {
+export class ReportCollector {
   readonly #node: Pick<NodeApi, "id" | "map">;
   readonly #queries: Pick<PeerQueries, "ask">;
   readonly #reporter: Reporter;
@@ -30,18 +30,18 @@ export class Gatherer {
   }
 
   /** A series has at least the samples after `wantedAfterMs`, and may have older ones. */
-  gather<T extends Topic>(topic: T, wantedAfterMs: number): Promise<Replies<T>> {
+  collect<T extends Topic>(topic: T, wantedAfterMs: number): Promise<Replies<T>> {
     const recentMs = Date.now() - RECENT_MS;
     const isRecent = SERIES.includes(topic) && wantedAfterMs >= recentMs;
     const [key, afterMs] = isRecent ? [`recent ${topic}`, recentMs] : [topic, 0];
     let replies = this.#shared.get(key);
     if (replies === undefined) {
       const asked = [...this.#node.map.nodes.keys()].map(
-        async (id) => [id, (await this.#ask(id, { topic, afterMs })) as Reports[Topic] | Silence] as const,
+        async (id) => [id, (await this.#ask(id, { topic, afterMs })) as Reports[Topic] | NoReplyReason] as const,
       );
       replies = Promise.all(asked)
         .then((entries) => new Map(entries))
-        .finally(() => setTimeout(() => this.#shared.delete(key), SHARED_MS).unref());
+        .finally(() => setTimeout(() => this.#shared.delete(key), REPLY_CACHE_MS).unref());
       this.#shared.set(key, replies);
     }
     return replies as Promise<Replies<T>>;

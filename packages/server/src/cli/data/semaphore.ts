@@ -1,15 +1,15 @@
-interface Waiting {
+interface Waiter {
   readonly cost: number;
-  readonly begin: () => void;
+  readonly resume: () => void;
 }
 
 /**
  * A weighted semaphore that bounds the work in flight. Work starts in FIFO order as soon as its cost fits.
  * Work that costs more than the whole budget runs alone.
  */
-export class Budget {
+export class WeightedSemaphore {
   readonly #max: number;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: Waiter[] = [];
   readonly #idle: (() => void)[] = [];
   #used = 0;
 
@@ -18,28 +18,28 @@ export class Budget {
   }
 
   async run<T>(cost: number, work: () => Promise<T>): Promise<T> {
-    await this.enter(cost);
+    await this.acquire(cost);
     try {
       return await work();
     } finally {
-      this.leave(cost);
+      this.release(cost);
     }
   }
 
-  /** The caller must call `leave` with the same cost. */
-  async enter(cost: number): Promise<void> {
+  /** The caller must call `release` with the same cost. */
+  async acquire(cost: number): Promise<void> {
     const taken = this.#bounded(cost);
     if (this.#waiting.length === 0 && this.#used + taken <= this.#max) this.#used += taken;
-    else await new Promise<void>((begin) => this.#waiting.push({ cost: taken, begin }));
+    else await new Promise<void>((resume) => this.#waiting.push({ cost: taken, resume }));
   }
 
-  leave(cost: number): void {
+  release(cost: number): void {
     this.#used -= this.#bounded(cost);
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
       if (this.#used + next.cost > this.#max) return;
       this.#waiting.shift();
       this.#used += next.cost;
-      next.begin();
+      next.resume();
     }
     if (this.#used === 0) for (const resolve of this.#idle.splice(0)) resolve();
   }
