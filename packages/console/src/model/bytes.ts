@@ -1,4 +1,7 @@
-/** Converts between bytes and text. The escaped form is exact: every string of bytes has one, and returns from it. */
+/**
+ * Converts between bytes and text. The escaped form is exact: every byte string can be escaped, and unescaping restores
+ * it.
+ */
 
 const encoder = new TextEncoder();
 const KEEP_BYTE_ORDER_MARK = { fatal: false, ignoreBOM: true };

@@ -49,7 +49,7 @@ async function hashElements(key: Uint8Array, fields: Uint8Array[], caller: Calle
     if (value === null) return [];
     const shownTtl = ttl < 0 ? "" : `${Math.max(1, ttl)}`;
     const change = ([next = EMPTY, nextTtl = EMPTY]: readonly Uint8Array[]): Change => {
-      // The TTL in the form is as old as the page, so it is written only if the user has changed it.
+      // The TTL in the form dates from when the list was loaded, so it is written only if the user has changed it.
       const keepsTtl = latin1(nextTtl) === shownTtl;
       const write = keepsTtl
         ? ["HSETEX", key, "KEEPTTL", "FIELDS", "1", field, next]

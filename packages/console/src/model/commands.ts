@@ -30,12 +30,12 @@ export interface Page<Row> {
 
 export type ReadPage<Row> = (caller: Caller) => Promise<Page<Row>>;
 
-/** The reply exceeds what the page accepts. */
+/** The reply exceeds the size that the console accepts. */
 export class ReplyTooLarge extends Error {}
 
 /**
- * Reads `rows` rows, or a tenth as many for as long as the reply is too large for the page or for the node. Returns the
- * result and the number that was asked for.
+ * Reads `rows` rows. While the reply is too large for the browser or the node, it retries with a tenth as many. Returns
+ * the result and the number of rows that was finally requested.
  */
 export async function readFitting<Result>(
   caller: Caller,
@@ -119,7 +119,10 @@ function scanFrom<Row>(scan: Scan<Row>, position: ScanPosition): ReadPage<Row> {
 
 /** A change of one key. */
 export interface Change {
-  /** The change is made only while this read has this reply, so it never overwrites what the user has not seen. */
+  /**
+   * A compare-and-set condition: the change is made only if `read` still returns `reply`. So it never overwrites what
+   * the user has not seen.
+   */
   readonly guard?: { readonly read: Command; readonly reply: Uint8Array | number | null; readonly otherwise?: string };
   readonly writes: readonly Command[];
 }

@@ -89,7 +89,10 @@ async function backUp(store: Store, directory: string, options: BackupOptions): 
   return EXIT.ok;
 }
 
-/** Tells the cluster, whose metric shows the age of its last backup. Redis and clusters below level 3 have no such record. */
+/**
+ * Records the time of the backup in the cluster, for the metric of its age. Redis and clusters below format level 3
+ * keep no such record.
+ */
 async function record(store: Store, timeMs: number): Promise<void> {
   if (store.topology.kind !== "sherd") return;
   const reply = await store.call(Buffer.alloc(0), ["SHERD.LASTBACKUP", String(timeMs)]);

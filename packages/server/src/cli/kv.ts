@@ -88,7 +88,7 @@ export async function readValue(input: Readable): Promise<Uint8Array> {
   return Buffer.concat(parts, length);
 }
 
-/** Resolves once the bytes are flushed, so the process can exit right afterwards. */
+/** Resolves once the bytes have been written, so the process can exit right afterwards. */
 function write(bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()));

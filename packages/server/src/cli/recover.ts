@@ -21,7 +21,10 @@ interface RecoverOptions extends StatusOptions {
 type Answer = Awaited<ReturnType<typeof sendClusterCommand>>;
 
 const POLL_MS = 200;
-/** A node that has just started holds commands for 3 s, and a frozen one may have to read its whole log. */
+/**
+ * A node that has just started delays commands for 3 s. A node that the recovery has frozen may have to read its whole
+ * log.
+ */
 const REPLY_MS_MAX = 30_000;
 const NOTICE_MS = 5_000;
 

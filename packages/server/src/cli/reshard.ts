@@ -209,7 +209,10 @@ async function statusFromAny(options: StatusOptions, { nodes }: ClusterStatus): 
   }
 }
 
-/** Shows the progress until the order has left the map. Fails if `moves` have not happened by then. */
+/**
+ * Shows the progress until the cluster map no longer has the order to move slots. Fails if `moves` have not happened by
+ * then.
+ */
 async function follow(
   options: StatusOptions,
   before: ClusterStatus,

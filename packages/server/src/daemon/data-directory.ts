@@ -103,8 +103,11 @@ export async function openDataDirectory(
 }
 
 /**
- * A new directory tries to bootstrap if it reaches no member, and is refused when it does reach one. It has then neither voted
- * nor acknowledged anything, but its replicas and its peers have the ids of the cluster file, which a new member must not use.
+ * Deletes what a failed bootstrap has left in the directory, so that the node can join as a new member.
+ *
+ * A node with a new directory tries to bootstrap if it reaches no member of the cluster, and is refused once it does
+ * reach one. At that point it has neither voted nor acknowledged anything. But its replicas and its saved peers have
+ * the ids from the cluster file, which a new member must not use.
  */
 function discardBootstrapAttempt(path: string): void {
   const { log, store } = dataPaths(path);

@@ -41,7 +41,8 @@ export interface Identity {
   /** The number of this start. It is durable before the identity is returned. */
   readonly bootCounter: BootCounter;
   /**
-   * The directory's format levels. `marked` is stored as `format`, so older versions reject a level they do not know.
+   * The directory's format levels. `marked` is stored in the field `format`, which older releases check. So they reject
+   * a directory whose level they do not know.
    */
   readonly levels: LevelMarks;
   /**

@@ -106,7 +106,10 @@ function newCluster(options: LocalClusterOptions): ClusterFile {
   };
 }
 
-/** The file has the number of shards at the first start. The newest map that a node has saved has the present one. */
+/**
+ * Returns the current number of shards, from the newest cluster map that a node has saved. The cluster file has only
+ * the original number.
+ */
 function currentShardsOf(file: ClusterFile, data: string): number {
   let newest = { version: 0, shards: file.shards };
   for (const { name } of file.nodes) {
@@ -115,7 +118,8 @@ function currentShardsOf(file: ClusterFile, data: string): number {
       const { version, shards } = decodeMap(readFileSync(path), path);
       if (version > newest.version) newest = { version, shards: shards.length };
     } catch {
-      // A node has no map before its first start. It reports an unreadable one itself, and the other nodes must still start.
+      // A node has no map before its first start. It reports an unreadable one itself, and the other nodes must still
+      // start.
     }
   }
   return newest.shards;
@@ -123,7 +127,7 @@ function currentShardsOf(file: ClusterFile, data: string): number {
 
 function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: string): ClusterFile {
   const shards = currentShardsOf(found, options.data);
-  // The first number stays valid, so that a service definition need not change when the cluster is resharded.
+  // The original number of shards is accepted too, so that a service definition need not change after resharding.
   if (options.shards !== undefined && options.shards !== found.shards && options.shards !== shards) {
     const now = shards === found.shards ? "" : ` and has ${shards} now`;
     throw new SherdError(

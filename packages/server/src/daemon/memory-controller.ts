@@ -9,13 +9,15 @@ const MIB = 1024 * 1024;
 const RUNTIME_BYTES = 124 * MIB;
 /** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
 const FRAGMENTATION_FRACTION = 1 / 8;
-/** The part of the budget for garbage. The smaller it is, the more often a full collection has to be forced. */
+/** The part of the budget for garbage. The smaller it is, the more often a full garbage collection has to be forced. */
 const GARBAGE_FRACTION = 1 / 10;
 const GARBAGE_BYTES_MAX = 512 * MIB;
 /** The row cache keeps this much under any pressure, so that hot keys do not go to the engine. */
 const ROW_CACHE_BYTES_MIN = 16 * MIB;
 
-/** A collection is forced when the row cache has lost half of its size and at least this much, as after FLUSHALL. */
+/**
+ * A garbage collection is forced when the row cache has shrunk by half and by at least this much, as after FLUSHALL.
+ */
 const RELEASED_BYTES_MIN = 32 * MIB;
 
 /** The users of memory that the controller watches. */
@@ -34,9 +36,9 @@ export interface MemoryUsers {
  * Keeps a node within its memory budget, by giving the row cache only the memory that nothing else needs.
  *
  * It measures the heap instead of adding up queues, so it sees every user of memory. A measurement includes garbage,
- * and therefore only gives an upper bound. That is enough to raise the cache's limit. The limit is lowered only after
- * a forced collection, which happens when the heap has outgrown the budget. V8 does not know the budget, and would let
- * garbage grow with the size of the cache.
+ * and therefore only gives an upper bound. That is enough to raise the cache's limit. The limit is lowered only after a
+ * forced garbage collection, which happens when the heap has outgrown the budget. V8 does not know the budget, and
+ * would let garbage grow with the size of the cache.
  */
 export class MemoryController implements BudgetUse {
   rowCacheLimitBytes: number;
@@ -48,7 +50,7 @@ export class MemoryController implements BudgetUse {
   /** The Raft core's memory never shrinks, so its peak counts. */
   #raftPeakBytes = 0;
   #hasJustCollected = false;
-  /** The smallest size of the heap since the last forced collection. */
+  /** The smallest size of the heap since the last forced garbage collection. */
   #lowBytes = 0;
   /** The largest size of the row cache since then. */
   #cachePeakBytes = 0;
@@ -81,7 +83,7 @@ export class MemoryController implements BudgetUse {
     }
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
     this.#cachePeakBytes = Math.max(this.#cachePeakBytes, rows.cacheBytes);
-    // A collection is pointless unless the heap has grown since the last one.
+    // A garbage collection is pointless unless the heap has grown since the last one.
     const isOver = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
     const hasReleased = this.#cachePeakBytes - rows.cacheBytes >= Math.max(RELEASED_BYTES_MIN, rows.cacheBytes);
     this.#hasJustCollected = isOver || hasReleased;

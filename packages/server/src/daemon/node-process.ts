@@ -248,7 +248,8 @@ function exitCodeOf(error: unknown): number {
 }
 
 /**
- * Validates the hosts and the zone in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming the option.
+ * Validates the hosts and the zone in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming
+ * the option.
  */
 export function checkNodeOptions(options: NodeOptions): void {
   if (options.addresses.host !== undefined) checkHost(options.addresses.host, "--host", "reach");
@@ -409,7 +410,7 @@ class NodeLifecycle {
     const run = async (): Promise<void> => {
       const node = this.#node;
       if (this.#stopping) return;
-      // A peer can bring the news while the node is still opening its client ports.
+      // A peer can trigger the restart while the node is still opening its client ports. It is then retried later.
       if (node === undefined) return void setTimeout(() => this.restart(start), HEARTBEAT_MS);
       this.#node = undefined;
       this.inform(`${this.#options.name} is restarting for the recovery from a lost quorum`);

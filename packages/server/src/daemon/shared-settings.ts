@@ -6,8 +6,8 @@ import { usersOfSettings } from "./users.ts";
 
 /**
  * Validates the settings that all nodes of a supervisor share, so that an error is reported once and before anything is
- * written. `newClusterHost` is the host of a new cluster. It is undefined for an existing cluster, whose exposure cannot be
- * checked here because only its nodes know its stored users.
+ * written. `newClusterHost` is the host of a new cluster. It is undefined for an existing cluster, whose exposure
+ * cannot be checked here because only its nodes know its stored users.
  */
 export async function checkSharedSettings(
   values: SettingValues,

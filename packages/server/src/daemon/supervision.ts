@@ -94,7 +94,8 @@ export class Supervision {
 
   /**
    * The supervisor must call this every `WATCH_MS`. `cpuTicks` reads the CPU time of the node's main thread. A node
-   * that is computing gets as long as a starting one, because it would run a long command again after every restart.
+   * that uses CPU time gets the longer timeout of a starting node. It may be running a long command, which it would run
+   * again after every restart.
    */
   poll(cpuTicks: () => number | undefined = () => undefined): Action[] {
     if (this.#killed || this.#state === "refused" || this.#state === "stopped") return [];

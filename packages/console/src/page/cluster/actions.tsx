@@ -57,7 +57,9 @@ export function MemberDialog({
   );
 }
 
-/** The plan is the cluster's own dry run, and the action can be confirmed only while the plan for its input is shown. */
+/**
+ * The plan is the cluster's own dry run, and the action can be confirmed only while the plan for its input is shown.
+ */
 export function MoveDialog({ kind, cluster, onClose }: Props & { readonly kind: "reshard" | "rebalance" }) {
   const { node } = useSignedIn();
   const [shards, setShards] = useState(`${cluster.groups.filter(({ slots }) => slots.length > 0).length}`);

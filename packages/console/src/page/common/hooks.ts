@@ -77,8 +77,8 @@ export function useSeries<T extends "history" | "load">(topic: T): Loaded<Series
 }
 
 /**
- * Loads a value whenever an input changes. The previous value remains meanwhile. The signal aborts when the result is no
- * longer needed, and that result is dropped.
+ * Loads a value whenever an input changes. The previous value remains meanwhile. The signal aborts when the result is
+ * no longer needed, and that result is dropped.
  */
 export function useLoad<Value>(
   load: (signal: AbortSignal) => Promise<Value>,

@@ -4,7 +4,9 @@ import { type Caller, type Command, ReplyTooLarge } from "../../model/commands.t
 
 /** A node waits 2 s for the others, so a reply that takes this long means that the node itself does not answer. */
 const REQUEST_MS_MAX = 6_000;
-/** A node fails a command after 10 s, unless a long command holds it up. A connection may also be dead without notice. */
+/**
+ * A node fails a command after 10 s, unless a long command holds it up. A connection may also be dead without notice.
+ */
 const REPLY_MS_MAX = 30_000;
 /** The node accepts no larger WebSocket message. */
 const MESSAGE_BYTES_MAX = 256 * 1024;

@@ -58,7 +58,9 @@ export function useDatabase(number: number): Database {
   return database;
 }
 
-/** A search takes many calls. Once it is aborted it makes no more, because they would delay the search that replaces it. */
+/**
+ * A search takes many calls. Once it is aborted it makes no more, because they would delay the search that replaces it.
+ */
 const abortable = (caller: Caller, signal: AbortSignal): Caller => ({
   async call(command, replyBytesMax) {
     signal.throwIfAborted();

@@ -51,7 +51,9 @@ export function FormDialog(props: Props) {
   );
 }
 
-/** Edits bytes as plain text or with escapes. Switching between the two converts the text, and never changes the bytes. */
+/**
+ * Edits bytes as plain text or with escapes. Switching between the two converts the text, and never changes the bytes.
+ */
 function Editor({ title, fields, onSave, onClose, children }: Props) {
   const [{ hasEscapes, byLabel }, setTexts] = useState(() => textsOf(fields, false));
   const [error, setError] = useState<Error>();

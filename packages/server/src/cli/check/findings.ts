@@ -22,7 +22,7 @@ export class Findings {
     return this.#lines.damaged + this.#lines["at risk"] === 0;
   }
 
-  /** A key's damage must be added before its risk, which is then left out because the key is not intact. */
+  /** If a key is both corrupt and at risk, the caller must add the corruption first. The risk is then not reported. */
   add({ space: { group, database }, slot, key, what, severity }: ValueProblem): void {
     const where = `shard ${group}, database ${database}, slot ${slot}`;
     if (key !== undefined) {

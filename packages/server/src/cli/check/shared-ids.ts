@@ -68,9 +68,11 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
 }
 
 /**
- * Returns, by id, the keys of one shard whose id occurs twice or is not below `nextId`. The second scan runs only if
- * there are any. Slots that have moved bring the ids of their former shard, so only an id that occurs twice in one slot
- * counts then.
+ * Returns the keys of one shard whose value id occurs twice or is not below `nextId`, grouped by id. A first scan finds
+ * such ids, and a second scan, which runs only if there are any, finds their keys.
+ *
+ * Slots that have moved keep the ids from their former shard. After a move, an id therefore counts only if it occurs
+ * twice within one slot.
  */
 async function suspects(
   rows: StoredRows,

@@ -34,7 +34,7 @@ export interface ValueProblem {
   readonly key: Uint8Array | undefined;
   readonly what: string;
   /**
-   * Undefined if data is damaged. A key that is `at risk` is intact until it is written below format level 3. A `note`
+   * Undefined if data is corrupt. A key that is `at risk` is intact until it is written below format level 3. A `note`
    * does not make the check fail.
    */
   readonly severity?: "at risk" | "note";

@@ -22,7 +22,10 @@ const LOCK = ".sherd-backup";
 export const UNVERIFIED = ".unverified";
 /** What a failed or killed run leaves behind. */
 const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}(\\.\\d+\\.new)?|\\${INCOMPLETE}|\\${CHECKSUM}\\.new)$`);
-/** A leftover that was written more recently may belong to a run on another host, which the lock does not exclude. */
+/**
+ * A younger leftover is kept. It may belong to a backup that is running on another host, which the lock does not
+ * exclude.
+ */
 const LEFTOVER_AGE_MS = 86_400_000;
 
 /** The names sort by time. They have no colon, which some file systems and `scp` do not accept. */
@@ -65,7 +68,10 @@ export async function verifyBackup(path: string): Promise<ExportSummary> {
   return checkExport(path);
 }
 
-/** Reads the unverified file of `path` back, and gives it its name if it has the bytes and the keys that were written. */
+/**
+ * Reads a new backup back from its temporary file. If it has the bytes and the keys that were written, renames it to
+ * `path`.
+ */
 export function acceptBackup(path: string, written: { readonly sha256: string; readonly keys: number }): Promise<void> {
   return namingFile(path, async () => {
     const unverified = path + UNVERIFIED;
@@ -84,8 +90,9 @@ export interface Rotation {
 }
 
 /**
- * Keeps `newest` and the `keep - 1` latest intact backups of the same cluster before it, and removes that cluster's
- * earlier ones. Later ones always stay, so two runs cannot remove each other's backup even without the lock.
+ * Applies the retention limit to the backups of the cluster that `newest` is from. It keeps `newest` and the `keep - 1`
+ * latest intact backups before it, and removes the older ones. Backups after `newest` are always kept, so two runs
+ * cannot remove each other's backup even without the lock.
  */
 export async function removeOldBackups(directory: string, newest: string, keep: number): Promise<Rotation> {
   const rotation: Rotation = { removed: [], ignored: [] };

@@ -28,11 +28,11 @@ interface Shard {
   readonly nodes: readonly Address[];
 }
 
-/** Why a store gives no snapshot. */
+/** The reason why a store provides no cluster snapshot. */
 export interface SnapshotRefusal {
   /** A sentence. */
   readonly reason: string;
-  /** The store could give one to a user with more rights, or to a newer version of this program. */
+  /** True if the store would provide one to a user with more permissions, or to a newer version of this program. */
   readonly isAvoidable: boolean;
 }
 
@@ -73,7 +73,10 @@ export class ClusterSnapshot {
     return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };
   }
 
-  /** Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its part. */
+  /**
+   * Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its
+   * part.
+   */
   async read(sink: Sink): Promise<void> {
     for (let database = 0; database < DATABASES; database += 1) {
       const shards = this.#shards.filter(({ keyCounts }) => keyCounts[database] !== 0);
@@ -102,7 +105,10 @@ export class ClusterSnapshot {
     await Promise.race([this.#changeLease("CLOSE"), sleep(SNAPSHOT_CLOSE_MS, undefined, { ref: false })]);
   }
 
-  /** A failure needs no handling. The next renewal repeats this one, a read reports a loss, and a lease ends by itself. */
+  /**
+   * Failures are ignored. A failed renewal is repeated by the next one, a lost snapshot is reported by the next read,
+   * and a lease that was not closed expires.
+   */
   #changeLease(action: "RENEW" | "CLOSE"): Promise<unknown> {
     return this.#store.callOnce(ANY_KEY, ["SHERD.SNAPSHOT", action, this.#id]).catch(() => undefined);
   }
@@ -122,7 +128,9 @@ function shardOf(store: Store, [group, slots, keyCounts, addresses]: readonly Re
   };
 }
 
-/** Reads one database of one shard. All replicas have the same rows, so it changes to another node whenever one fails. */
+/**
+ * Reads one database of one shard. All replicas have the same rows, so it changes to another node whenever one fails.
+ */
 class ShardReader {
   readonly #store: Store;
   readonly #shard: Shard;
@@ -196,7 +204,7 @@ class ShardReader {
     throw new SherdError("SHERD_SNAPSHOT_LOST", `No reachable replica of shard ${this.#shard.group} has the snapshot.`);
   }
 
-  /** Asks one node after the other. The snapshot counts as lost if no node that is reachable may still have it. */
+  /** Tries the nodes in turn. The snapshot counts as lost once none of the reachable nodes can still have it. */
   async #askAny(command: Command): Promise<RespValue> {
     this.#onAttempt();
     const { nodes } = this.#shard;

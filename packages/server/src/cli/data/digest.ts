@@ -6,8 +6,8 @@ import { ChunkedValue, type Item, isFieldExpired, type Value, type ValueType } f
 const LANES = 8;
 
 /**
- * A text that two values share exactly when they hold the same data. It does not depend on the order in which a server
- * returns members, on how it prints scores, or on hash fields that have expired at `nowMs`.
+ * Returns a digest that is equal for two values exactly when they hold the same data. It does not depend on the order
+ * in which a server returns members, on how it prints scores, or on hash fields that have expired at `nowMs`.
  */
 export function digestOf(value: Value, nowMs: number): string {
   if (!(value instanceof ChunkedValue)) return hash("sha256", value);

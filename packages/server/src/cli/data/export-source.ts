@@ -30,13 +30,13 @@ export interface ExportSource {
 export interface SourceOptions {
   readonly users?: boolean | undefined;
   /**
-   * When the lack of a snapshot is an error: `always`, or `if-possible`, which accepts only a store that has no
-   * snapshots at all.
+   * Makes it an error if the store provides no cluster snapshot. With `if-possible`, a store that does not support
+   * snapshots at all is still accepted.
    */
   readonly requiresSnapshot?: "always" | "if-possible" | undefined;
 }
 
-/** Takes a snapshot of the store. If it gives none, the source scans the store's keys. */
+/** Takes a cluster snapshot. If the store provides none, the returned source scans the store's keys instead. */
 export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {
   const snapshot = await ClusterSnapshot.open(store);
   if (snapshot instanceof ClusterSnapshot) {

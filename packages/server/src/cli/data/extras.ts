@@ -6,9 +6,9 @@ export interface Extras {
   readonly functions: readonly Uint8Array[];
   /** Lines of ACL LIST, with one character for each byte. */
   readonly users: readonly string[];
-  /** The Unix time of the moment that all keys are from, if they are from one. */
+  /** The Unix time of the cluster snapshot, if the keys come from one. */
   readonly snapshotAtMs?: number | undefined;
-  /** The id of the cluster that has given the snapshot. */
+  /** The id of the cluster that the snapshot was taken from. */
   readonly cluster?: string | undefined;
 }
 

@@ -33,8 +33,8 @@ const nameOf = (text: Uint8Array): string =>
   /\sname=["']?(\w+)/i.exec(bufferOf(text).toString("latin1", 0, HEADER_BYTES_MAX))?.[1] ?? "";
 
 /**
- * Loads the libraries in one atomic command, in a Redis Cluster on every master. Without `replaces`, the target keeps the
- * libraries that it already has. Returns those that the target now has as given.
+ * Loads the libraries in one atomic command, in a Redis Cluster on every master. Without `replaces`, the target keeps
+ * the libraries that it already has. Returns those that the target now has as given.
  */
 export async function storeFunctions(
   store: Store,
@@ -56,7 +56,9 @@ export async function storeFunctions(
   return { texts, differing: given.texts.filter(differs).map(nameOf) };
 }
 
-/** The keys are still transferred if the user or the server cannot use functions. Any other error fails the transfer. */
+/**
+ * The keys are still transferred if the user or the server cannot use functions. Any other error fails the transfer.
+ */
 function refused({ name }: Store, action: string, { kind, message }: RespError): StoredFunctions {
   const isUnavailable = kind === "NOPERM" || /unknown (sub)?command|older version/i.test(message);
   if (isUnavailable) return { texts: [], refusal: sentence(message) };

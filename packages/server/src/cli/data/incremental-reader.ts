@@ -5,7 +5,7 @@ import { outageOf } from "./retrier.ts";
 import { UnreadableKey } from "./source.ts";
 import type { Store } from "./store.ts";
 
-/** Thrown to end an attempt that a later attempt may complete. */
+/** Aborts one attempt to read a key. A later attempt may succeed. */
 export class AttemptAborted extends Error {
   readonly status: "changed" | "disconnected";
 
@@ -15,10 +15,16 @@ export class AttemptAborted extends Error {
   }
 }
 
-/** Page sizes grow and shrink by this factor at most. */
+/**
+ * The number of members per request grows by at most this factor. It shrinks by this factor if the server refuses a
+ * reply as too large.
+ */
 const COUNT_GROWTH_FACTOR = 4;
 
-/** Sends the commands that read one key over a dedicated connection, and sizes their pages. */
+/**
+ * Reads one key with many commands over a dedicated connection. It adapts the number of members per request to the size
+ * of the replies.
+ */
 export class IncrementalReader {
   readonly key: Uint8Array;
   readonly #store: Store;
@@ -42,7 +48,9 @@ export class IncrementalReader {
     return reply instanceof RespError ? Date.now() : clockMs(reply);
   }
 
-  /** Asks for as many members as should fill one chunk, judging by the previous page. */
+  /**
+   * Requests as many members as should fill one chunk, judging by the previous reply. `commandFor` builds the command.
+   */
   async nextMembers(commandFor: (count: number) => Command): Promise<readonly RespValue[]> {
     for (;;) {
       const count = this.#count;

@@ -1,21 +1,27 @@
 /**
- * data: the work of `sherd export`, `import` and `copy`, which move all keys of a store to a file or to another store.
+ * data: the implementation of `sherd export`, `import` and `copy`, which transfer all keys of a store to a file or to
+ * another store. A store (`store.ts`) is a sherd cluster, a Redis or a Redis Cluster, as a client sees it.
  *
- * `snapshot` reads the stored rows of a sherd cluster, and `read-rows` decodes them. From any other source, `scan` finds
- * the keys and `read` reads each of them whole or in pages. `write` stores them. `write-file` and `read-file` are the two
- * ends of an export file, and `backups` keeps a directory of such files.
- * A value of any size passes between them as a `ChunkedValue`.
+ * A source delivers each key as a `DataRecord` to a `Sink` (`record.ts`). A value of any size fits in a record, because
+ * a `ChunkedValue` spills to a temporary file. The sources are:
+ * - A cluster snapshot of sherd: `cluster-snapshot.ts` fetches the stored rows, and `read-rows.ts` decodes them.
+ * - Any other store: `scan.ts` lists the keys, and `read.ts` reads each of them, in one transaction or incrementally.
+ * - An export file: `read-file.ts`.
+ *
+ * The sinks are a store (`write.ts`) and an export file (`write-file.ts`). `backups.ts` manages a directory of export
+ * files.
  *
  * Invariants
- * - A key that exists from the start to the end of a transfer is delivered or named as left out, wherever its shard's
- *   leader moves.
- * - The value and the expiry time of a record are from one moment. Different records are only in a snapshot.
- * - A sink receives only complete values, and a target's key never holds a part of one (`staging.ts`).
+ * - A key that exists throughout a transfer is either delivered or reported as left out, even if its shard's leader
+ *   changes.
+ * - The value and the expiry time of a record are read atomically. Different records are from the same moment only if
+ *   they come from a cluster snapshot.
+ * - A sink receives only complete values, and a key of the target never holds a partial value (`staging.ts`).
  * - The data in flight is bounded in bytes, whatever the number and the size of the values (`limits.ts`).
- * - A file gets its name when it is finished, and an incomplete export never replaces a complete one. A file is
- *   validated to its end before any of it is stored.
+ * - A file gets its final name only when it is finished, and an incomplete export never replaces a complete one. A file
+ *   is validated to its end before any of it is stored.
  *
- * It does not delete keys, follow writes that happen after it has read a key, or parse options.
+ * This module does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
 export * as backups from "./backups.ts";
 export { EXPIRY_TOLERANCE_MS } from "./compare.ts";

@@ -4,7 +4,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { type Compression, compressionOfContent, decompressor } from "./compression.ts";
 import { fileError, STANDARD } from "./file-errors.ts";
 
-/** Enough to tell every format and compression from the others. */
+/** This many leading bytes suffice to identify every format and compression method. */
 const MAGIC_BYTES_MIN = 16;
 const READ_BYTES = 256 * 1024;
 
@@ -48,7 +48,7 @@ export async function openInput(path: string): Promise<Input> {
   };
 }
 
-/** Recognizes an archive if the head is long enough, which it is unless a pipe delivers very small pieces. */
+/** Recognizes an archive if `firstBytes` is long enough, which it is unless a pipe delivers very small pieces. */
 function archiveOf(firstBytes: Buffer): "tar" | "zip" | undefined {
   if (firstBytes.toString("hex", 0, 4) === "504b0304") return "zip";
   const isTar = /^7573746172(00|20)$/.test(firstBytes.toString("hex", 257, 263));
@@ -58,7 +58,7 @@ function archiveOf(firstBytes: Buffer): "tar" | "zip" | undefined {
 
 interface Peeked {
   readonly firstBytes: Buffer;
-  /** All bytes, including the head. */
+  /** All bytes, including `firstBytes`. */
   readonly bytes: AsyncIterable<Buffer>;
 }
 

@@ -5,12 +5,16 @@ const MIB = 1024 * KIB;
 
 // --- memory
 /**
- * Values in flight from a store, and as much again to a store. As JSON text they briefly take up to four times that.
+ * The limit for values in flight from a store, and separately for those to a store. As JSON text, the values briefly
+ * take up to four times as much.
  */
 export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB;
-/** What a key costs beyond its value. This overestimate keeps the number of keys in flight at 4,096 or fewer. */
+/**
+ * The cost of a key or value is an estimate of its memory in bytes. This is the overhead of each key. It is
+ * overestimated, so that at most 4,096 keys are in flight.
+ */
 export const KEY_COST_BYTES: number = 8 * KIB;
-/** What each field, member or word costs beyond its bytes, so that many tiny members count too. */
+/** The overhead of each field, member or argument. It makes a value with many tiny members costly too. */
 export const PART_COST_BYTES = 64;
 /** A large value is handled in chunks of this cost. A larger member is a chunk by itself. */
 export const CHUNK_BYTES: number = 1 * MIB;
@@ -20,7 +24,8 @@ export const CHUNK_BYTES: number = 1 * MIB;
  */
 export const UNSPOOLED_BYTES_MAX: number = 8 * MIB;
 /**
- * Words of one stream entry, or of the groups in which it is pending: with more, its line could exceed LINE_BYTES_MAX.
+ * The maximum number of strings that describe one stream entry, or the groups in which it is pending. With more, its
+ * line in an export could exceed LINE_BYTES_MAX.
  */
 export const ITEM_PARTS_MAX = 1_000_000;
 
@@ -31,33 +36,40 @@ export const ITEM_PARTS_MAX = 1_000_000;
 export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
 /** Keys that are read in one transaction. More of them gain no speed. */
 export const BATCH_KEYS_MAX = 64;
-/** Keys that one SCAN looks at: a shard's leader reads that many at a time. */
+/** The COUNT option of SCAN. A shard's leader reads this many keys at a time. */
 export const SCAN_COUNT = 1_000;
-/** Key ranges that are scanned concurrently: a leader reads that many pages at once. */
+/** The number of slot ranges that are scanned concurrently. A leader runs this many scan steps at once. */
 export const CONCURRENT_SCANS_MAX = 4;
-/** Slots of one key range, so that the scans spread over the leaders even when there are few shards. */
+/**
+ * The number of slots in one such range. Short ranges spread the scans over the leaders even if there are few shards.
+ */
 export const SCAN_RANGE_SLOTS_MAX = 1_024;
-/** A collection that the server estimates at up to this size is read in one transaction, a larger one in pages. */
+/** A collection that the server estimates at up to this size is read in one transaction, a larger one incrementally. */
 export const SMALL_COLLECTION_BYTES_MAX: number = 512 * KIB;
-/** A collection that changed while its pages were read is read in one transaction after all, up to this cost. */
+/** If a collection changed during an incremental read, it is read again in one transaction, up to this cost. */
 export const BUSY_COLLECTION_BYTES_MAX: number = 64 * MIB;
 /** Members that MEMORY USAGE looks at. Its default of 5 misses a few large members among small ones. */
 export const SIZE_SAMPLES = 256;
 /** The assumed size of a member where the server refuses MEMORY USAGE. */
 export const MEMBER_BYTES_ASSUMED: number = 4 * KIB;
-/** Members of the first page, whose sizes are not known yet. Later pages grow towards CHUNK_BYTES, ... */
+/** The number of members that an incremental read requests first, while their sizes are still unknown. */
 export const READ_MEMBERS_FIRST = 4;
-/** ... up to this many members. */
+/** Later requests grow until a reply has about CHUNK_BYTES, or this many members. */
 export const READ_MEMBERS_MAX = 1_000;
 /** Pending entries that are buffered for all groups of a stream together, beyond one for each group. */
 export const PENDING_BUFFERED_MAX = 50_000;
-/** Attempts to read a value that changes meanwhile. Each may take as long as the value is large. */
+/** The attempts to read a value that keeps changing. Each attempt may read the whole value. */
 export const READ_ATTEMPTS_MAX = 6;
-/** Attempts to get one pipeline between WATCH and EXEC without a write to its key. Each takes one round trip. */
+/**
+ * The attempts to run the reads between WATCH and EXEC without a concurrent write to the key. Each takes one round
+ * trip.
+ */
 export const WATCH_ATTEMPTS_MAX = 100;
 
-// --- reading a snapshot
-/** Shards that are read at a time. More would take time from the nodes' clients, and this process has only one thread. */
+// --- reading a cluster snapshot
+/**
+ * Shards that are read at a time. More would take time from the nodes' clients, and this process has only one thread.
+ */
 export const SHARDS_AT_ONCE_MAX = 2;
 /** Values with pages that are read at a time from one shard, so that one request serves many small ones. */
 export const PAGED_VALUES_AT_ONCE_MAX = 128;
@@ -74,8 +86,8 @@ export const SNAPSHOT_ATTEMPTS_MAX = 3;
 
 // --- writing
 /**
- * The cost of the records that are sent together, which is 512 small keys. Smaller batches mean more socket writes and
- * log entries. Eight of these are in flight, so the servers always have work.
+ * The cost of one batch of records, which equals 512 small keys. Smaller batches would cause more socket writes and log
+ * entries. Eight batches are in flight, so the servers always have work.
  */
 export const WRITE_BATCH_BYTES: number = IN_FLIGHT_BYTES_MAX / 8;
 /** Members that one script stores. Each may touch another page of the value, and sherd limits the work of a script. */
@@ -86,13 +98,13 @@ export const STEP_WORDS_MAX = 8_000;
 export const SCRIPT_COMMAND_WORDS_MAX = 7_900;
 /** A larger command is sent by itself instead of through a script, which would hold several copies of it. */
 export const SCRIPT_COMMAND_BYTES_MAX: number = 8 * MIB + 1 * KIB;
-/** The TTL of a staging key, renewed by each step: what a killed import leaves behind expires after this time. */
+/** The TTL of a staging key (see `staging.ts`). Each step renews it, so only the keys of a killed import expire. */
 export const STAGING_TTL_MS = 600_000;
 /** Attempts to store a value whose staging key disappears, for example by eviction. */
 export const STAGING_ATTEMPTS_MAX = 3;
 
 // --- connections
-/** Commands in flight that the client accepts: at most four for each of 4,096 keys, plus those around transactions. */
+/** The client's limit for commands in flight. It allows four for each of 4,096 keys, plus those around transactions. */
 export const COMMANDS_MAX = 65_536;
 /**
  * The client retries a refused command by itself for this long. After that the user is told what the command waits for.
@@ -100,7 +112,7 @@ export const COMMANDS_MAX = 65_536;
 export const QUIET_RETRY_MS = 1_000;
 /** The pause before a retry. */
 export const RETRY_DELAY_MS = 100;
-/** A store that has requests and replies to none of them for this long counts as unavailable since its last reply. */
+/** If a store replies to none of its pending requests for this long, it counts as unavailable since its last reply. */
 export const SILENCE_MS = 3_000;
 /** The interval at which pending requests are checked against the timeout. */
 export const OUTAGE_CHECK_MS = 100;

@@ -13,8 +13,8 @@ const COPIED_BYTES_MAX = 16 * 1024;
 const FIRST_CAPACITY = 16 * 1024;
 
 /**
- * Collects the lines of keys as UTF-8 (`line.ts` has the other lines). Most keys and members are plain ASCII, and copying
- * their bytes is several times faster than turning each into a string for `JSON.stringify`.
+ * Collects the lines of keys as UTF-8 (`line.ts` has the other lines). Most keys and members are plain ASCII, and
+ * copying their bytes is several times faster than turning each into a string for `JSON.stringify`.
  */
 export class LineBuffer {
   #out: ByteWriter = new ByteWriter(FIRST_CAPACITY);

@@ -8,7 +8,10 @@ export interface PageRef {
   readonly page: number;
 }
 
-/** Reads the first of these pages, at least one. They are in the store's order. A missing page is undefined. */
+/**
+ * Reads a non-empty prefix of `refs`, which are sorted in the store's order. The result has undefined for a missing
+ * page.
+ */
 export type ReadPages = (refs: readonly PageRef[]) => Promise<readonly (Uint8Array | undefined)[]>;
 
 interface Load {

@@ -22,8 +22,9 @@ const EXPIRY = ascii(',"expiresAtMs":');
 const LINE_END = ascii("}\n");
 
 /**
- * Parses the lines of keys as `LineBuffer` writes them, if they have no escapes and no base64. The strings of such a line
- * are already the bytes that they stand for, so they need neither `JSON.parse` nor a copy. That is several times faster.
+ * Parses the lines of keys as `LineBuffer` writes them, if they have no escapes and no base64. The strings of such a
+ * line are already the bytes that they stand for, so they need neither `JSON.parse` nor a copy. That is several times
+ * faster.
  */
 export class PlainLineParser {
   readonly #bytes: Buffer;

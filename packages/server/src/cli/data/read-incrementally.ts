@@ -18,8 +18,8 @@ export const LENGTH_COMMAND: Readonly<Record<ValueType, string>> = {
 type Add = (item: Item) => void;
 
 /**
- * Reads a value of any size page by page, between WATCH and EXEC. The value is returned only if the key was not written
- * meanwhile.
+ * Reads a value of any size with many commands, under an optimistic lock (WATCH, then EXEC). The value is returned only
+ * if the key was not written meanwhile.
  */
 export async function readIncrementally(source: Source, key: Uint8Array, type: ValueType): Promise<Attempt> {
   const { store } = source;
@@ -52,8 +52,8 @@ async function readWatched(source: Source, reader: IncrementalReader, value: Chu
 }
 
 /**
- * Returns false if it saw a change that WATCH might miss. The initial length bounds the read of a value that keeps
- * growing.
+ * Passes all items of the value to `add`. Returns false if it saw a change that WATCH might miss. The read is bounded
+ * by the value's initial length, so it ends even if the value keeps growing.
  */
 async function readItems(source: Source, reader: IncrementalReader, type: ValueType, add: Add): Promise<boolean> {
   if (type === "stream") return readStreamIncrementally(reader, add);

@@ -102,7 +102,7 @@ export async function readRows(keys: StoredKeys, sink: Sink): Promise<void> {
   if (records.length > 0) await sink.take(records);
 }
 
-/** Returns undefined if the value needs a walk. */
+/** Returns the value if it can be decoded from its row alone. Returns undefined if it needs a `ValueWalk`. */
 function inlineValueOf({ kind, payload }: StoredKey, timeMs: number): Value | undefined {
   if (kind === RowKind.string) return payload;
   const collection = COLLECTIONS[kind];

@@ -7,7 +7,7 @@ import { compareIds, type Entry, type Pending, type StreamSource, stepsOf } from
 import type { Item } from "./value.ts";
 
 /**
- * Reads a stream page by page, and returns false if its consumer groups changed meanwhile. In Redis, WATCH does not
+ * Reads a stream incrementally, and returns false if its consumer groups changed meanwhile. In Redis, WATCH does not
  * notice XREADGROUP, XACK, XCLAIM, XGROUP or XSETID. So everything but the entries is read a second time, and the
  * hashes of both readings are compared.
  */
@@ -81,7 +81,7 @@ interface Cursor {
   buffer: Pending[];
 }
 
-/** Merges the pending entries of all groups in the order of their ids, with one page of each group in memory. */
+/** Merges the pending entries of all groups in the order of their ids, with one XPENDING reply per group in memory. */
 async function* pendingOf(
   reader: IncrementalReader,
   groups: readonly Fields[],

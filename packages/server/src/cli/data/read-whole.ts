@@ -21,7 +21,9 @@ export async function readWhole(source: Source, key: Uint8Array, type: ValueType
   return "status" in found ? found : collected(type, itemsOf(type, bulksOf(found.replies[0])), found.expiresAtMs);
 }
 
-/** The replies, none of which is an error, or the outcome of the attempt if there are none. */
+/**
+ * Runs the reads atomically. Returns their replies if all succeeded, and otherwise the outcome of the failed attempt.
+ */
 async function readAtomically(
   source: Source,
   key: Uint8Array,

@@ -86,7 +86,10 @@ export class Reader {
     await Promise.all(others.map((key) => this.#readAlone(key, sink)));
   }
 
-  /** The first bytes of each key as a string. The result is undefined for a key that kept changing. */
+  /**
+   * Reads the start of each value with GETRANGE, as if it were a string. The result is undefined for a key that kept
+   * changing.
+   */
   async #readPrefixes(keys: readonly Uint8Array[]): Promise<(KeyReplies | undefined)[]> {
     const last = String(SHORT_VALUE_BYTES_MAX - 1);
     const result = await this.source.readAtomically(keys, (key) => [["GETRANGE", key, "0", last]]);
@@ -156,7 +159,7 @@ interface Plan {
   readonly cost: number;
 }
 
-/** Two values are read in pages at a time. */
+/** An incremental read takes half of the budget, so at most two run at a time. */
 const INCREMENTAL: Plan = { read: readIncrementally, cost: IN_FLIGHT_BYTES_MAX / 2 };
 
 function planOf(type: ValueType, bytes: number, previous: Attempt | undefined): Plan {
@@ -165,7 +168,8 @@ function planOf(type: ValueType, bytes: number, previous: Attempt | undefined): 
     return bytes <= VALUE_BYTES_MAX ? { read: readWhole, cost: KEY_COST_BYTES + bytes } : INCREMENTAL;
   if (bytes <= SMALL_COLLECTION_BYTES_MAX)
     return { read: readWhole, cost: KEY_COST_BYTES + bytes * MEMORY_EXPANSION_FACTOR };
-  // Pages never succeed for a key that is written all the time. One transaction does, at the price of memory.
+  // An incremental read never succeeds for a key that is written all the time. A single transaction does, but needs
+  // more memory.
   const measured = previous?.status === "changed" ? previous.cost : undefined;
   const fits =
     measured !== undefined && measured <= BUSY_COLLECTION_BYTES_MAX && bytes <= 2 * BUSY_COLLECTION_BYTES_MAX;

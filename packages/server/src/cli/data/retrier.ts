@@ -21,7 +21,8 @@ const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Why the store is unavailable, judging by a reply, the replies of a pipeline, or an error. Undefined: it is available.
+ * Returns why the store is unavailable, judging by a reply, the replies of a pipeline, or an error. Returns undefined
+ * if they show no outage.
  */
 export function outageOf(outcome: unknown): string | undefined {
   if (Array.isArray(outcome)) {

@@ -4,7 +4,7 @@ import { array, bulk, FakeServer, slotsReply } from "../../../../client/src/test
 import { scanAllKeys } from "./scan.ts";
 import { Store } from "./store.ts";
 
-/** Scans a sherd whose only key is `a`. `answer` gets the options of each SCAN, and a page with that key. */
+/** Scans a sherd whose only key is `a`. `answer` gets the options of each SCAN, and a reply with that key. */
 async function scanned(answer: (options: string, reply: string) => string): Promise<string[]> {
   const server: FakeServer = await FakeServer.start(([name, cursor, ...options]) => {
     if (name === "HELLO") return array(bulk("sherd_version"), bulk("0"));

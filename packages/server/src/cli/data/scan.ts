@@ -19,8 +19,8 @@ type TakeKeys = (keys: readonly Uint8Array[]) => Promise<void>;
 type ScanTask = () => Promise<void>;
 
 /**
- * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key
- * comes once, unless a Redis shrinks its hash table meanwhile.
+ * Calls `take` with every key that exists from the start to the end of the scan, with several SCAN commands in flight.
+ * Each key comes once, unless a Redis shrinks its hash table meanwhile.
  */
 export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
   const isRedisCluster = store.topology.kind === "cluster";
@@ -86,8 +86,8 @@ function splitRanges(ranges: readonly Range[]): Range[] {
  * slots wherever they have moved. Older releases lack that option, and their slots do not move.
  *
  * On the cluster port, an older node returns keys only for the shards that it leads, so each SCAN is sent between two
- * reads of the shard. If both succeed, the node is the leader and the page is complete. If the leader has moved, the whole
- * pipeline is redirected.
+ * reads of the shard. If both succeed, the node is the leader and the reply to SCAN is complete. If the leader has
+ * moved, the whole pipeline is redirected.
  */
 async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
   const witness = keyInSlot(from);

@@ -19,7 +19,10 @@ export function keyOfEachServer(store: Store): Buffer[] {
 
 const RUN_ID = randomBytes(8).toString("hex");
 let stagingNames = 0;
-/** Leaves space for a hash tag, the marker, the run's id and two counters, also on a target that is not upgraded. */
+/**
+ * A staging key starts with at most this much of the real key. That leaves space for a hash tag, the marker, the run's
+ * id and two counters, even within the key length limit of a target that is not upgraded.
+ */
 const STAGING_PREFIX_BYTES_MAX = LEVEL_2_REQUEST_LIMITS.keyBytesMax - 80;
 const OPENING_BRACE = 0x7b;
 

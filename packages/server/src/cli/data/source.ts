@@ -96,16 +96,16 @@ export class Source {
   }
 
   /**
-   * The transaction whose EXEC returns null if a watched key was written. It is empty for Redis, which may be at
-   * `maxmemory`.
+   * Returns a transaction whose EXEC replies null if a watched key was written. For Redis the transaction is empty,
+   * because a Redis at `maxmemory` would refuse to queue a command.
    */
   watchCheckCommands(key: Uint8Array): Command[] {
     return [["MULTI"], ...(this.store.topology.kind === "sherd" ? [["EXISTS", key]] : []), ["EXEC"]];
   }
 
   /**
-   * Runs the same number of reads for each key, and asks for its expiry time, all at one moment. The keys must be in
-   * one slot. Returns the error if the server refused the transaction as a whole.
+   * Atomically runs the reads of all keys and fetches their expiry times. The keys must be in one slot, and `readsOf`
+   * must return the same number of commands for each. Returns the error if the server refused the whole transaction.
    */
   async readAtomically(
     keys: readonly Uint8Array[],
@@ -133,7 +133,7 @@ export class Source {
 
   async #readWithWatch(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
     const key = keys[0] as Uint8Array;
-    // The caller splits a batch in which some key changes.
+    // Several keys get only one attempt, because the caller splits the batch if one of them changes.
     for (let left = keys.length > 1 ? 1 : WATCH_ATTEMPTS_MAX; left > 0; left -= 1) {
       const [watch, ...replies] = await this.store.pipeline(key, [
         ["WATCH", ...keys],

@@ -17,14 +17,17 @@ import { commandsOfSteps } from "./stream-steps.ts";
 import { type Chunk, type ChunkedValue, isFieldExpired } from "./value.ts";
 
 /*
- * A chunked value is built under a staging key in the slot of its real key, and the last step renames it. So the real
- * key never holds a part of the value. The staging key has a TTL, so it expires if this process dies.
+ * Stores a value that needs many commands, atomically, by writing to a temporary key and renaming it.
+ *
+ * The value is built in steps under a temporary key, the staging key, in the slot of the real key. The last step
+ * renames it. So the real key never holds a part of the value. The staging key has a TTL, so it expires if this process
+ * dies.
  *
  * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus
  * records how many steps have run, and a step that is sent again after a lost reply does not run twice.
  *
- * A very large element is added between two scripts, by a transaction. If that had to be sent twice, it may have run
- * twice, and the value is built again under new staging keys.
+ * A very large element is added between two scripts, by a transaction. If the transaction had to be sent twice, it may
+ * have run twice, so the value is built again under new staging keys.
  *
  * An ACL may allow the real key and not the staging keys. A value that needs only one step is then built under its real
  * key, which is still atomic. But if the server rejects one of its commands, a value that it was to replace is lost.
@@ -90,8 +93,8 @@ export async function storeStaged(write: StagedWrite): Promise<Outcome> {
   const command = write.replaces ? undefined : singleCommandOf(write.value);
   if (command !== undefined) return create(write, command);
   for (let attempt = 0; attempt < STAGING_ATTEMPTS_MAX; attempt += 1) {
-    // A last step whose reply was lost also ends here. The next attempt then finds the key, or replaces it with the
-    // same value.
+    // The outcome is also "lost" if the last step has run and was sent again after a lost reply. The next attempt then
+    // finds the key, or replaces it with the same value.
     const outcome = await runSteps(write);
     if (outcome !== "lost") return outcome;
   }

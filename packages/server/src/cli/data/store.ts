@@ -45,7 +45,7 @@ export interface Call {
   result: CommandResult | undefined;
 }
 
-/** One database of a sherd, a Redis or a Redis Cluster. */
+/** A client for one database of a sherd cluster, a Redis or a Redis Cluster. */
 export class Store {
   readonly address: RespAddress;
   /** `host:port`, for messages. */
@@ -120,7 +120,7 @@ export class Store {
     });
   }
 
-  /** The same for several commands, which are sent on one connection with nothing between them. */
+  /** Like `call` for several commands, which are sent consecutively on one connection. */
   pipeline(key: Uint8Array, commands: readonly Command[], onSend?: () => void): Promise<readonly RespValue[]> {
     return this.#retrier.run(() => {
       onSend?.();
@@ -129,8 +129,8 @@ export class Store {
   }
 
   /**
-   * Like `call` for each of these independent commands, but with one promise and one socket write for each node. When it
-   * resolves, each result is a reply. Only the commands that meet an outage are sent again.
+   * Like `call` for each of these independent commands, but with one promise and one socket write for each node. When
+   * it resolves, each result is a reply. Only the commands that meet an outage are sent again.
    */
   async callEach(calls: readonly Call[]): Promise<void> {
     if (calls.length === 0) return;

@@ -67,10 +67,10 @@ function* batchesOf(leaves: readonly Uint8Array[]): Generator<EntryBatch> {
 
 /**
  * Reads the pages of one stored value, with about CHUNK_BYTES of them in memory at a time. Its methods throw
- * `UnreadableKey` for a damaged value. The caller must call `end`.
+ * `UnreadableKey` for a corrupt value. The caller must call `end`.
  *
- * The head row does not tell the size of a value, so many are read at once, and one that turns out to be large waits
- * for a place in `largeValues`.
+ * The head row does not tell the size of a value, so callers read many values at once. To bound memory, a value that
+ * turns out to be large must acquire the semaphore `largeValues` before it continues.
  */
 export class ValueWalk {
   readonly head: Uint8Array;
@@ -92,7 +92,9 @@ export class ValueWalk {
     this.#isLarge = false;
   }
 
-  /** The elements of a tree, in batches. Without `inOrder`, the leaves of a large tree come in the order of the disk. */
+  /**
+   * The elements of a tree, in batches. Without `inOrder`, the leaves of a large tree come in the order of the disk.
+   */
   async *elements(tree: number, inOrder: boolean): AsyncGenerator<Element[]> {
     const root = rootsOf(this.head)[tree];
     if (root === undefined) return;
@@ -108,7 +110,10 @@ export class ValueWalk {
     if (count !== root.elementCount) throw new UnreadableKey(CORRUPT_VALUE_REASON);
   }
 
-  /** Goes down level by level. Only the numbers of a level's pages are kept, which take a few thousandths of its size. */
+  /**
+   * Traverses the tree breadth-first. Only the numbers of the pages at one height are kept in memory, which takes a few
+   * thousandths of the size of those pages.
+   */
   async *#leavesOf({ leaf, page }: Root, inOrder: boolean): AsyncGenerator<readonly Uint8Array[]> {
     const top = leaf ?? ((await this.#load([page], TREE_PAGE_BYTES))[0] as Uint8Array);
     let numbers = heightOf(top) === 0 ? [] : childrenOf(top);

@@ -53,8 +53,8 @@ export interface ConsumerTimes {
 export class ChunkedValue {
   readonly type: ValueType;
   /**
-   * The times of a stream's consumers, by the names of the group and the consumer, if the source tells them. They are not
-   * among the steps, because no command can set them. Only RDB can hold them.
+   * The times of a stream's consumers, by the names of the group and the consumer, if the source tells them. They are
+   * not among the steps, because no command can set them. Only RDB can hold them.
    */
   consumerTimes: ReadonlyMap<string, ReadonlyMap<string, ConsumerTimes>> | undefined;
   #bytes = 0;

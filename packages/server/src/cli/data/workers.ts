@@ -1,6 +1,6 @@
 /**
- * Works on the items in order, on at most `count` at a time. After a failure it starts no further item, and rejects once
- * the running ones have ended, so that none of them outlives the call.
+ * Works on the items in order, on at most `count` at a time. After a failure it starts no further item, and rejects
+ * once the running ones have ended, so that none of them outlives the call.
  */
 export async function runWorkers<Item>(
   items: readonly Item[],

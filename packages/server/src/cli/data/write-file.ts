@@ -19,7 +19,7 @@ export type Fill = (sink: Sink) => Promise<void>;
 export interface WrittenExport {
   readonly keys: number;
   readonly leftOut: LeftOut;
-  /** Where an incomplete export went in order to preserve the file that was asked for. */
+  /** The path to which an incomplete export was written instead, so that it did not replace the requested file. */
   readonly divertedTo?: string;
 }
 
@@ -32,7 +32,9 @@ export interface ExportFileOptions {
   readonly format?: ExportFormat | undefined;
   /** By default, the end of the file's name decides. */
   readonly compression?: Compression | "none" | undefined;
-  /** Only the owner may read the file. That always holds for one with users, which has the hashes of their passwords. */
+  /**
+   * Only the owner may read the file. That always holds for one with users, which has the hashes of their passwords.
+   */
   readonly isPrivate?: boolean;
   /** Sees the bytes that go into the file. */
   readonly onBytes?: (bytes: string | Uint8Array) => void;
@@ -49,7 +51,7 @@ export const isReplaceable = (path: string): boolean =>
 export function writeExport(path: string, fill: Fill, options: ExportFileOptions = {}): Promise<WrittenExport> {
   if (path === STANDARD) return writeTo(process.stdout, "standard output", fill, options);
   return namingFile(path, async () => {
-    // A device or a pipe cannot be replaced. Of a symbolic link, the target is replaced.
+    // A device or a pipe cannot be replaced. If the path is a symbolic link, its target is replaced.
     const isFile = isReplaceable(path);
     const target = isFile && existsSync(path) ? realpathSync(path) : path;
     const temporary = isFile ? `${target}.${process.pid}${TEMP_SUFFIX}` : target;

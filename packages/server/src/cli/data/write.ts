@@ -141,7 +141,8 @@ export class Writer implements Sink {
       if (result === "OK") this.written.stored += 1;
       else if (result === null || (result instanceof RespError && result.kind === "BUSYKEY")) existing.push(call);
       else if (result instanceof RespError && record.value instanceof ChunkedValue) {
-        // The user or the cluster lacks RESTORE, or only this value does not suit it, such as a set with a member twice.
+        // The user or the cluster lacks RESTORE, or only this value does not suit it, such as a set with a member
+        // twice.
         if (!result.message.includes("Bad data format")) this.#usesRestore = false;
         refused.push(record);
       } else throw store.failure("storing", record.key, result as RespValue);
@@ -211,7 +212,9 @@ async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
 }
 
-/** Splits the records into runs of one database that cost at most WRITE_BATCH_BYTES, unless they have a single record. */
+/**
+ * Splits the records into runs of one database that cost at most WRITE_BATCH_BYTES, unless they have a single record.
+ */
 function* batchesOf(records: readonly DataRecord[]): Generator<{ batch: DataRecord[]; cost: number }> {
   let [batch, cost]: [DataRecord[], number] = [[], 0];
   for (const record of records) {

@@ -58,8 +58,8 @@ export function follow(
 }
 
 /**
- * Applies the source's remaining writes, and removes the traces of following from the target. Returns the number of keys
- * and commands that were left out. It can be repeated after an interruption.
+ * Applies the source's remaining writes, and removes the traces of following from the target. Returns the number of
+ * keys and commands that were left out. It can be repeated after an interruption.
  */
 export async function finish(options: FollowOptions): Promise<number> {
   const { target, only, notify, spoolDirectory } = options;
@@ -88,7 +88,7 @@ export async function finish(options: FollowOptions): Promise<number> {
     );
     await releaseTtls(target, { only }, held);
     const total = checkpoints().reduce((sum, checkpoint) => sum + checkpoint.omissions, 0);
-    // The first checkpoint tells how many there are, so it is deleted last.
+    // The first checkpoint records the number of checkpoints, so it is deleted last.
     for (const [index, key] of [...keys.entries()].reverse()) {
       rmSync(join(spoolDirectory, `master-${index}`), { recursive: true, force: true });
       if (key.current !== undefined) await key.commit(undefined);
@@ -126,7 +126,7 @@ async function withSpool<T>({ spoolDirectory }: FollowOptions, body: () => Promi
   });
 }
 
-/** This also deletes all checkpoints. */
+/** Deletes the target's keys, including all checkpoints. */
 async function clearTarget(key: CheckpointKey, only: Scope["only"]): Promise<void> {
   const command = [only === undefined ? "FLUSHALL" : "FLUSHDB"];
   await key.read().catch((error: unknown) => {
@@ -221,7 +221,7 @@ async function catchUp(
     );
     return goals;
   };
-  // The watches hold what they see in memory, so they begin when the lag is gone.
+  // A `WriteWatch` keeps the commands that it sees in memory, so the followers catch up before the watches start.
   await reach();
   const watches = followers.map((follower) => follower.watchWrites());
   const before = await reach();

@@ -78,7 +78,7 @@ export class Follower {
     return this.#spool.position?.offset ?? 0;
   }
 
-  /** The result gets the commands that are applied from now on. */
+  /** Returns a `WriteWatch` that receives the commands applied from now on. */
   watchWrites(): WriteWatch {
     this.#watch = new WriteWatch();
     return this.#watch;
@@ -137,7 +137,7 @@ export class Follower {
     if (signal.reason instanceof Failure) throw signal.reason.cause;
   }
 
-  /** Goes on from the target's checkpoint, with the spool if that fits. */
+  /** Resumes at the target's checkpoint, and reuses the spool if it matches that checkpoint. */
   async #resume(): Promise<void> {
     const spool = this.#spool;
     const { run = "", phase, offset = 0, source } = this.key.current ?? {};
@@ -251,7 +251,7 @@ export class Follower {
   }
 }
 
-/** Tells a failure from a requested stop, as the reason of an aborted signal. */
+/** The reason of an aborted signal after a failure, as opposed to a requested stop. */
 class Failure extends Error {}
 
 const historyLost = (name: string): SherdError =>

@@ -1,8 +1,9 @@
 /**
  * follow: the work of `sherd copy --follow`, `--finish` and `--verify`, which migrate from a Redis that stays in use.
  *
- * A `Follower` attaches to one master as a replica (`master-link.ts`), writes its snapshot and its stream to disk
- * (`stream-spool.ts`), and applies them from there with `replay`.
+ * A `Follower` attaches to one master as a replica (`master-link.ts`). It buffers the master's RDB snapshot and
+ * replication stream in files, the spool (`stream-spool.ts`), and applies them from there to the target (`../replay`).
+ * A key in the target, the checkpoint, records how much has been applied.
  *
  * Invariants
  * - The source is only read. It never waits for the target.

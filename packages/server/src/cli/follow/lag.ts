@@ -1,6 +1,6 @@
-/** The arrival of the stream is remembered at this interval, ... */
+/** The interval at which the received offset of the replication stream is sampled. */
 const SAMPLE_INTERVAL_MS = 100;
-/** ... for this many intervals. After that, every second sample is dropped. */
+/** Beyond this number of samples, every second one is dropped. */
 const SAMPLES_MAX = 10_000;
 
 /** Tells how long the oldest byte that has not been applied has been waiting. */

@@ -20,10 +20,13 @@ import {
 } from "../data/index.ts";
 import { CHECKPOINT_PREFIX, isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
 
-/** A key that differs may just be on its way, so it is compared again this often, at this interval. */
+/**
+ * A key may differ only because a write has not reached the target yet. So it is compared again this many times, at
+ * this interval.
+ */
 const RECHECKS = 3;
 const RECHECK_DELAY_MS = 500;
-/** The keys that are remembered for that. Further ones are reported as they were first seen. */
+/** The maximum number of keys that are compared again. Further differences are reported as they were first seen. */
 const SUSPECTS_MAX = 20_000;
 const RECHECK_KEYS = 1_000;
 /** The bytes of a HyperLogLog that cache its count, which PFCOUNT changes on one side only. */
@@ -149,7 +152,9 @@ function differenceOf(wanted: Summary | undefined, found: Summary | undefined): 
   return one === other || Math.abs(one - other) <= EXPIRY_TOLERANCE_MS ? undefined : "another TTL";
 }
 
-/** A key that has expired counts as missing, although a target that is following keeps it until the source deletes it. */
+/**
+ * A key that has expired counts as missing, although a target that is following keeps it until the source deletes it.
+ */
 async function summariesOf(
   reader: Side,
   keys: readonly Uint8Array[],

@@ -2,8 +2,8 @@ import { keyword } from "../replay/index.ts";
 import type { MasterState } from "./masters.ts";
 
 /**
- * Tells whether clients have written to a master between two moments. The master logs the keys and fields that expire as
- * ordinary deletions, so deletions count only if there are more of them than its statistics explain.
+ * Tells whether clients have written to a master between two moments. The master logs the keys and fields that expire
+ * as ordinary deletions, so deletions count only if there are more of them than its statistics explain.
  */
 export class WriteWatch {
   #lastWriteOffset = 0;

@@ -7,7 +7,7 @@ import { sentence } from "../target/types.ts";
 import type { Held } from "./held-ttls.ts";
 import { CHECKPOINT_PREFIX } from "./scope.ts";
 
-/** How far the target has got. */
+/** The progress of a replay, which is stored in the target. */
 export interface Checkpoint {
   /** Identifies the snapshot that was loaded, which the offsets belong to. */
   readonly run: string;
@@ -58,9 +58,11 @@ const CLAIM_ATTEMPTS_MAX = 3;
 const CONFLICT = new RespError("TRYAGAIN the checkpoint was written at the same time");
 
 /**
- * A key of the target that holds a checkpoint. The checkpoint changes in the same transaction as the data, and that
- * transaction watches the key. So a transaction takes effect once, however often it is sent, and one that a killed
- * process has left in flight fails as soon as its successor has claimed the key.
+ * The key in the target that holds a checkpoint. It provides exactly-once replay, and fences off earlier processes.
+ *
+ * Every transaction watches this key, and updates the checkpoint together with the data. A transaction therefore takes
+ * effect once, however often it is sent. If a killed process has left one in flight, it fails as soon as the next
+ * process has claimed the key.
  */
 export class CheckpointKey {
   readonly store: Store;

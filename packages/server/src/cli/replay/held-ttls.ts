@@ -3,10 +3,14 @@ import { bulksOf, type Command, listOf, type Store, textOf } from "../data/index
 import { type Scope, scanScope } from "./scope.ts";
 
 /*
- * A replayed command must find its keys as they were at the source, however late it comes. If the target let a session
- * expire that the source has renewed meanwhile, the renewal would find nothing. So, like a Redis replica, the target
- * leaves expiry to the source, which logs a DEL for each key that expires. For that, expiry times are *held*: they are
- * stored about 1,100 years later, and *released* at the end.
+ * Suspends expiry in the target during a replay.
+ *
+ * A replayed command must find its keys as they were at the source, however late it arrives. If the target let a key
+ * expire whose TTL the source has renewed meanwhile, the renewal would find nothing. So, like a Redis replica, the
+ * target leaves expiry to the source, which logs a DEL for each key that expires.
+ *
+ * To hold an expiry time is to store it about 1,100 years later, so that it is never reached. At the end of the replay,
+ * each held time is released: it is set back to its real value.
  */
 
 const HOLD_MS = 2 ** 45;
@@ -18,7 +22,7 @@ const isHeld = (ms: number): boolean => ms >= HOLD_MS && ms < HOLD_MS + HELD_RAN
 /** The real time for a time that may be held. */
 export const releasedTime = (ms: number): number => (isHeld(ms) ? ms - HOLD_MS : ms);
 
-/** Which kinds of expiry times the target may have that are held. */
+/** Whether the target may have held expiry times of keys, and of hash fields. */
 export interface Held {
   readonly key: boolean;
   readonly field: boolean;

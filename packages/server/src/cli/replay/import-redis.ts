@@ -27,7 +27,7 @@ import { Translator } from "./translator.ts";
 /** `redis-cli --rdb -` leaves the marker that ends the transfer behind the file. */
 const MARKER = /^[0-9a-z]{40}$/;
 
-/** What a file of Redis has. */
+/** A summary of an RDB file or an append-only file, from a first pass over it. */
 export interface Survey {
   readonly snapshot: RdbContents | undefined;
   /** The commands after the snapshot, and their size without an unfinished command or transaction at the end. */

@@ -25,7 +25,10 @@ export const describeUnsupported = ({ unsupported }: RdbContents): string =>
 export const describeModules = ({ modules }: RdbContents): string =>
   modules.size === 0 ? "" : `ignored: data of modules outside keys, such as indexes (${[...modules].join(", ")})\n`;
 
-/** Commands give the source's result only if they start from the source's state, and a flush would delete other keys. */
+/**
+ * Throws if the target has a key in the scope. Replayed commands have the same effect as at the source only if they
+ * start from the same state. A replayed FLUSHALL or FLUSHDB would also delete unrelated keys.
+ */
 export function mustBeEmpty(target: Store, scope: Scope, advice: string): Promise<void> {
   return scanScope(target, scope, async ({ database }, [key]) => {
     if (key === undefined) return;

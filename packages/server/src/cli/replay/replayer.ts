@@ -25,7 +25,9 @@ export interface ReplayOptions {
   /** What the target cannot take is left out, instead of stopping the work. */
   readonly skipsUnsupported: boolean;
   readonly notify: (line: string) => void;
-  /** Gets each command of the source that concerns the target once that has it, with the offset after it. */
+  /**
+   * Called for each of the source's commands that concerns the target, after it has been applied. `offset` is its end.
+   */
   readonly onWrite?: (words: readonly Uint8Array[], offset: number) => void;
 }
 
@@ -92,7 +94,7 @@ export class Replayer {
     await this.#apply(steps.splice(0, ready));
   }
 
-  /** Stores the count of omissions, which otherwise goes into the next checkpoint. */
+  /** Stores the number of skipped and failed keys and commands now, instead of with the next checkpoint. */
   async saveOmissionCount(): Promise<void> {
     if (this.#key.current?.omissions !== this.#omissions) await this.#key.update({ omissions: this.#omissions });
   }
@@ -108,7 +110,8 @@ export class Replayer {
       }
       await this.#commit(steps.slice(from, at));
       await this.#runAlone(step);
-      // The checkpoint must pass this step before the next such step runs, and the next commit includes it.
+      // The next commit includes this step, so the checkpoint moves past it before another step runs outside a
+      // transaction.
       from = at;
     }
     await this.#commit(steps.slice(from));

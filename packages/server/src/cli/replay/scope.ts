@@ -13,7 +13,7 @@ export interface Scope {
 export const databaseIn = ({ only }: Scope, database: number): number | undefined =>
   only === undefined ? database : only.from === database ? only.to : undefined;
 
-/** The keys in which the target records how far it has got have this prefix. */
+/** The prefix of the keys that hold checkpoints (see `checkpoint.ts`). */
 export const CHECKPOINT_PREFIX = "sherd-copy:checkpoint:";
 
 export const isCheckpointKey = (key: Uint8Array): boolean =>

@@ -14,7 +14,7 @@ export type Action =
   | { readonly kind: "command"; readonly database: number; readonly command: Command }
   /** A command on functions or scripts. It runs by itself, and may run twice. */
   | { readonly kind: "code"; readonly command: Command }
-  /** A flush by one master of a cluster. It runs by itself, and may run twice. */
+  /** FLUSHALL or FLUSHDB on one master of a cluster. It runs by itself, and may run twice. */
   | { readonly kind: "clear"; readonly scope: Scope }
   | { readonly kind: "unsupported"; readonly reason: string };
 

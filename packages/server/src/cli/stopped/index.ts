@@ -1,11 +1,12 @@
 /**
- * stopped: the source of `sherd export --data`, which reads the data directories of stopped nodes. For each shard it takes
- * the most advanced replica, applies that replica's whole log, and then ends prepared batches and assigns slots as
- * `sherd cluster recover` does. The result is the data that a recovery would keep if only these nodes had survived.
+ * stopped: the source of `sherd export --data`, which reads the data directories of stopped nodes. For each shard it
+ * takes the most advanced replica, applies that replica's whole log, and then resolves prepared cross-shard batches and
+ * assigns slots as `sherd cluster recover` does. The result is the data that a recovery would keep if only these nodes
+ * had survived.
  *
  * Invariants
- * - Nothing in a data directory is created, changed or deleted. The log is applied to a scratch store, which links to the
- *   directory's SSTables.
+ * - Nothing in a data directory is created, changed or deleted. The log is applied to a scratch store, which links to
+ *   the directory's SSTables.
  * - Whatever is missing or unreadable is named as left out, so the export is marked as incomplete.
  *
  * It does not: decode values or write files (`data/` does), or contact a node.

@@ -8,7 +8,9 @@ import type { ReplayedShard } from "./replayed-shard.ts";
 export const leaveOutUnknown = (sink: Sink, reason: string, database = 0): Promise<void> =>
   sink.leaveOut({ database, key: Buffer.from("*"), reason });
 
-/** Gives the sink the keys of these slots in one of the clients' databases. The shard's store must have been flushed. */
+/**
+ * Gives the sink the keys of these slots in one of the clients' databases. The shard's store must have been flushed.
+ */
 export async function readStoredKeys(
   { replica, machine }: ReplayedShard,
   { database, ranges, timeMs }: { database: number; ranges: readonly SlotRange[]; timeMs: number },

@@ -4,8 +4,11 @@
 export type Vendor = "redis" | "valkey";
 
 /**
- * Which servers must load a file or a payload. `any` is for Redis 7.0 and newer and for every Valkey, and cannot hold the
- * TTLs of hash fields or the active times of consumers. `redis` is for Redis 7.4 and newer, and `valkey` for Valkey 9 and newer.
+ * The servers that must be able to load a file or a payload:
+ * - `any`: Redis 7.0 and newer, and every Valkey. It cannot hold the TTLs of hash fields or the active times of
+ *   consumers.
+ * - `redis`: Redis 7.4 and newer.
+ * - `valkey`: Valkey 9 and newer.
  */
 export type RdbTarget = "any" | Vendor;
 export const RDB_TARGETS: readonly RdbTarget[] = ["any", "redis", "valkey"];

@@ -5,8 +5,8 @@ import { digitsOf, signedAt, u32BigEndianAt } from "./integers.ts";
 import { LZF_RATIO_MAX, LzfDecoder, MATCH_MAX, WINDOW_BYTES } from "./lzf.ts";
 
 /**
- * A decoder, as a coroutine. It yields when it needs more input, and the caller resumes it after `push` or `end`. It also
- * yields after each step, if its input has `stepBytes`.
+ * A decoder, as a coroutine. It yields when it needs more input, and the caller resumes it after `push` or `end`. It
+ * also yields after each step, if its input has `stepBytes`.
  */
 export type Decoding<T> = Generator<void, T, void>;
 

@@ -28,8 +28,9 @@ export interface Elements {
 const groupsOf = (size: number): number => Math.max(1, Math.ceil((32 - Math.clz32(size)) / 7));
 
 /**
- * Older servers, such as Redis 7.0, write a leading zero group for a size of two or more groups that are all ones.
- * Current ones do not, and neither kind reads the other's form. Both forms are read here, and the current one is written.
+ * If a size takes two or more 7-bit groups and all their bits are set, older servers such as Redis 7.0 write an extra
+ * leading zero group. Current servers do not, and neither kind reads the other's form. This file reads both forms, and
+ * writes the current one.
  */
 const isPadded = (size: number): boolean => size > 127 && size === 2 ** (7 * groupsOf(size)) - 1;
 

@@ -46,8 +46,8 @@ export function* openPayloadInSteps(
 }
 
 /**
- * Migration tools put an old version under whatever they have read, so that every server accepts it. Type 22 is then
- * that of Valkey, because no release of Redis writes this type.
+ * Migration tools label whatever they have read with an old RDB version, so that every server accepts it. In such a
+ * payload, type 22 has Valkey's layout, because no release of Redis writes this type.
  */
 function vendorOfPayload(bytes: Uint8Array): Vendor | undefined {
   const version = u16At(bytes, bytes.length - FOOTER_BYTES);

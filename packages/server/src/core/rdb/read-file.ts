@@ -31,7 +31,10 @@ export interface FileVisitor {
 export const MAGIC_BYTES = 9;
 /** Files have a checksum from this version on. */
 const CHECKSUM_VERSION = 5;
-/** The names in all hash templates of a file, which are held in memory. Each counts 100 bytes more than it has. */
+/**
+ * The total size of the field names in a file's hash templates (see `Dialect`), which are held in memory. Each name
+ * counts as its length plus 100 bytes.
+ */
 const TEMPLATE_BYTES_MAX = 512 * 1024 * 1024;
 
 const MAGIC = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;

@@ -28,7 +28,9 @@ type Unowned = Omit<PendingEntry, "consumer"> & { consumer: number };
 
 const toSafe = (value: number): number => Math.max(0, Math.min(value, Number.MAX_SAFE_INTEGER));
 
-/** Decodes one stream, and checks what the commands on streams rely on: ordered ids, and one owner per pending entry. */
+/**
+ * Decodes one stream, and checks what the commands on streams rely on: ordered ids, and one owner per pending entry.
+ */
 export class StreamReader {
   readonly #input: RdbInput;
   readonly #type: number;

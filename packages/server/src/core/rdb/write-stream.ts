@@ -18,7 +18,9 @@ const NODE_BYTES_MAX = 4096;
 /** How RDB stores -1, which means that a group's counter is unknown. */
 const UNKNOWN = 2n ** 64n - 1n;
 
-/** Writes the type `streamWithCounters` or `streamWithActiveTimes`, and yields after each node and each pending entry. */
+/**
+ * Writes the type `streamWithCounters` or `streamWithActiveTimes`, and yields after each node and each pending entry.
+ */
 export function* writeStream(
   out: RdbOutput,
   entries: () => Iterable<StreamEntry>,

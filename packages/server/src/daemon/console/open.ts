@@ -25,7 +25,8 @@ export function openConsole(
   queries.answerWith((query) => reporter.answer(query));
 
   let timer: NodeJS.Timeout;
-  // All nodes take their samples at the same times. A timer may fire a little early, so a near multiple is skipped.
+  // Samples are taken at multiples of HISTORY_SAMPLE_MS, so that all nodes take them at the same times. A multiple that
+  // is at most a second away is skipped, because a timer that fires early would otherwise sample twice.
   const schedule = (): void => {
     const untilNextMs = HISTORY_SAMPLE_MS - ((Date.now() + 1_000) % HISTORY_SAMPLE_MS) + 1_000;
     timer = setTimeout(() => {

@@ -3,7 +3,7 @@ import type { NodeApi, PeerQueries, QueryFailure } from "../../core/node/index.t
 import type { Reporter, Reports, Topic } from "../../core/service/console/index.ts";
 import { STATUS_TIMEOUT_MS } from "../limits.ts";
 
-/** Equal requests within this time share their replies, so more open pages cause the other nodes no more work. */
+/** Replies are cached for this long, so that more open browser tabs cause the other nodes no more work. */
 const REPLY_CACHE_MS = 500;
 /** An open page asks for the samples of about the last 40 s. A request for older ones gets all samples. */
 const RECENT_MS = 60_000;
@@ -14,8 +14,9 @@ export type NoReplyReason = QueryFailure | "late";
 export type Replies<T extends Topic> = ReadonlyMap<NodeId, Reports[T] | NoReplyReason>;
 
 /**
- * Collects the reports of all nodes. There is one query for each topic, and a second one for each series. So at most
- * eight are in flight whatever the clients ask for, and no request can keep another from being answered.
+ * Collects the reports of all nodes. Concurrent requests for a topic share one query. A time series has two queries,
+ * one for recent samples and one for all. So at most eight queries are in flight whatever the clients ask for, and no
+ * request can starve another.
  */
 export class ReportCollector {
   readonly #node: Pick<NodeApi, "id" | "map">;

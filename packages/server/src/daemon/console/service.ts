@@ -27,7 +27,7 @@ const LOADING = new Refused(
   "The node has not loaded the users since it started, which needs a quorum of the cluster map. Try again shortly.",
 );
 
-/** `status` is what `/status` and `/metrics` also reveal. */
+/** The kind of access that a request needs. `status` covers only what `/status` and `/metrics` also reveal. */
 type Scope = "status" | "data";
 const scopeOf = (topic: Topic): Scope => (commandOfTopic(topic).name === "info" ? "status" : "data");
 const needs = ({ name }: CommandSpec): string =>
@@ -78,7 +78,7 @@ export class NodeConsole implements ConsoleService {
     this.#node.warnRateLimited("console", "a request of the console failed", { error: String(error) });
   }
 
-  /** The origin is checked first, so that another page can neither try passwords nor fill the ACL log. */
+  /** The origin is checked first, so that another website can neither try passwords nor fill the ACL log. */
   #admit(request: ConsoleRequest, spec: CommandSpec, scope: Scope): Refused | User {
     const foreign = this.#policy.hostRefusalOf(request) ?? this.#policy.originRefusalOf(request);
     if (foreign !== undefined) return new Refused(403, foreign);
@@ -97,7 +97,9 @@ export class NodeConsole implements ConsoleService {
     return refusal === undefined ? user : new Refused(403, refusal);
   }
 
-  /** Tells the page what it need not try, so that an open page adds nothing to the ACL log. */
+  /**
+   * Tells the web page what the user may not do. The page then sends no such requests, which would fill the ACL log.
+   */
   #session(request: ConsoleRequest): Refused | Session {
     const user = this.#admit(request, HELLO, "status");
     if (user instanceof Refused) return user;
