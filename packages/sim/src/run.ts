@@ -14,7 +14,7 @@ import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
-import { LOST_QUORUM, playLostQuorum } from "./lost-quorum/index.ts";
+import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
 import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { drawProfile, type Profile } from "./profile.ts";
@@ -49,6 +49,8 @@ export interface RunOptions {
   readonly commandNames?: readonly string[] | undefined;
   /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
   readonly startsNew?: boolean;
+  /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
+  readonly scenario?: ScenarioName | undefined;
   /** If set, only the faults with these ordinals are injected. */
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;

@@ -1,4 +1,5 @@
 import type { EngineKind } from "../engine/index.ts";
+import type { ScenarioName } from "../lost-quorum/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { USUAL } from "./command-names.ts";
 
@@ -17,16 +18,28 @@ export interface Bug {
   readonly commandNames?: readonly string[];
   /** The bug exists only at the newest format level, so its runs start there. */
   readonly startsNew?: true;
+  /** For the profile "lost-quorum": the scripted situation that exposes the bug. */
+  readonly scenario?: ScenarioName;
   /** A seed that found the bug when it was last searched for. */
   readonly foundBySeed: bigint;
 }
 
 /** What a bug's runs have in common, with and without the bug. */
-export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & { readonly startsNew: boolean };
+export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & {
+  readonly startsNew: boolean;
+  readonly scenario: ScenarioName | undefined;
+};
 
-export const settingOf = ({ profile, engine = "memory", commandNames = USUAL, startsNew }: Bug): BugSetting => ({
+export const settingOf = ({
+  profile,
+  engine = "memory",
+  commandNames = USUAL,
+  startsNew,
+  scenario,
+}: Bug): BugSetting => ({
   profile,
   engine,
   commandNames,
   startsNew: startsNew === true,
+  scenario,
 });

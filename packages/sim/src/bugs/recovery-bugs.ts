@@ -1,10 +1,29 @@
 import { OK } from "sherd/core/execution/commands";
-import { DecisionFeature, RecoveryFeature } from "sherd/core/execution/state-machine";
+import {
+  DecisionFeature,
+  type OwnedRange,
+  ParticipantFeature,
+  RecoveryFeature,
+} from "sherd/core/execution/state-machine";
 import { MembershipDraft } from "sherd/core/replication/cluster";
 import { RecoveryRepair } from "sherd/core/replication/coordinator";
+import type { Descriptions } from "sherd/core/replication/recovery";
 import { LOST_QUORUM } from "../lost-quorum/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
+
+/** Hides the ranges that a shard owns at the epoch at which a prepared handover would give them to another shard. */
+function withoutLaterOwners(shards: Descriptions): Descriptions {
+  const prepared = [...shards.values()].flatMap((shard) => shard.prepared?.acquires ?? []);
+  const isVisible = (owned: OwnedRange): boolean =>
+    !prepared.some(({ from, to, epoch }) => epoch === owned.epoch && from <= owned.to && owned.from <= to);
+  return new Map(
+    [...shards].map(([group, shard]) => [
+      group,
+      { ...shard, slots: { ...shard.slots, owned: shard.slots.owned.filter(isVisible) } },
+    ]),
+  );
+}
 
 export const recoveryBugs: readonly Bug[] = [
   {
@@ -20,6 +39,32 @@ export const recoveryBugs: readonly Bug[] = [
     make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
     foundBySeed: 19n,
+  },
+  {
+    name: "recovery-forgets-earlier-commits",
+    what: "a shard remembers only its last cross-shard batch, so a recovery applies an earlier one in part",
+    make: () =>
+      patched(ParticipantFeature, (original) => ({
+        finish(message, lsn) {
+          return original.finish.call(this, { ...message, otherCommits: [] }, lsn);
+        },
+      })),
+    profile: LOST_QUORUM,
+    scenario: "missed finish",
+    foundBySeed: 1n,
+  },
+  {
+    name: "recovery-trusts-stale-destination",
+    what: "a recovery completes an aborted handover although its slots have since moved to another shard",
+    make: () =>
+      patched(RecoveryRepair, (original) => ({
+        shardsThatCommit(shards) {
+          return original.shardsThatCommit.call(this, withoutLaterOwners(shards));
+        },
+      })),
+    profile: LOST_QUORUM,
+    scenario: "stale destination",
+    foundBySeed: 1n,
   },
   {
     name: "recovery-keeps-slots",

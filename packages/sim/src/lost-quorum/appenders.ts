@@ -17,6 +17,8 @@ const PAUSE_MS = [1, 120] as const;
 const PAUSE_AFTER_ERROR_MS = 400;
 
 export const slotOfTag = (tag: string): Slot => slotOfKey(latin1Bytes(tag));
+/** The key of the list that the client with `clientTags` has in the slot of `tag`. */
+export const listKeyOf = (tag: string, clientTags: readonly string[]): string => `{${tag}}${clientTags.join("+")}`;
 const elementOf = (number: number): string => `${number} `.padEnd(ELEMENT_BYTES, "x");
 
 interface Write {
@@ -74,7 +76,7 @@ class Appender {
   }
 
   #keyOf(tag: string): string {
-    return `{${tag}}${this.#name}`;
+    return listKeyOf(tag, this.#tags);
   }
 
   #blobOf(number: number): string | undefined {
@@ -177,6 +179,12 @@ export class Appenders {
 
   areServedSince(sinceMs: number, count: number): boolean {
     return this.#all.every((client) => client.isAcknowledgedSince(sinceMs, count));
+  }
+
+  /** Like `areServedSince`, for the one client that writes to exactly these tags. */
+  isServedSince(tags: readonly string[], sinceMs: number, count: number): boolean {
+    const client = this.#all[CLIENTS.findIndex((own) => own.join() === tags.join())] as Appender;
+    return client.isAcknowledgedSince(sinceMs, count);
   }
 
   /** Reads all lists, and compares them with what was acknowledged. `until` runs the world. */

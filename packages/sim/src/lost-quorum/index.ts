@@ -10,3 +10,4 @@
  *   slot has one owner, and the replicas are restored.
  */
 export { LOST_QUORUM, playLostQuorum } from "./run.ts";
+export type { ScenarioName } from "./scenarios.ts";

@@ -22,17 +22,28 @@ import { type Random, Violation, type World } from "../world/index.ts";
 import { Appenders, type Loss, MOVING_TAG, slotOfTag } from "./appenders.ts";
 import { Commits } from "./commits.ts";
 import { RecoveryOperator } from "./operator.ts";
+import { SCENARIOS, type ScenarioName } from "./scenarios.ts";
 
 /** The name of the profile. */
 export const LOST_QUORUM = "lost-quorum";
 
 const SHARDS = 3;
+/** The number of nodes, of replicas per shard, and of nodes that are lost. Scenarios use the first. */
+const CLUSTER_SIZES = [
+  [3, 3, 2],
+  [3, 3, 2],
+  [5, 3, 3],
+  [5, 3, 2],
+  [5, 5, 3],
+] as const;
 const LIVENESS_MS = 60_000;
 const POLL_MS = 50;
 /** The run waits this long for the moment at which it wants to lose the nodes. */
 const MOMENT_MS_MAX = 3_000;
 /** The writes that each client must have acknowledged before the loss, and again after the recovery. */
 const SERVED_WRITES = 4;
+/** After a scenario, the clients pause for this long, so that the survivor receives all entries of the shards. */
+const CATCH_UP_MS = 2_000;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 type Moment = (machine: StateMachine) => boolean;
@@ -48,6 +59,8 @@ const MOMENTS: Readonly<Record<string, Moment>> = {
 interface Options {
   readonly engine?: EngineKind | undefined;
   readonly sabotage?: Sabotage;
+  /** The situation in which the nodes are lost. By default it is drawn from the seed. */
+  readonly scenario?: ScenarioName | undefined;
 }
 
 /** Plays one run, and throws its first violation. Returns the number of the clients' requests. */
@@ -63,25 +76,21 @@ class LostQuorumRun {
   readonly #operator: Operator;
   readonly #lost: readonly SimHost[];
   readonly #copies: number;
+  readonly #scenario: ScenarioName | undefined;
   /** The members that are not lost. */
   #hosts: readonly SimHost[];
   #isMoving = true;
 
-  constructor(world: World, { engine, sabotage }: Options) {
+  constructor(world: World, { engine, sabotage, scenario }: Options) {
     const random = world.random.stream("lost quorum");
     const profile = drawProfile(world.random.stream("profile"), LOST_QUORUM);
-    const [nodes, copies, lost] = random.pick([
-      [3, 3, 2],
-      [3, 3, 2],
-      [5, 3, 3],
-      [5, 3, 2],
-      [5, 5, 3],
-    ] as const);
+    const [nodes, copies, lost] = scenario === undefined ? random.pick(CLUSTER_SIZES) : CLUSTER_SIZES[0];
     world.coverage.count(`lost quorum: ${lost} of ${nodes} nodes, ${copies} replicas`);
     const { log, store, moves, largeRequests } = profile.sizes;
     this.#world = world;
     this.#random = random;
     this.#copies = copies;
+    this.#scenario = scenario;
     this.#commits = new Commits(world);
     this.#cluster = new Cluster(world, {
       network: profile.network,
@@ -100,7 +109,8 @@ class LostQuorumRun {
     const first = random.below(nodes);
     this.#lost = hosts.filter((_, at) => (at + first) % nodes < lost);
     this.#hosts = hosts.filter((host) => !this.#lost.includes(host));
-    this.#clients = new Appenders(world, hosts);
+    // A scenario may cut the survivor off from a group, which would stall the clients that are connected to it.
+    this.#clients = new Appenders(world, scenario === undefined ? hosts : this.#lost);
     this.#launcher = new Launcher(world, [...hosts, ...spares]);
     this.#operator = new Operator(world, random, () => this.#hosts);
   }
@@ -110,8 +120,10 @@ class LostQuorumRun {
     this.#cluster.start();
     this.#until("the start of the cluster", () => this.#hosts.every(({ node }) => node?.status().ready === true));
     clients.start();
-    this.#keepMoving();
+    if (this.#scenario === undefined) this.#keepMoving();
     this.#until("the first writes", () => clients.areServedSince(0, SERVED_WRITES));
+    if (this.#scenario === undefined) this.#reachRandomSituation();
+    else this.#playScenario(this.#scenario);
     const loss = this.#recover(this.#loseNodes());
     const recoveredMs = world.nowMs;
     for (const host of this.#hosts) host.heal();
@@ -144,19 +156,36 @@ class LostQuorumRun {
   #keepMoving(): void {
     if (!this.#isMoving) return;
     this.#world.after(this.#random.between(20, 300), () => this.#keepMoving());
-    const { node, process } = this.#random.pick(this.#hosts);
+    const host = this.#random.pick(this.#hosts);
+    const { node } = host;
     if (node === undefined || node.map.reshard !== undefined) return;
     const slot = slotOfTag(MOVING_TAG);
     const { group: to } = this.#random.pick(node.map.shards.filter(({ group }) => group !== node.shardOf(slot)));
-    const order = { kind: "range", range: { from: slot - 3, to: slot + 3 }, to } as const;
-    process?.run(() => {
-      node.reshard({ order }, () => {});
-      node.requestIteration();
-    });
+    orderMove(host, to);
   }
 
-  /** Returns the time of the loss. Before it, the survivors may fall behind in some groups, and replicas may begin to move. */
-  #loseNodes(): number {
+  #playScenario(name: ScenarioName): void {
+    const [world, clients] = [this.#world, this.#clients];
+    const survivor = this.#hosts[0] as SimHost;
+    SCENARIOS[name]({
+      cluster: this.#cluster,
+      survivor,
+      until: (what, isReached) => this.#until(what, isReached),
+      stopReplication: (stopped) => dropRaftMessages(survivor, (group) => group === stopped),
+      orderMove: (to) => orderMove(survivor, to),
+      awaitWrites: (tags) => {
+        const sinceMs = world.nowMs;
+        this.#until(`writes to ${tags.join()}`, () => clients.isServedSince(tags, sinceMs, SERVED_WRITES));
+      },
+    });
+    clients.stop();
+    world.run(world.nowMs + CATCH_UP_MS);
+    world.trace.event(`the scenario "${name}" is complete`);
+    clients.start();
+  }
+
+  /** Replicas may begin to move, and the survivors may fall behind in some groups. Then it waits for one of MOMENTS. */
+  #reachRandomSituation(): void {
     const [world, random] = [this.#world, this.#random];
     if (this.#cluster.hosts.length > this.#copies && random.chance(0.4)) {
       const { name } = random.pick(this.#cluster.hosts);
@@ -182,6 +211,11 @@ class LostQuorumRun {
     world.coverage.count(`lost quorum: during ${isReached() ? name : "other work"}`);
     world.run(world.nowMs + random.pick([0, 1, 4]) * random.fraction());
     world.trace.event(`lost: ${this.#lost.map((host) => host.name).join()}, while groups ${lagging.join()} lag`);
+  }
+
+  /** Returns the time of the loss. */
+  #loseNodes(): number {
+    const [world, random] = [this.#world, this.#random];
     for (const host of this.#lost) {
       host.installed = false;
       host.process?.crash(random.pick(["process", "power"]));
@@ -286,6 +320,16 @@ class LostQuorumRun {
       throw new Violation("the cluster works after a recovery", situation);
     }
   }
+}
+
+/** Orders a few slots around that of MOVING_TAG to the shard `to`, through the given host. */
+function orderMove({ node, process }: SimHost, to: GroupId): void {
+  const slot = slotOfTag(MOVING_TAG);
+  const order = { kind: "range", range: { from: slot - 3, to: slot + 3 }, to } as const;
+  process?.run(() => {
+    node?.reshard({ order }, () => {});
+    node?.requestIteration();
+  });
 }
 
 /** Makes the host's running process miss the Raft messages of some groups. */
