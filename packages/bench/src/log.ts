@@ -80,10 +80,10 @@ async function bare(path: string, zeroed: boolean): Promise<Result> {
   while (performance.now() - startMs < MEASURED_MS) {
     const beginMs = performance.now();
     await new Promise<void>((resolve, reject) => {
-      const settle = (error: Error | null): void => (error === null ? resolve() : reject(error));
+      const complete = (error: Error | null): void => (error === null ? resolve() : reject(error));
       write(descriptor, bytes, 0, bytes.length, position, (error) => {
-        if (error !== null || zeroed) settle(error);
-        else fdatasync(descriptor, settle);
+        if (error !== null || zeroed) complete(error);
+        else fdatasync(descriptor, complete);
       });
     });
     position = (position + bytes.length) % (BARE_FILE_BYTES - bytes.length);

@@ -65,7 +65,7 @@ class BenchNode implements RaftEvents {
   }
 
   /** Runs Raft until it produces no more output. Writes complete immediately. */
-  settle(): void {
+  runUntilIdle(): void {
     let more = this.hasInput;
     this.hasInput = false;
     while (more) {
@@ -107,7 +107,7 @@ function exchange(nodes: readonly BenchNode[]): void {
   let busy = true;
   while (busy) {
     busy = false;
-    for (const node of nodes) node.settle();
+    for (const node of nodes) node.runUntilIdle();
     for (const node of nodes) {
       for (const { group, message } of node.outbox.splice(0)) {
         const receiver = nodes[message.to - 1] as BenchNode;

@@ -109,7 +109,11 @@ export class ChaosRun {
       runner: (name) => environment.runner(name),
     });
     this.#cluster = cluster;
-    const nodes = new NodeSupervisor(cluster, (name, generation) => environment.host(name, generation), this.#fail);
+    const nodes = new NodeSupervisor(
+      cluster,
+      (name, addressVersion) => environment.host(name, addressVersion),
+      this.#fail,
+    );
     this.#nodes = nodes;
     await nodes.startAll();
     this.#print(`${count} nodes, ${shards} shards of ${replicas} replicas, seed ${this.#options.seed}`);
@@ -184,8 +188,8 @@ export class ChaosRun {
   async readAll(): Promise<void> {
     const nodes = must(this.#nodes);
     const callers = [
-      new ClusterCaller(routed, () => nodes.placed, REPLY_TIMEOUTS_MS[1]),
-      new ForwardedCaller(() => nodes.placed, this.#random.stream("final"), REPLY_TIMEOUTS_MS[1]),
+      new ClusterCaller(routed, () => nodes.specs, REPLY_TIMEOUTS_MS[1]),
+      new ForwardedCaller(() => nodes.specs, this.#random.stream("final"), REPLY_TIMEOUTS_MS[1]),
     ];
     const over = new AbortController();
     try {
@@ -246,7 +250,7 @@ export class ChaosRun {
   }
 
   async #startClients(nodes: NodeSupervisor): Promise<void> {
-    const shards = await shardSlots(nodes.placed, this.#options.shards);
+    const shards = await shardSlots(nodes.specs, this.#options.shards);
     this.#failed.throwIfAborted();
     const gaps = new Gaps(shards.length, this.recorder.nowMs);
     this.#gaps = gaps;
@@ -273,11 +277,11 @@ export class ChaosRun {
     const timeoutMs = REPLY_TIMEOUTS_MS[Math.floor(at / CLIENT_KINDS.length) % 2] as number;
     switch (CLIENT_KINDS[at % CLIENT_KINDS.length]) {
       case "ioredis":
-        return new ClusterCaller(ioredis, () => nodes.placed, timeoutMs);
+        return new ClusterCaller(ioredis, () => nodes.specs, timeoutMs);
       case "forwarded":
-        return new ForwardedCaller(() => nodes.placed, random, timeoutMs);
+        return new ForwardedCaller(() => nodes.specs, random, timeoutMs);
       default:
-        return new ClusterCaller(routed, () => nodes.placed, timeoutMs);
+        return new ClusterCaller(routed, () => nodes.specs, timeoutMs);
     }
   }
 

@@ -71,17 +71,17 @@ class Theirs implements Side {
       },
       () => undefined,
     );
-    return this.#settled();
+    return this.#waitForAnswers();
   }
 
   async write(commands: readonly (readonly string[])[]): Promise<Answers> {
     const { asker } = this.#redis;
     const answers = await Promise.all(commands.map((argv) => asker.ask(argv)));
-    return [...answers, ...(await this.#settled())];
+    return [...answers, ...(await this.#waitForAnswers())];
   }
 
   /** Waits until every client that is not blocked has its reply. */
-  async #settled(): Promise<Answers> {
+  async #waitForAnswers(): Promise<Answers> {
     for (;;) {
       const info = await this.#redis.asker.ask(["info", "clients"]);
       if (Number(/blocked_clients:(\d+)/.exec(info)?.[1]) === this.#open) return this.#answers.splice(0).sort();

@@ -66,7 +66,7 @@ test("a leader with corrupt rows transfers its leadership and stays a voter, als
   third.process?.crash("process");
   const [leader] = scenario.leaders();
   const write = scenario.send(leader as SimHost, "set", "k0");
-  scenario.waitUntil("it is acknowledged by the damaged replica", () => write.outcome === "done");
+  scenario.waitUntil("it is acknowledged by the corrupt replica", () => write.outcome === "done");
   expect(replicaAt(scenario, corrupted)?.leads).toBe(false);
   third.start();
   scenario.runFor(3_000);
@@ -188,7 +188,7 @@ const resumesEarly: Sabotage = {
     engine.watch = (watcher) =>
       watch({
         onFlushedToTables: (log) => watcher.onFlushedToTables(log),
-        onCorruption: (_damages, resume) => resume(),
+        onCorruption: (_errors, resume) => resume(),
       });
     return engine;
   },

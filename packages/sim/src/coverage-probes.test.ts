@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 const core = fileURLToPath(new URL("../../server/src/core", import.meta.url));
 
 /** The names in the calls of `coverageProbe` in core's sources, including both branches of a conditional. */
-function placed(): string[] {
+function probesInSources(): string[] {
   const files = readdirSync(core, { recursive: true, encoding: "utf8" });
   return files
     .filter((name) => name.endsWith(".ts") && !name.endsWith(".test.ts") && !name.endsWith("base/coverage-probes.ts"))
@@ -14,8 +14,8 @@ function placed(): string[] {
     .flatMap(([, argument = ""]) => [...argument.matchAll(/"([^"]+)"/g)].map(([, name]) => name as string));
 }
 
-test("every declared coverage probe is placed once, and every placed probe is declared", () => {
-  expect(placed().sort()).toEqual([...COVERAGE_PROBES].sort());
+test("every declared coverage probe has one call site, and every call site uses a declared probe", () => {
+  expect(probesInSources().sort()).toEqual([...COVERAGE_PROBES].sort());
 });
 
 test("coverage probes are reported only while an observer is set", () => {

@@ -14,7 +14,7 @@ const keysOf = (scenario: Scenario): (number | undefined)[] =>
 
 /** After each crash, the checkers compare the stored rows with the result of replaying the log. */
 test.each(seedsFrom(11n, 1))(
-  "a shard is emptied again and again while its nodes lose power: what they find is of one generation (seed %d)",
+  "a shard is cleared repeatedly while its nodes lose power, and they never mix rows from before and after a clear (seed %d)",
   (seed) => {
     const scenario = new Scenario(seed);
     const random = scenario.world.random.stream("story");

@@ -33,7 +33,7 @@ function begin(seed: bigint): { scenario: Scenario; leader: SimHost; other: SimH
   const written = ask(other, "set", VALUE);
   scenario.waitUntil("the value is written", () => written.reply !== undefined);
   const probes: string[] = [];
-  observeCoverage((mark) => probes.push(mark));
+  observeCoverage((name) => probes.push(name));
   onTestFinished(() => observeCoverage(undefined));
   return { scenario, leader, other, probes };
 }

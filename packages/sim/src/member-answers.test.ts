@@ -41,7 +41,7 @@ const CASES: readonly Case[] = [
     isSo: (map) => membershipOf(map).replaceAfterMs === undefined,
   },
   {
-    what: "a node keeps its place after all",
+    what: "a node stays a member after all",
     first: (draft) => replaceNode(draft, "n3", () => false),
     second: (draft) => undrainNode(draft, "n3"),
     isSo: (map) => membershipOf(map).leaving.length === 0,

@@ -29,7 +29,7 @@ function join(scenario: Scenario, spare: SimHost, name = spare.name): void {
   const [at] = scenario.cluster.hosts.filter(({ node }) => node !== undefined);
   say(scenario, at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
   const map = (): ClusterMap | undefined => at?.node?.map;
-  scenario.waitUntil("its place in the map", () => map()?.nodes.has(spare.info.id) === true);
+  scenario.waitUntil("its entry in the map", () => map()?.nodes.has(spare.info.id) === true);
   spare.plan = emptyMap((map() as ClusterMap).clusterId);
   spare.start();
 }

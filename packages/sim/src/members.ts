@@ -19,7 +19,7 @@ const STEP_MS = [300, 4_000] as const;
 /** In runs with automatic replacement, the downtime after which the cluster gives up a node. */
 const REPLACE_AFTER_MS = 3_000;
 /** In runs with corruption, the delay before a disk loses rows. `LOOK_MS` is the polling interval. */
-const DAMAGE_MS = [500, 5_000] as const;
+const CORRUPTION_DELAY_MS = [500, 5_000] as const;
 const POLL_MS = 100;
 /** The replication factor. The cluster never shrinks below this number of nodes. */
 export const COPIES = 3;
@@ -79,7 +79,7 @@ export class Members {
     if (!random.chance(0.3)) return;
     // Reserve a spare host in case the corrupt node cannot recover.
     const spare = this.#spares.pop() as SimHost;
-    this.#world.after(random.between(...DAMAGE_MS), () => this.#damage(random, spare));
+    this.#world.after(random.between(...CORRUPTION_DELAY_MS), () => this.#corruptRows(random, spare));
   }
 
   /** Adds one more host first, so that the competing operators can drain a node. */
@@ -92,11 +92,11 @@ export class Members {
   }
 
   /** Waits until the cluster is healthy, and then makes one host's disk lose rows. */
-  #damage(random: Random, spare: SimHost): void {
+  #corruptRows(random: Random, spare: SimHost): void {
     if (this.#over) return;
     const host = random.pick(this.present);
-    if (!this.settled || host.process === undefined) {
-      return this.#world.after(POLL_MS, () => this.#damage(random, spare));
+    if (!this.isStable || host.process === undefined) {
+      return this.#world.after(POLL_MS, () => this.#corruptRows(random, spare));
     }
     let lost = false;
     host.process.run(() => {
@@ -104,16 +104,16 @@ export class Members {
       lost = host.loseRows(random);
       host.mayHaveLostData = lost;
     });
-    if (!lost) return this.#world.after(POLL_MS, () => this.#damage(random, spare));
+    if (!lost) return this.#world.after(POLL_MS, () => this.#corruptRows(random, spare));
     this.#world.trace.event(`${host.name} loses rows`);
-    this.#world.coverage.count("members: damage");
+    this.#world.coverage.count("members: rows corrupted");
     this.#look(host, spare);
   }
 
   #look(host: SimHost, spare: SimHost): void {
     if (!this.#members.has(host)) return;
     if (host.refusal === undefined) return this.#world.after(POLL_MS, () => this.#look(host, spare));
-    this.#world.coverage.count("members: damaged beyond repair");
+    this.#world.coverage.count("members: corrupt beyond repair");
     this.#replace(host, spare);
   }
 
@@ -141,13 +141,13 @@ export class Members {
     const host = this.#random.pick(this.present.filter(({ mayHaveLostData }) => !mayHaveLostData));
     const begun = this.present.every((one) => one.begun);
     if (!begun) return;
-    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.settled) this.#abandon(host);
+    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.isStable) this.#abandon(host);
     else if (spare === undefined || (this.#members.size > COPIES && this.#random.chance(0.4))) {
       if (this.#members.size > COPIES) this.#remove(host);
     } else if (this.#random.chance(0.5)) {
       this.#spares.shift();
       this.#join(spare, spare.name);
-    } else if (this.settled) {
+    } else if (this.isStable) {
       // Replace a host only in a healthy cluster: a group that already lacks a replica would lose its quorum.
       this.#spares.shift();
       this.#replace(host, spare);
@@ -215,10 +215,10 @@ export class Members {
   }
 
   /** Whether no change is in flight, and every group's replicas run where the map places them and are voters. */
-  get settled(): boolean {
+  get isStable(): boolean {
     const hosts = this.present;
     const map = hosts[0]?.node?.map;
-    if (this.#operator.open > 0 || this.#rivals?.settled === false || map === undefined) return false;
+    if (this.#operator.open > 0 || this.#rivals?.isIdle === false || map === undefined) return false;
     const there = new Set(hosts.map(({ info }) => info.id));
     // A node that was given up stays in the map until another node takes its name.
     if (membershipOf(map).leaving.some(({ node, elsewhere }) => there.has(node) || elsewhere === undefined))

@@ -226,7 +226,7 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 function drawTinyLimits(
   random: Random,
   calm: boolean,
-): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "pageRowsMax" | "admission"> {
+): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "snapshotReadRowsMax" | "admission"> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
@@ -235,8 +235,8 @@ function drawTinyLimits(
       idleMs: random.between(calm ? 2 * CALM_REPLY_MS_MAX : 300, 5_000),
       repliesMax: 2 + random.below(20),
     },
-    // Pages are read sequentially from a possibly slow engine while the shard's writes wait.
-    pageRowsMax: (calm ? 10 : 1) * (3 + random.below(20)),
+    // The reads run one after another on a possibly slow engine while the shard's writes wait.
+    snapshotReadRowsMax: (calm ? 10 : 1) * (3 + random.below(20)),
     // Admission control queues every read of two or more rows, and every write that inspects a value.
     admission: {
       // With 0, a time slice may end after any command, even within a transaction.

@@ -48,7 +48,7 @@ export interface ProfileKind {
   readonly repeaters?: { readonly share: number; readonly count: number };
 }
 
-const DAMAGE = ["bit flips in the log", "bit flips in rows", "write misdirected"];
+const CORRUPTION = ["bit flips in the log", "bit flips in rows", "write misdirected"];
 const OF_MEMBERS = [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "shutdown"];
 /**
  * The fault kinds that are compatible with membership changes. Disk corruption is excluded because the fault budget
@@ -206,7 +206,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   },
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
-    faults: [...DAMAGE, "crash", "crash all", "isolate", "shutdown"],
+    faults: [...CORRUPTION, "crash", "crash all", "isolate", "shutdown"],
     share: 0.7,
     network: "good",
     leveldb: 0.5,

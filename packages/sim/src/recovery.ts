@@ -51,8 +51,8 @@ export class Recovery {
 
   #awaitMembers(members: Members): void {
     const sinceMs = this.#world.nowMs;
-    this.#world.run(sinceMs + MEMBERS_MS, () => members.settled);
-    if (members.settled) return;
+    this.#world.run(sinceMs + MEMBERS_MS, () => members.isStable);
+    if (members.isStable) return;
     const invariant = "replicas converge to the planned placement";
     throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
   }
@@ -98,11 +98,11 @@ export class Recovery {
   /** Waits until every running node, even one with a corrupt disk, has rebuilt its corrupt replicas from its peers. */
   awaitRebuilt(): void {
     const groups = () => this.#hosts.flatMap(({ node }) => node?.status().groups ?? []);
-    const isSound = (): boolean => groups().every(({ damaged }) => damaged === undefined);
-    if (isSound()) return;
+    const isRepaired = (): boolean => groups().every(({ damaged }) => damaged === undefined);
+    if (isRepaired()) return;
     this.#world.coverage.count("corrupt replicas rebuilt");
-    this.#world.run(this.#world.nowMs + MEMBERS_MS, isSound);
-    if (isSound()) return;
+    this.#world.run(this.#world.nowMs + MEMBERS_MS, isRepaired);
+    if (isRepaired()) return;
     const map = this.#intactHosts()[0]?.node?.map;
     const members = JSON.stringify([map?.membership, map && placementsOf(map)]);
     const invariant = "corrupt replicas are rebuilt";

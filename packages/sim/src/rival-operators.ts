@@ -43,8 +43,8 @@ export class RivalOperators {
   }
 
   /** Whether all their changes are acknowledged and no node is drained. */
-  get settled(): boolean {
-    return this.#rivals.every(({ settled }) => settled);
+  get isIdle(): boolean {
+    return this.#rivals.every(({ isIdle }) => isIdle);
   }
 }
 
@@ -70,7 +70,7 @@ class Rival {
     this.#operator = new Operator(world, this.#random, hosts);
   }
 
-  get settled(): boolean {
+  get isIdle(): boolean {
     return !this.#busy && this.#drained === undefined;
   }
 

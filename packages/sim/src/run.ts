@@ -79,8 +79,8 @@ const FAULTS_MS_MAX = 45_000;
 const HISTORY_BEFORE = 40;
 const HISTORY_AFTER = 15;
 /** After the faults, the clients go on for this time, or until they have sent this share of the steps once more. */
-const SETTLE_MS = 3_000;
-const SETTLE_STEPS = 0.25;
+const AFTER_FAULTS_MS = 3_000;
+const AFTER_FAULTS_STEPS = 0.25;
 /** The number of spare hosts that may join the cluster. */
 const SPARES = 3;
 /** The share of the steps that the workloads over several shards must get, unless the run has lasted this long. */
@@ -98,7 +98,7 @@ const EARLY_MS_MAX = 25_000;
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
 /** The prefix of the coverage counters that count coverage probes. */
-export const PROBE_PREFIX = "mark: ";
+export const PROBE_PREFIX = "probe: ";
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
@@ -287,15 +287,15 @@ class Run {
     this.#members?.end();
     leases?.end();
     this.#faults.stop();
-    const settledMs = world.nowMs + SETTLE_MS;
-    const operationsMax = this.#recorder.operations + this.#options.steps * SETTLE_STEPS;
-    world.run(settledMs, () => this.#recorder.operations >= operationsMax);
+    const endMs = world.nowMs + AFTER_FAULTS_MS;
+    const operationsMax = this.#recorder.operations + this.#options.steps * AFTER_FAULTS_STEPS;
+    world.run(endMs, () => this.#recorder.operations >= operationsMax);
     for (const client of this.#clients) client.stop();
     this.#resharding?.end();
     this.#modelled.stop();
     this.#transactions?.stop();
     this.#movingKeys?.stop();
-    world.run(settledMs);
+    world.run(endMs);
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
     const recovery = new Recovery(world, this.#cluster, () => this.#intactHosts);
     if (this.#members !== undefined) recovery.restartMembers(this.#members);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
-test("a leader that lost several batches to another leader accepts writes when it leads again", () => {
+test("a leader that lost several entries to another leader accepts writes when it leads again", () => {
   const scenario = new Scenario(1n);
   const old = scenario.leader();
   scenario.isolate(old);

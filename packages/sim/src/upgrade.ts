@@ -35,7 +35,7 @@ export class RollingUpgrade {
     this.#restarts = restarts;
     this.#older = older;
     this.#forwardMs = this.#random.between(...FORWARD_MS);
-    if (restarts) for (const host of hosts) host.speaks = this.#older;
+    if (restarts) for (const host of hosts) host.releaseLevel = this.#older;
   }
 
   /** Draws the format level markers of the run's new data directories. */
@@ -55,10 +55,10 @@ export class RollingUpgrade {
   #step(): void {
     const host = this.#random.pick(this.#hosts);
     const forward = this.#world.nowMs > this.#forwardMs;
-    const speaks = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : this.#older;
-    if (this.#restarts && host.speaks !== speaks) {
-      this.#world.coverage.count(`upgrade: node goes ${speaks === LEVEL_NEWEST ? "forward" : "back"}`);
-      host.speaks = speaks;
+    const releaseLevel = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : this.#older;
+    if (this.#restarts && host.releaseLevel !== releaseLevel) {
+      this.#world.coverage.count(`upgrade: node goes ${releaseLevel === LEVEL_NEWEST ? "forward" : "back"}`);
+      host.releaseLevel = releaseLevel;
       host.process?.crash("process");
     } else if (forward) this.#finish(host);
   }
@@ -67,14 +67,14 @@ export class RollingUpgrade {
     const away = this.#hosts.filter(({ process }) => process === undefined);
     const without = this.#random.chance(0.3) ? away : [];
     if (this.ask(host, without) && this.#restarts) {
-      for (const dead of without) dead.speaks = this.#older;
-      this.#random.pick(this.#hosts).speaks = this.#older;
+      for (const dead of without) dead.releaseLevel = this.#older;
+      this.#random.pick(this.#hosts).releaseLevel = this.#older;
     }
   }
 
   /** Asks a node to finish the upgrade. Returns false if the node refuses, is down or runs the older release. */
-  ask({ process, node, speaks }: SimHost, without: readonly SimHost[]): boolean {
-    if (process === undefined || node === undefined || speaks !== LEVEL_NEWEST) return false;
+  ask({ process, node, releaseLevel }: SimHost, without: readonly SimHost[]): boolean {
+    if (process === undefined || node === undefined || releaseLevel !== LEVEL_NEWEST) return false;
     let refusal: string | undefined = "the process ended";
     process.run(() => {
       refusal = node.finishUpgrade(without.map(({ name }) => name));
@@ -88,8 +88,8 @@ export class RollingUpgrade {
   end(): void {
     this.#over = true;
     for (const host of this.#hosts) {
-      if (host.speaks === LEVEL_NEWEST) continue;
-      host.speaks = LEVEL_NEWEST;
+      if (host.releaseLevel === LEVEL_NEWEST) continue;
+      host.releaseLevel = LEVEL_NEWEST;
       host.process?.crash("process");
     }
   }

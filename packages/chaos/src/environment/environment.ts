@@ -48,11 +48,11 @@ export class Environment {
   }
 
   /** Returns a node's address. Each node has two, and switches to the other one whenever it moves. */
-  host(name: string, generation: number): string {
-    if (this.network !== undefined) return this.network.host(name, generation);
+  host(name: string, addressVersion: number): string {
+    if (this.network !== undefined) return this.network.host(name, addressVersion);
     // Only Linux treats all of 127.0.0.0/8 as loopback addresses.
     if (process.platform !== "linux") return "127.0.0.1";
-    return `127.0.${generation % 2}.${this.#names.indexOf(name) + 1}`;
+    return `127.0.${addressVersion % 2}.${this.#names.indexOf(name) + 1}`;
   }
 
   runner(name: string): readonly string[] {

@@ -66,9 +66,9 @@ export class Namespaces {
     }
   }
 
-  /** Returns the node's first address for an even `generation`, and its second for an odd one. */
-  host(name: string, generation: number): string {
-    return this.#node(name).addresses[generation % 2 === 0 ? 0 : 1];
+  /** Returns the node's first address for an even `addressVersion`, and its second for an odd one. */
+  host(name: string, addressVersion: number): string {
+    return this.#node(name).addresses[addressVersion % 2 === 0 ? 0 : 1];
   }
 
   runner(name: string): readonly string[] {

@@ -8,17 +8,17 @@ const LOG_TAIL_CHARACTERS = 5_000;
 /** Starts and stops the nodes, and tracks which of them should be running. An unexpected exit is a violation. */
 export class NodeSupervisor {
   readonly #cluster: ProcessCluster;
-  readonly #host: (name: string, generation: number) => string;
+  readonly #host: (name: string, addressVersion: number) => string;
   readonly #onViolation: (violation: Violation) => void;
   /** The nodes that are allowed to be down or to exit. */
   readonly #mayExit = new Set<string>();
-  #generation = 0;
+  #addressVersion = 0;
   #closed = false;
-  readonly #generations = new Map<string, number>();
+  readonly #addressVersions = new Map<string, number>();
 
   constructor(
     cluster: ProcessCluster,
-    host: (name: string, generation: number) => string,
+    host: (name: string, addressVersion: number) => string,
     onViolation: (violation: Violation) => void,
   ) {
     this.#cluster = cluster;
@@ -30,15 +30,15 @@ export class NodeSupervisor {
     return this.#cluster.names;
   }
 
-  get placed(): readonly NodeSpec[] {
+  get specs(): readonly NodeSpec[] {
     return this.#cluster.file.nodes;
   }
 
   /**
    * Increases each time all nodes change their addresses at once, which invalidates every address that clients know.
    */
-  get generation(): number {
-    return this.#generation;
+  get addressVersion(): number {
+    return this.#addressVersion;
   }
 
   /** Allows the node to exit until it is next started. */
@@ -103,7 +103,7 @@ export class NodeSupervisor {
 
   async moveAll(): Promise<void> {
     await this.#cluster.moveAll(this.names.map((name) => this.#nextHost(name)));
-    this.#generation += 1;
+    this.#addressVersion += 1;
   }
 
   /** Stops all nodes with SIGTERM. Each must exit with code 0. */
@@ -128,8 +128,8 @@ export class NodeSupervisor {
   }
 
   #nextHost(name: string): string {
-    const generation = (this.#generations.get(name) ?? 0) + 1;
-    this.#generations.set(name, generation);
-    return this.#host(name, generation);
+    const addressVersion = (this.#addressVersions.get(name) ?? 0) + 1;
+    this.#addressVersions.set(name, addressVersion);
+    return this.#host(name, addressVersion);
   }
 }

@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 
-const HEAD_BYTES = 256;
+const FIRST_BYTES_MAX = 256;
 /**
  * Timeout for a reply, with a margin for a host that the attack keeps busy. The longest wait by design is 30 s: the
  * gRPC server sends a keepalive ping after 20 s, and waits 10 s for the response.
@@ -10,9 +10,9 @@ const REPLY_TIMEOUT_MS = 90_000;
 /** A plain TCP connection that follows no protocol and ignores errors. */
 export class RawSocket {
   readonly #socket: Socket;
-  /** The number of bytes received. `head` holds the first of them. */
+  /** The number of bytes received. `firstBytes` holds the first of them. */
   receivedBytes = 0;
-  head: Buffer = Buffer.alloc(0);
+  firstBytes: Buffer = Buffer.alloc(0);
   open = false;
   readonly closed: Promise<void>;
   readonly opened: Promise<boolean>;
@@ -43,7 +43,8 @@ export class RawSocket {
     this.#socket.on("error", () => {});
     this.#socket.on("data", (chunk: Buffer) => {
       this.receivedBytes += chunk.length;
-      if (this.head.length < HEAD_BYTES) this.head = Buffer.concat([this.head, chunk]).subarray(0, HEAD_BYTES);
+      if (this.firstBytes.length < FIRST_BYTES_MAX)
+        this.firstBytes = Buffer.concat([this.firstBytes, chunk]).subarray(0, FIRST_BYTES_MAX);
     });
     // When the node half-closes the connection, close this side too.
     this.#socket.on("end", () => this.#socket.end());
@@ -71,7 +72,7 @@ export class RawSocket {
 
   /** The first line received. */
   get line(): string {
-    return this.head.toString("latin1").split("\r\n", 1)[0] as string;
+    return this.firstBytes.toString("latin1").split("\r\n", 1)[0] as string;
   }
 
   destroy(): void {

@@ -48,12 +48,12 @@ export class KeyPool {
   }
 
   live(shard: number, kind: KeyKind): LiveKey {
-    const place = `${shard} ${kind}`;
-    let key = this.#live.get(place);
+    const shardAndKind = `${shard} ${kind}`;
+    let key = this.#live.get(shardAndKind);
     const unknownMax = kind === "slot" ? SLOT_UNKNOWN_MAX : KEY_UNKNOWN_MAX;
     if (key === undefined || key.operations >= KEY_OPERATIONS_MAX || key.unknown >= unknownMax) {
       key = { name: this.#nameIn(shard, kind), kind, shard, operations: 0, unknown: 0 };
-      this.#live.set(place, key);
+      this.#live.set(shardAndKind, key);
     }
     return key;
   }

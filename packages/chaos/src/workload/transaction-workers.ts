@@ -107,7 +107,7 @@ class TransactionWorker {
   async #connect(): Promise<void> {
     if (this.#random.chance(MOVE_PROBABILITY)) this.#connection?.destroy();
     while (this.#connection?.closed !== false && !this.#isClosed) {
-      const { host, respPort: port } = this.#random.pick(this.#dependencies.nodes.placed);
+      const { host, respPort: port } = this.#random.pick(this.#dependencies.nodes.specs);
       const timeouts = { replyTimeoutMs: REPLY_TIMEOUT_MS, connectTimeoutMs: CONNECT_TIMEOUT_MS };
       this.#connection = new RespConnection({ host, port, ...timeouts });
       const commands = this.#client.setup;

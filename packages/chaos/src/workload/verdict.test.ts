@@ -66,7 +66,7 @@ async function runAndCheck(wrapCaller: (honest: Caller) => Caller): Promise<Verd
     keys: new KeyPool(ONE_SHARD),
     gaps,
     thinkMs: [0, 0],
-    nodes: { placed: [], generation: 0 },
+    nodes: { specs: [], addressVersion: 0 },
   };
   const random = new Random(4n);
   const workers = [honest, wrapCaller(honest)].map(

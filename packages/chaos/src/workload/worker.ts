@@ -17,7 +17,7 @@ export interface Workload {
   readonly gaps: Gaps;
   /** The minimum and maximum time for which a client waits between commands. */
   readonly thinkMs: readonly [number, number];
-  readonly nodes: { readonly placed: readonly NodeSpec[]; readonly generation: number };
+  readonly nodes: { readonly specs: readonly NodeSpec[]; readonly addressVersion: number };
 }
 
 const WRITES: ReadonlySet<Operation["kind"]> = new Set(["set", "mset", "del", "incr", "append"]);
@@ -28,7 +28,7 @@ export class Worker {
   readonly #caller: Caller;
   readonly #random: Random;
   readonly #workload: Workload;
-  #generation = 0;
+  #addressVersion = 0;
   #stopped = false;
 
   constructor(name: string, caller: Caller, random: Random, workload: Workload) {
@@ -42,8 +42,8 @@ export class Worker {
   async run(): Promise<void> {
     while (!this.#stopped) {
       const { nodes, thinkMs } = this.#workload;
-      if (nodes.generation !== this.#generation) {
-        this.#generation = nodes.generation;
+      if (nodes.addressVersion !== this.#addressVersion) {
+        this.#addressVersion = nodes.addressVersion;
         this.#caller.reconnect();
       }
       const reached = await this.#batch();

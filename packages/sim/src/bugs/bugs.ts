@@ -247,7 +247,7 @@ export const bugs: readonly Bug[] = [
   },
   {
     name: "table-not-awaited",
-    what: "a batch that bypassed the engine's log counts as durable before its SSTable is written",
+    what: "a write batch that bypassed the engine's log counts as durable before its SSTable is written",
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",

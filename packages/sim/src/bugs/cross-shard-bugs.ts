@@ -224,7 +224,7 @@ export const crossShardBugs: readonly Bug[] = [
   },
   {
     name: "escalated-write-overtaken",
-    what: "writes have no pipeline id, so a pipelined write overtakes one that was referred to the coordinator",
+    what: "writes have no pipeline id, so a pipelined write overtakes one that was escalated to the coordinator",
     make: () => pipelineIdsDropped,
     ...MIXED,
     foundBySeed: 3n,

@@ -18,22 +18,22 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
       nowMs: context.nowMs,
       version: context.version,
       level: context.level,
-      get(...place) {
-        const row = context.get(...place);
+      get(...args) {
+        const row = context.get(...args);
         return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
       },
-      metadata(...place) {
-        const row = context.metadata(...place);
+      metadata(...args) {
+        const row = context.metadata(...args);
         return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
       },
-      exists: (...place) => {
-        const exists = context.exists(...place);
-        return exists === true && view.metadata(...place) === null ? false : exists;
+      exists: (...args) => {
+        const exists = context.exists(...args);
+        return exists === true && view.metadata(...args) === null ? false : exists;
       },
-      put: (...place) => context.put(...place),
-      delete(...place) {
-        const ended = view.get(...place) === null;
-        return context.delete(...place) && !ended;
+      put: (...args) => context.put(...args),
+      delete(...args) {
+        const ended = view.get(...args) === null;
+        return context.delete(...args) && !ended;
       },
       change: (changes) => context.change(changes),
       isUnexpired: (expiresAtMs) => expiresAtMs === 0 || expiresAtMs > wallMs(),
@@ -44,7 +44,7 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
       latin1: (bytes) => context.latin1(bytes),
       keysOf: (slot) => context.keysOf(slot),
       keyCount: (slot) => context.keyCount(slot),
-      lengthOf: (...place) => context.lengthOf(...place),
+      lengthOf: (...args) => context.lengthOf(...args),
       charge: (bytes) => context.charge(bytes),
       replyBytesMax: context.replyBytesMax,
       get workLeft() {

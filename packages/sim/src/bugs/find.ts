@@ -21,4 +21,4 @@ export function findBug(bug: Bug, from: bigint, seedsMax: number): RunResult | u
 }
 
 /** Runs the same seed without the bug. */
-export const runSound = (bug: Bug, seed: bigint): RunResult => runSeed(optionsOf(bug, seed));
+export const runWithoutBug = (bug: Bug, seed: bigint): RunResult => runSeed(optionsOf(bug, seed));

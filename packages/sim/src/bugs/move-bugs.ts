@@ -8,13 +8,13 @@ import { patched } from "./cross-shard-bugs.ts";
 /** In the row of a client's session, the number of replies follows a format byte and four u64. */
 const REPLIES_AT = 33;
 /** Each reply has a u64 sequence number and a u32 length. */
-const REPLY_HEAD_BYTES = 12;
+const REPLY_HEADER_BYTES = 12;
 
 function withoutReplies(row: Uint8Array): Uint8Array {
   const view = new DataView(row.buffer, row.byteOffset, row.length);
   let end = REPLIES_AT + 4;
   for (let left = view.getUint32(REPLIES_AT, true); left > 0; left -= 1) {
-    end += REPLY_HEAD_BYTES + view.getUint32(end + REPLY_HEAD_BYTES - 4, true);
+    end += REPLY_HEADER_BYTES + view.getUint32(end + REPLY_HEADER_BYTES - 4, true);
   }
   return concatBytes([row.subarray(0, REPLIES_AT), new Uint8Array(4), row.subarray(end)]);
 }
@@ -79,7 +79,7 @@ export const moveBugs: readonly Bug[] = [
   },
   {
     name: "import-survives-flush",
-    what: "a flush or a swap at the destination does not end an import, so the handover succeeds without some rows",
+    what: "FLUSHDB or SWAPDB at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
     foundBySeed: 8n,

@@ -35,7 +35,7 @@ export const recoveryBugs: readonly Bug[] = [
   },
   {
     name: "recovery-discards-batches",
-    what: "a recovery discards a prepared batch although it was committed",
+    what: "a recovery discards a prepared cross-shard batch although it was committed",
     make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
     foundBySeed: 19n,

@@ -50,13 +50,13 @@ function oldestRetryOnly(): Sabotage {
 
 /** The name prefix of a client session's row, and the offset of its reply count (docs/formats/entry.md). */
 const CLIENT_SESSION = "client-session:";
-const SESSION_HEAD_BYTES = 33;
+const SESSION_HEADER_BYTES = 33;
 
 /** Gives each reply the sequence number of the next reply, and the last reply that of the first. */
 function rotateReplies(row: Uint8Array): Uint8Array {
   const input = new ByteReader(row);
   const out = new ByteWriter(row.length);
-  out.bytes(input.take(SESSION_HEAD_BYTES));
+  out.bytes(input.take(SESSION_HEADER_BYTES));
   const replies = Array.from({ length: input.u32() }, () => ({ sequence: input.u64(), bytes: input.block() }));
   out.u32(replies.length);
   for (const [at, { bytes }] of replies.entries()) {

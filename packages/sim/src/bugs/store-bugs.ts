@@ -50,10 +50,10 @@ export const unreadKeysAbsent: Sabotage = {
       getMany(keys, done, bytesMax) {
         engine.getMany(
           keys,
-          (values, damage) =>
+          (values, corruption) =>
             done(
               keys.map((_, at) => values[at]),
-              damage,
+              corruption,
             ),
           bytesMax,
         );

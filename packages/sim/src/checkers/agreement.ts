@@ -15,7 +15,7 @@ import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "s
 import type { ClusterMap } from "sherd/core/replication/cluster";
 import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
-import { LSNS_PER_ENTRY, type Lsn, type NodeWatcher, REFERRED, type RowChange } from "../node/index.ts";
+import { ESCALATED, LSNS_PER_ENTRY, type Lsn, type NodeWatcher, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
@@ -287,14 +287,14 @@ class Watcher implements NodeWatcher {
     this.#applying = undefined;
     if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, lsn / LSNS_PER_ENTRY, commands, this.#name);
     else {
-      const isReferred = step.effects.endsWith(` ${REFERRED}; `);
+      const isEscalated = step.effects.endsWith(` ${ESCALATED}; `);
       this.#agreement.sessions.applied(
         group,
         lsn,
         commands[0] as string,
         this.#name,
         this.#last.get(group),
-        isReferred,
+        isEscalated,
       );
     }
     if (!this.#jumping.has(group)) this.#last.set(group, lsn);

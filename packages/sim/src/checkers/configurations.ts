@@ -120,10 +120,10 @@ export class NodeConfigurations {
   }
 
   /** Called after each event-loop iteration. */
-  check(group: GroupId, stored: Configuration, isDamaged: boolean): void {
+  check(group: GroupId, stored: Configuration, isCorrupt: boolean): void {
     const core = this.#coreOf(group);
     // A corrupt replica may have skipped membership entries. It never campaigns, so its configuration has no effect.
-    if (!isDamaged) {
+    if (!isCorrupt) {
       this.#history.check(group, stored, this.#storeName);
       this.#history.check(group, core, this.#coreName);
     }

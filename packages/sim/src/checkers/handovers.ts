@@ -72,7 +72,7 @@ export class Handovers {
     return this.all.some(({ range, moment }) => contains(range, hashSlotOf(slot)) && since < moment && moment < until);
   }
 
-  /** Takes the changes of a batch, by shard, when its commit record is committed. */
+  /** Takes the changes of a cross-shard batch, by shard, when its commit record is committed. */
   decided(batch: ReadonlyMap<GroupId, ShardChanges>): void {
     const [releases, acquisitions] = [
       [...batch].flatMap(([group, { release }]) => (release === undefined ? [] : [{ group, ...release.range }])),
@@ -102,7 +102,7 @@ export class Handovers {
     return acquired && this.all.findLast(({ destination }) => destination === group);
   }
 
-  /** Checks the rows that a command or a batch has written. */
+  /** Checks the rows that a command or a cross-shard batch has written. */
   written(group: GroupId, lsn: Lsn, changes: readonly RowChange[]): void {
     for (const { slot: stored, key } of changes) {
       const slot = hashSlotOf(stored) as Slot;

@@ -14,7 +14,7 @@ export { Handovers } from "./handovers.ts";
 export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey } from "./linearizability.ts";
-export { type Place, PossibleStates } from "./possible-states.ts";
+export { type DatabaseKey, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
 export { CALM_REPLY_MS_MAX, checkCalm } from "./quiescence.ts";
 export { checkSerializable, type ListStep, type ListTransaction } from "./serializability.ts";

@@ -17,14 +17,14 @@ export type Verdict =
 
 /** A candidate for the next position in the order. */
 interface Choice<State> {
-  readonly operation: Placed;
+  readonly operation: IndexedStep;
   /** An operation with an unknown outcome that is assumed to take effect immediately before `operation`. */
-  readonly unseen: Placed | undefined;
+  readonly unseen: IndexedStep | undefined;
   readonly after: State;
 }
 
 /** A frame of the backtracking stack: the candidates for one position, and the next one to try. */
-interface Place<State> {
+interface Frame<State> {
   readonly choices: readonly Choice<State>[];
   next: number;
   readonly before: State;
@@ -32,11 +32,11 @@ interface Place<State> {
 
 /** The operations that may come next, and the earliest completion time among them. */
 interface Open {
-  readonly operations: readonly Placed[];
+  readonly operations: readonly IndexedStep[];
   readonly endMs: number;
 }
 
-interface Placed {
+interface IndexedStep {
   readonly operation: Step;
   /** The operation's index in the bit set of linearized operations. */
   readonly at: number;
@@ -82,23 +82,23 @@ function search<State>(model: Model<State>, history: readonly Operation[], searc
 }
 
 const isOperation = (step: Step): step is Operation => step.kind !== "expiry";
-const endsOneValue = ({ operation }: Placed): boolean => operation.kind === "expiry" && operation.value !== null;
+const endsOneValue = ({ operation }: IndexedStep): boolean => operation.kind === "expiry" && operation.value !== null;
 
 class Search<State> {
   readonly #model: Model<State>;
   readonly #searchMax: number;
   /** The acknowledged operations, in invocation order. */
-  readonly #definite: readonly Placed[];
+  readonly #definite: readonly IndexedStep[];
   /**
    * The steps with an unknown outcome. Expiries of a specific value come first, because the other steps can substitute
    * for them, but not the reverse.
    */
-  readonly #unknown: readonly Placed[];
+  readonly #unknown: readonly IndexedStep[];
   readonly #unobserved: ReadonlySet<Step>;
-  readonly #placedOf: Map<Step, Placed> = new Map();
+  readonly #indexedOf: Map<Step, IndexedStep> = new Map();
   readonly #done: Uint32Array;
   readonly #seen: Set<string> = new Set();
-  readonly #places: Place<State>[] = [];
+  readonly #stack: Frame<State>[] = [];
   /** All operations in `#definite` before this index are linearized. */
   #firstOpen = 0;
   #doneCount = 0;
@@ -113,34 +113,34 @@ class Search<State> {
     this.#model = model;
     this.#state = model.initial;
     this.#searchMax = searchMax;
-    const matter = history.filter(
+    const relevant = history.filter(
       (operation) => operation.outcome === "done" || (!isRead(operation) && operation.outcome !== "refused"),
     );
-    const placed = [...matter, ...expiriesOf(matter)]
+    const indexed = [...relevant, ...expiriesOf(relevant)]
       .sort((left, right) => left.began - right.began)
-      .map((operation, at): Placed => ({ operation, at }));
-    for (const one of placed) this.#placedOf.set(one.operation, one);
-    this.#definite = placed.filter(({ operation }) => operation.outcome === "done");
-    const unknown = placed.filter(({ operation }) => operation.outcome !== "done");
+      .map((operation, at): IndexedStep => ({ operation, at }));
+    for (const one of indexed) this.#indexedOf.set(one.operation, one);
+    this.#definite = indexed.filter(({ operation }) => operation.outcome === "done");
+    const unknown = indexed.filter(({ operation }) => operation.outcome !== "done");
     this.#unknown = [...unknown.filter(endsOneValue), ...unknown.filter((one) => !endsOneValue(one))];
-    this.#unobserved = model.overwrites ? unobservedWrites(model, matter) : new Set();
-    this.#done = new Uint32Array(Math.ceil(placed.length / 32));
+    this.#unobserved = model.overwrites ? unobservedWrites(model, relevant) : new Set();
+    this.#done = new Uint32Array(Math.ceil(indexed.length / 32));
   }
 
   run(): Verdict {
     this.#enter();
     while (this.#doneCount < this.#definite.length) {
-      const place = this.#places.at(-1);
-      if (place === undefined) return { linearizable: false, ...this.#best };
+      const frame = this.#stack.at(-1);
+      if (frame === undefined) return { linearizable: false, ...this.#best };
       this.#searched += 1;
       if (this.#searched > this.#searchMax) return { linearizable: undefined };
-      const choice = place.choices[place.next];
+      const choice = frame.choices[frame.next];
       if (choice === undefined) {
-        this.#places.pop();
-        const last = this.#places.at(-1);
-        if (last !== undefined) this.#takeBack(last);
+        this.#stack.pop();
+        const last = this.#stack.at(-1);
+        if (last !== undefined) this.#backtrack(last);
       } else {
-        place.next += 1;
+        frame.next += 1;
         this.#take(choice);
       }
     }
@@ -148,13 +148,13 @@ class Search<State> {
   }
 
   #take({ operation, unseen, after }: Choice<State>): void {
-    this.#mark(operation, true);
-    if (unseen !== undefined) this.#mark(unseen, true);
+    this.#setLinearized(operation, true);
+    if (unseen !== undefined) this.#setLinearized(unseen, true);
     if (operation.operation.outcome === "done") this.#doneCount += 1;
     this.#state = after;
     const memory = `${this.#done.join()}|${this.#model.nameOf(after)}`;
     if (this.#seen.has(memory)) {
-      this.#takeBack(this.#places.at(-1) as Place<State>);
+      this.#backtrack(this.#stack.at(-1) as Frame<State>);
       return;
     }
     this.#seen.add(memory);
@@ -162,25 +162,25 @@ class Search<State> {
   }
 
   /** Undoes the last choice at this position. */
-  #takeBack(place: Place<State>): void {
-    const { operation, unseen } = place.choices[place.next - 1] as Choice<State>;
-    this.#mark(operation, false);
-    if (unseen !== undefined) this.#mark(unseen, false);
+  #backtrack(frame: Frame<State>): void {
+    const { operation, unseen } = frame.choices[frame.next - 1] as Choice<State>;
+    this.#setLinearized(operation, false);
+    if (unseen !== undefined) this.#setLinearized(unseen, false);
     if (operation.operation.outcome === "done") this.#doneCount -= 1;
-    this.#state = place.before;
+    this.#state = frame.before;
     this.#firstOpen = 0;
   }
 
   #enter(): void {
     const open = this.#open();
     const choices = this.#choicesAmong(open);
-    if (choices.length === 0 && this.#places.length >= this.#best.explained.length) {
-      const explained = this.#places
+    if (choices.length === 0 && this.#stack.length >= this.#best.explained.length) {
+      const explained = this.#stack
         .map(({ choices: made, next }) => (made[next - 1] as Choice<State>).operation.operation)
         .filter(isOperation);
       this.#best = { explained, stuck: open.operations.map(({ operation }) => operation).filter(isOperation) };
     }
-    this.#places.push({ choices, next: 0, before: this.#state });
+    this.#stack.push({ choices, next: 0, before: this.#state });
   }
 
   #choicesAmong({ operations, endMs }: Open): Choice<State>[] {
@@ -191,9 +191,9 @@ class Search<State> {
     if (idle !== undefined) return [{ operation: idle, unseen: undefined, after: this.#state }];
     const choices: Choice<State>[] = [];
     const unobserved = next.find(({ operation }) => this.#unobserved.has(operation));
-    for (const placed of next) {
-      if (unobserved !== undefined && placed !== unobserved && overwrites(placed.operation)) continue;
-      this.#choicesOf(placed, endMs, choices);
+    for (const indexed of next) {
+      if (unobserved !== undefined && indexed !== unobserved && overwrites(indexed.operation)) continue;
+      this.#choicesOf(indexed, endMs, choices);
     }
     if (!this.#model.overwrites) this.#unseenChoices(endMs, choices);
     return choices;
@@ -201,26 +201,26 @@ class Search<State> {
 
   /** Returns the acknowledged operations that may come next: those invoked before any remaining one completed. */
   #open(): Open {
-    const operations: Placed[] = [];
+    const operations: IndexedStep[] = [];
     let endMs = Number.POSITIVE_INFINITY;
-    while (this.#firstOpen < this.#definite.length && this.#isDone(this.#definite[this.#firstOpen] as Placed)) {
+    while (this.#firstOpen < this.#definite.length && this.#isDone(this.#definite[this.#firstOpen] as IndexedStep)) {
       this.#firstOpen += 1;
     }
     for (let at = this.#firstOpen; at < this.#definite.length; at += 1) {
-      const placed = this.#definite[at] as Placed;
-      if (this.#isDone(placed)) continue;
-      if (placed.operation.began > endMs) break;
-      endMs = Math.min(endMs, placed.operation.ended);
-      operations.push(placed);
+      const indexed = this.#definite[at] as IndexedStep;
+      if (this.#isDone(indexed)) continue;
+      if (indexed.operation.began > endMs) break;
+      endMs = Math.min(endMs, indexed.operation.ended);
+      operations.push(indexed);
     }
     return { operations, endMs };
   }
 
-  #choicesOf(placed: Placed, endMs: number, choices: Choice<State>[]): void {
-    const { operation } = placed;
+  #choicesOf(indexed: IndexedStep, endMs: number, choices: Choice<State>[]): void {
+    const { operation } = indexed;
     const after = this.#model.step(this.#state, operation);
     if (after !== undefined) {
-      choices.push({ operation: placed, unseen: undefined, after });
+      choices.push({ operation: indexed, unseen: undefined, after });
       return;
     }
     if (!this.#model.overwrites) return;
@@ -233,17 +233,17 @@ class Search<State> {
       const name = this.#model.nameOf(between);
       if (tried.has(name)) continue;
       tried.add(name);
-      choices.push({ operation: placed, unseen, after: seen });
+      choices.push({ operation: indexed, unseen, after: seen });
     }
   }
 
   #unseenChoices(endMs: number, choices: Choice<State>[]): void {
     const before = this.#model.nameOf(this.#state);
-    for (const placed of this.#unknown) {
-      if (placed.operation.began > endMs || this.#isDone(placed)) continue;
-      const after = this.#model.step(this.#state, placed.operation);
+    for (const indexed of this.#unknown) {
+      if (indexed.operation.began > endMs || this.#isDone(indexed)) continue;
+      const after = this.#model.step(this.#state, indexed.operation);
       if (after === undefined || this.#model.nameOf(after) === before) continue;
-      choices.push({ operation: placed, unseen: undefined, after });
+      choices.push({ operation: indexed, unseen: undefined, after });
     }
   }
 
@@ -251,16 +251,16 @@ class Search<State> {
   #mayFollow({ behind }: Step): boolean {
     return behind.every((before) => {
       if (before.outcome !== "done") return this.#mayFollow(before);
-      const placed = this.#placedOf.get(before);
-      return placed === undefined || this.#isDone(placed);
+      const indexed = this.#indexedOf.get(before);
+      return indexed === undefined || this.#isDone(indexed);
     });
   }
 
-  #isDone({ at }: Placed): boolean {
+  #isDone({ at }: IndexedStep): boolean {
     return (((this.#done[at >>> 5] as number) >>> (at & 31)) & 1) === 1;
   }
 
-  #mark({ at }: Placed, done: boolean): void {
+  #setLinearized({ at }: IndexedStep, done: boolean): void {
     const word = this.#done[at >>> 5] as number;
     const bit = 1 << (at & 31);
     this.#done[at >>> 5] = done ? word | bit : word & ~bit;

@@ -3,7 +3,7 @@ import { allShardsOf, type ClusterMap, type ShardInfo } from "sherd/core/replica
 import { Violation } from "../world/index.ts";
 
 /**
- * Checks every cluster map that a node holds: each slot belongs to one shard, and each replica id is placed once. Maps
+ * Checks every cluster map that a node holds: each slot belongs to one shard, and each replica id occurs once. Maps
  * with the same version must be identical on all nodes, except for the node addresses.
  */
 export class SlotOwnership {

@@ -37,12 +37,12 @@ test.each(["a", "a b", "a c", "a b c", "a c b"])("two unknown pushes may leave %
 });
 
 test("an unknown request may take effect before a fence, but not after it", () => {
-  const places = ["k", "new"].map((key) => ({ key, database: 0 }));
+  const databaseKeys = ["k", "new"].map((key) => ({ key, database: 0 }));
   const states = afterUnknown("rpush k b");
   states.fence(request("rename k new"));
-  expect(states.uncertain(places)).toEqual([{ key: "new", database: 0 }]);
+  expect(states.uncertain(databaseKeys)).toEqual([{ key: "new", database: 0 }]);
   states.answered(request("llen new"), 1);
-  expect(states.uncertain(places)).toEqual([]);
+  expect(states.uncertain(databaseKeys)).toEqual([]);
   expect(() => states.answered(request("llen new"), 2)).toThrow(BROKEN);
 });
 

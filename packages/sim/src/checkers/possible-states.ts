@@ -14,7 +14,7 @@ const REQUESTS_SHOWN = 8;
 const REPLY_CHARACTERS_SHOWN = 1_500;
 
 /** A key in its database. */
-export interface Place {
+export interface DatabaseKey {
   readonly database: number;
   readonly key: string;
 }
@@ -80,13 +80,14 @@ export class PossibleStates {
   }
 
   /**
-   * The keys whose contents differ between states. `places` are all keys of the client, so equal states can be merged.
+   * The keys whose contents differ between states. `databaseKeys` must be all keys of the client, so that equal
+   * states can be merged.
    */
-  uncertain(places: readonly Place[]): Place[] {
+  uncertain(databaseKeys: readonly DatabaseKey[]): DatabaseKey[] {
     if (this.#all.length === 1) return [];
-    const differs = ({ key, database }: Place): boolean =>
+    const differs = ({ key, database }: DatabaseKey): boolean =>
       new Set(this.#all.map(({ keys }) => keys.describe(key, database))).size > 1;
-    const uncertain = places.filter(differs);
+    const uncertain = databaseKeys.filter(differs);
     if (uncertain.length === 0 && !this.hasPending) this.#all = this.#all.slice(0, 1);
     return uncertain;
   }

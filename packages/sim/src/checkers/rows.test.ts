@@ -91,7 +91,7 @@ test("rejects rows that do not match the applied index", () => {
   expect(check(5, { a: row(3, "x") })).toThrow("key 5 b is missing, but should be of version 3");
   expect(check(5, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 a is of version 7");
   expect(check(7, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 b is of version 3, but should be missing");
-  expect(check(7, { a: row(7, "damaged") })).toThrow("key 5 a");
+  expect(check(7, { a: row(7, "corrupt") })).toThrow("key 5 a");
   expect(check(7, { a: row(7, "z"), c: row(6, "c") })).toThrow("no command wrote it");
 });
 

@@ -158,7 +158,7 @@ export class AppliedRows {
     }));
     const copies = rowsOf(source).map(([name, versions]): RowChange => {
       const { lsn: writtenAt, row } = versions.at(-1) as Version;
-      const flushOf = (isGone: boolean): Lsn => this.#flushedBefore(Number.POSITIVE_INFINITY, source, name, isGone);
+      const flushOf = (isGone: boolean): Lsn => this.#clearedBefore(Number.POSITIVE_INFINITY, source, name, isGone);
       const isAtFlush = writtenAt === flushOf(true) - (flushOf(true) % LSNS_PER_ENTRY);
       const kept = writtenAt < flushOf(true) ? UNCERTAIN_ROW : row && { ...row, version: IMPORTED };
       const database = databasesOf(destination)[databasesOf(source).indexOf(databaseOf(slotOfName(name)))] as number;
@@ -183,10 +183,10 @@ export class AppliedRows {
   }
 
   /**
-   * Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may
+   * Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A clear that may
    * have been refused counts only if the row is gone.
    */
-  #flushedBefore(end: Lsn, group: GroupId, name: string, isGone: boolean): Lsn {
+  #clearedBefore(end: Lsn, group: GroupId, name: string, isGone: boolean): Lsn {
     const own = databaseOf(slotOfName(name));
     const isOf = ({ lsn, database = own, mayBeRefused = false }: Flush): boolean =>
       lsn < end && database === own && (isGone || !mayBeRefused);
@@ -198,7 +198,7 @@ export class AppliedRows {
     for (const keyspace of readKeyspaces(image).values()) {
       const { group, applied, done, rows } = keyspace;
       if (group === undefined) continue;
-      if (groups.has(group)) throw broken(`${node}: two generations of group ${group} are live`);
+      if (groups.has(group)) throw broken(`${node}: two keyspaces of group ${group} are live`);
       groups.add(group);
       if (applied === undefined) throw broken(`${node}: group ${group} has rows without an applied index`);
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
@@ -210,7 +210,7 @@ export class AppliedRows {
       if (this.#unknown.has(group)) continue;
       for (const [name, versions] of this.#versions.get(group) ?? []) {
         if (slots?.owns(slotOfName(name)) === false) continue;
-        const flushed = this.#flushedBefore(end, group, name, !rows.has(name));
+        const flushed = this.#clearedBefore(end, group, name, !rows.has(name));
         const last = versions.findLast(({ lsn }) => lsn < end);
         const expected = last === undefined || last.lsn < flushed ? undefined : last.row;
         const found = rows.get(name);

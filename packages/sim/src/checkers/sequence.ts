@@ -4,16 +4,16 @@ import type { Verdict } from "./linearizability.ts";
 type Addition = IncrementOperation | AppendOperation;
 
 /**
- * An operation's position in the order. Each addition has its own odd position, and the reads that see its result share
- * the following even one.
+ * An operation with its position in the order. Each addition has its own odd position, and the reads that see its
+ * result share the following even one.
  */
-interface Standing {
+interface Positioned {
   readonly operation: Operation;
-  readonly place: number;
+  readonly position: number;
 }
 
-const additionPlace = (count: number): number => 2 * count - 1;
-const readPlace = (count: number): number => 2 * count;
+const additionPosition = (count: number): number => 2 * count - 1;
+const readPosition = (count: number): number => 2 * count;
 const isAddition = (operation: Operation): operation is Addition =>
   operation.kind === "incr" || operation.kind === "append";
 
@@ -43,26 +43,26 @@ export function checkSequence(history: readonly Operation[]): Verdict {
   }
 }
 
-function explain(matter: readonly Operation[]): void {
-  const known: Standing[] = [];
-  const unplaced = new Set<Addition>();
-  for (const operation of matter) {
-    if (operation.outcome !== "done") unplaced.add(operation as Addition);
-    else if (isAddition(operation)) known.push({ operation, place: additionPlace(countOf(operation)) });
-    else known.push({ operation, place: readPlace(readCount(operation, matter)) });
+function explain(relevant: readonly Operation[]): void {
+  const known: Positioned[] = [];
+  const unpositioned = new Set<Addition>();
+  for (const operation of relevant) {
+    if (operation.outcome !== "done") unpositioned.add(operation as Addition);
+    else if (isAddition(operation)) known.push({ operation, position: additionPosition(countOf(operation)) });
+    else known.push({ operation, position: readPosition(readCount(operation, relevant)) });
   }
   const owners = new Map<number, Operation>();
-  for (const { operation, place } of known) if (isAddition(operation)) own(owners, place, operation);
-  placeObservedAppends(matter, owners, unplaced, known);
-  fillGaps(known, owners, [...unplaced]);
+  for (const { operation, position } of known) if (isAddition(operation)) claimPosition(owners, position, operation);
+  positionObservedAppends(relevant, owners, unpositioned, known);
+  fillGaps(known, owners, [...unpositioned]);
   checkTimes(known);
   checkConnections(known);
 }
 
-function own(owners: Map<number, Operation>, place: number, operation: Operation): void {
-  const other = owners.get(place);
+function claimPosition(owners: Map<number, Operation>, position: number, operation: Operation): void {
+  const other = owners.get(position);
   if (other !== undefined && other !== operation) throw new Unexplained(other, operation);
-  owners.set(place, operation);
+  owners.set(position, operation);
 }
 
 /** Returns the number of additions up to and including this one. */
@@ -72,40 +72,40 @@ function countOf(operation: Addition): number {
   return count;
 }
 
-function readCount(operation: Operation, matter: readonly Operation[]): number {
+function readCount(operation: Operation, relevant: readonly Operation[]): number {
   const seen = operation.result as string | null;
   if (seen === null) return 0;
-  const piece = matter.find(isAddition);
+  const piece = relevant.find(isAddition);
   const count = piece?.kind === "append" ? seen.length / piece.value.length : Number(seen);
   if (!Number.isInteger(count) || count < 1) throw new Unexplained(operation);
   return count;
 }
 
 /** Assigns positions to APPENDs whose pieces a read has seen. */
-function placeObservedAppends(
-  matter: readonly Operation[],
+function positionObservedAppends(
+  relevant: readonly Operation[],
   owners: Map<number, Operation>,
-  unplaced: Set<Addition>,
-  known: Standing[],
+  unpositioned: Set<Addition>,
+  known: Positioned[],
 ): void {
   const appends = new Map<string, AppendOperation>();
-  for (const operation of matter) if (operation.kind === "append") appends.set(operation.value, operation);
+  for (const operation of relevant) if (operation.kind === "append") appends.set(operation.value, operation);
   const length = [...appends.keys()][0]?.length;
   if (length === undefined) return;
-  for (const operation of matter) {
+  for (const operation of relevant) {
     if (operation.kind !== "get" || operation.result === null) continue;
     const seen = operation.result;
     for (let at = 0; at < seen.length; at += length) {
       const append = appends.get(seen.slice(at, at + length));
       if (append === undefined) throw new Unexplained(operation);
-      const place = additionPlace(at / length + 1);
-      const before = owners.get(place);
+      const position = additionPosition(at / length + 1);
+      const before = owners.get(position);
       if (before !== undefined && before !== append) throw new Unexplained(before, append, operation);
       if (before === append) continue;
       // The piece was seen at two positions, or at a position that contradicts its reply.
-      if (!unplaced.delete(append)) throw new Unexplained(append, operation);
-      owners.set(place, append);
-      known.push({ operation: append, place });
+      if (!unpositioned.delete(append)) throw new Unexplained(append, operation);
+      owners.set(position, append);
+      known.push({ operation: append, position });
     }
   }
 }
@@ -115,31 +115,31 @@ function placeObservedAppends(
  * operation at a later position completed. This bound never decreases with the position, so a greedy assignment in
  * invocation order is optimal.
  */
-function fillGaps(known: Standing[], owners: ReadonlyMap<number, Operation>, unplaced: Addition[]): void {
-  unplaced.sort((left, right) => left.began - right.began);
-  known.sort((left, right) => left.place - right.place);
-  const highest = known.at(-1)?.place ?? 0;
-  const firstEnded = suffixes(known, ({ operation }) => operation);
-  const filled: Standing[] = [];
+function fillGaps(known: Positioned[], owners: ReadonlyMap<number, Operation>, unpositioned: Addition[]): void {
+  unpositioned.sort((left, right) => left.began - right.began);
+  known.sort((left, right) => left.position - right.position);
+  const highest = known.at(-1)?.position ?? 0;
+  const firstEnded = firstCompletedFrom(known, ({ operation }) => operation);
+  const filled: Positioned[] = [];
   let next = 0;
   let behind = 0;
-  for (let place = 1; place <= highest; place += 2) {
-    if (owners.has(place)) continue;
-    while ((known[behind]?.place ?? Number.POSITIVE_INFINITY) < place) behind += 1;
+  for (let position = 1; position <= highest; position += 2) {
+    if (owners.has(position)) continue;
+    while ((known[behind]?.position ?? Number.POSITIVE_INFINITY) < position) behind += 1;
     const bound = firstEnded[behind] as Operation;
-    const operation = unplaced[next];
+    const operation = unpositioned[next];
     if (operation === undefined || operation.began > bound.ended) throw new Unexplained(bound);
-    filled.push({ operation, place });
+    filled.push({ operation, position });
     next += 1;
   }
   known.push(...filled);
 }
 
 /** Returns, for each index, the operation that completed first among those at or after that index. */
-function suffixes(known: readonly Standing[], of: (standing: Standing) => Operation): Operation[] {
+function firstCompletedFrom(known: readonly Positioned[], of: (positioned: Positioned) => Operation): Operation[] {
   const first = new Array<Operation>(known.length);
   for (let at = known.length - 1; at >= 0; at -= 1) {
-    const own = of(known[at] as Standing);
+    const own = of(known[at] as Positioned);
     const later = first[at + 1];
     first[at] = later === undefined || own.ended < later.ended ? own : later;
   }
@@ -147,30 +147,31 @@ function suffixes(known: readonly Standing[], of: (standing: Standing) => Operat
 }
 
 /** Checks real-time order: an operation must not follow one that was invoked after it completed. */
-function checkTimes(known: Standing[]): void {
-  known.sort((left, right) => left.place - right.place);
-  let begunLast: Standing | undefined;
-  let group: Standing | undefined;
-  for (const standing of known) {
+function checkTimes(known: Positioned[]): void {
+  known.sort((left, right) => left.position - right.position);
+  let begunLast: Positioned | undefined;
+  let group: Positioned | undefined;
+  for (const positioned of known) {
     // Reads of the same state may be in any order.
-    if (group !== undefined && group.place < standing.place) {
+    if (group !== undefined && group.position < positioned.position) {
       if (begunLast === undefined || group.operation.began > begunLast.operation.began) begunLast = group;
       group = undefined;
     }
-    if (begunLast !== undefined && standing.operation.ended < begunLast.operation.began) {
-      throw new Unexplained(standing.operation, begunLast.operation);
+    if (begunLast !== undefined && positioned.operation.ended < begunLast.operation.began) {
+      throw new Unexplained(positioned.operation, begunLast.operation);
     }
-    if (group === undefined || standing.operation.began > group.operation.began) group = standing;
+    if (group === undefined || positioned.operation.began > group.operation.began) group = positioned;
   }
 }
 
 /** Checks that the operations of one pipeline take effect in the order in which they were sent. */
-function checkConnections(known: readonly Standing[]): void {
-  const placeOf = new Map(known.map(({ operation, place }) => [operation, place]));
-  for (const { operation, place } of known) {
+function checkConnections(known: readonly Positioned[]): void {
+  const positionOf = new Map(known.map(({ operation, position }) => [operation, position]));
+  for (const { operation, position } of known) {
     if (operation.outcome !== "done") continue;
     for (const before of operation.behind) {
-      if (before.outcome === "done" && (placeOf.get(before) ?? 0) > place) throw new Unexplained(before, operation);
+      if (before.outcome === "done" && (positionOf.get(before) ?? 0) > position)
+        throw new Unexplained(before, operation);
     }
   }
 }

@@ -20,7 +20,7 @@ export interface ListTransaction {
   outcome: Outcome;
 }
 
-/** A step with its place in the history. */
+/** A step with its position in the history. */
 interface Access {
   readonly transaction: ListTransaction;
   readonly position: number;

@@ -78,11 +78,11 @@ interface Group {
   /** The client commands of each entry, in order, by entry index. */
   readonly commands: Map<number, readonly Logged[]>;
   /** The pipeline ids of the commands that were escalated to the coordinator. */
-  readonly referred: Set<number>;
-  /** Where each number of a client's session has run. */
-  readonly places: Map<string, Lsn>;
+  readonly escalated: Set<number>;
+  /** The LSN at which each numbered command of a client's session has run. */
+  readonly lsnOfNumber: Map<string, Lsn>;
   /**
-   * A batch of the coordinator has used clients' sessions here, or may have changed whether one has expired.
+   * A cross-shard batch has used clients' sessions here, or may have changed whether one has expired.
    * The log does not show those changes.
    */
   sharesSessions: boolean;
@@ -169,7 +169,7 @@ export class SessionTable {
   }
 
   /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
-  applied(group: GroupId, lsn: Lsn, command: string, by: string, before?: Lsn, isReferred = false): void {
+  applied(group: GroupId, lsn: Lsn, command: string, by: string, before?: Lsn, isEscalated = false): void {
     const state = this.#groupOf(group);
     const [index, position] = [Math.floor(lsn / LSNS_PER_ENTRY), lsn % LSNS_PER_ENTRY];
     const logged = state.commands.get(index);
@@ -188,9 +188,9 @@ export class SessionTable {
         logged.filter(({ isDue }) => isDue),
       );
     }
-    if (isReferred) state.referred.add(ran.pipelineId);
+    if (isEscalated) state.escalated.add(ran.pipelineId);
     else if (ran.number !== undefined) {
-      state.places.set(ran.number, lsn);
+      state.lsnOfNumber.set(ran.number, lsn);
       this.#checkOneShard(group, ran.number);
     }
   }
@@ -198,8 +198,8 @@ export class SessionTable {
   /** A session with a random base moves with its slots, so its numbers are unique in the cluster. */
   #checkOneShard(group: GroupId, number: string): void {
     if (Number(number.split(" ")[1]) < RANDOM_BASE_MIN) return;
-    for (const [other, { places }] of this.#groups) {
-      if (other === group || !places.has(number)) continue;
+    for (const [other, { lsnOfNumber }] of this.#groups) {
+      if (other === group || !lsnOfNumber.has(number)) continue;
       throw new Violation(
         "each command of a session takes effect once",
         `${number} ran in groups ${other} and ${group}`,
@@ -215,8 +215,8 @@ export class SessionTable {
         sessions: new Map(),
         clients: new ClientSessionModel(this.#clientLimits),
         commands: new Map(),
-        referred: new Set(),
-        places: new Map(),
+        escalated: new Set(),
+        lsnOfNumber: new Map(),
         sharesSessions: false,
         movesSlots: false,
         firstIndexes: new Map(),
@@ -239,17 +239,17 @@ export class SessionTable {
  * taken its number.
  */
 function mustRun(
-  { referred, sharesSessions, movesSlots }: Group,
+  { escalated, sharesSessions, movesSlots }: Group,
   { isDue, mayBeDropped, pipelineId, number }: Logged,
 ): boolean {
-  if (!isDue || movesSlots || mayBeDropped || (pipelineId !== NO_PIPELINE && referred.has(pipelineId))) return false;
+  if (!isDue || movesSlots || mayBeDropped || (pipelineId !== NO_PIPELINE && escalated.has(pipelineId))) return false;
   return !sharesSessions || (pipelineId === NO_PIPELINE && number === undefined);
 }
 
-/** A command that was referred to the coordinator has not taken its number, so a retry may run, but only one. */
-function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: Logged, lsn: Lsn): boolean {
+/** A command that was escalated to the coordinator has not taken its number, so a retry may run, but only one. */
+function mayRun({ escalated, sharesSessions, lsnOfNumber }: Group, { isDue, number }: Logged, lsn: Lsn): boolean {
   if (number === undefined) return isDue;
-  return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? lsn) >= lsn;
+  return (isDue || sharesSessions || escalated.size > 0) && (lsnOfNumber.get(number) ?? lsn) >= lsn;
 }
 
 const mayBeDropped = ({ sessions }: Group, { session }: SessionHeader): boolean =>
@@ -323,7 +323,7 @@ function admit(group: Group, index: number, command: DecodedCommand): boolean {
   return true;
 }
 
-/** A shard that holds locks refuses to flush or swap on its own. */
+/** A shard that holds locks refuses to clear or swap databases on its own. */
 function runOperation(
   group: Group,
   { opcode, slot, args }: DecodedCommand,

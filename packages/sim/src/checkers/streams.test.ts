@@ -31,7 +31,7 @@ const TWO = [added("a", 1, 2, "5-0"), added("b", 3, 4, "5-1")];
 test("accepts valid stream histories", () => {
   check(TWO, read("all", 5, "5-0=a"), read("all", 7, "5-1=b"), read("all", 9));
   check(TWO, read("group 1", 5, "5-0=a"), read("group 2", 7, "5-1=b"), read("group 1", 9));
-  // Its answer was lost, and it was there: or it came later.
+  // The reply to its XADD was lost, so the entry may exist already or appear later.
   check([...TWO, added("c", 5, 6)], read("all", 7, "5-0=a", "5-1=b"), read("all", 9), read("all", 11, "6-0=c"));
   // Both at the same time: in any order.
   check([added("a", 1, 9, "5-1"), added("b", 2, 8, "5-0")], read("all", 10, "5-0=b", "5-1=a"));

@@ -39,7 +39,7 @@ const broken = (detail: string): never => {
 };
 
 /** Converts an id to a sortable number. This relies on the time range of a run and on few entries per millisecond. */
-const placeOf = (id: string): number => {
+const positionOf = (id: string): number => {
   const [ms, number] = id.split("-").map(Number);
   return (ms as number) * 10_000 + (number as number);
 };
@@ -54,11 +54,12 @@ export function checkStream({ additions, reads }: StreamHistory): void {
   for (const read of reads) for (const entry of read.entries) identify(entry, read, byValue.get(entry.value));
   const known = additions
     .filter(({ id }) => id !== undefined)
-    .map((addition) => ({ ...addition, place: placeOf(addition.id as string) }))
-    .sort((left, right) => left.place - right.place);
+    .map((addition) => ({ ...addition, position: positionOf(addition.id as string) }))
+    .sort((left, right) => left.position - right.position);
   let begunLast = known[0];
   for (const [at, addition] of known.entries()) {
-    if (addition.place === known[at - 1]?.place) broken(`${addition.value} has the id of another one, ${addition.id}`);
+    if (addition.position === known[at - 1]?.position)
+      broken(`${addition.value} has the id of another one, ${addition.id}`);
     if (begunLast !== undefined && addition.ended < begunLast.began)
       broken(`${addition.value} (${addition.id}) is behind ${begunLast.value}, which was added later`);
     if (begunLast === undefined || addition.began > begunLast.began) begunLast = addition;
@@ -84,7 +85,7 @@ function identify({ id, value }: SeenEntry, { reader, ended }: StreamRead, addit
   } else if (addition.id !== id) broken(`${reader} saw ${value} as ${id}, but it is ${addition.id}`);
 }
 
-type Known = Addition & { readonly place: number };
+type Known = Addition & { readonly position: number };
 
 /** Checks that XREAD clients skip no entry, and get an empty reply only if they have all acknowledged entries. */
 function checkReaders(reads: readonly StreamRead[], known: readonly Known[]): void {

@@ -26,7 +26,8 @@ interface Shard {
 
 const NO_BATCH: BatchId = { term: 0, counter: 0 };
 const nameOf = ({ term, counter }: BatchId): string => `${term}.${counter}`;
-const broken = (detail: string): Violation => new Violation("a batch commits in all its shards or in none", detail);
+const broken = (detail: string): Violation =>
+  new Violation("a cross-shard batch commits in all its shards or in none", detail);
 
 /**
  * A model of two-phase commit that reads only the committed entries of all groups. A shard must apply exactly the

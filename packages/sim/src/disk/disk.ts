@@ -1,7 +1,7 @@
 import { assert, bytesEqual, concatBytes, type SherdError } from "sherd/core/base";
 import type { Disk } from "sherd/core/env";
 import { SECTOR_BYTES, SimFile } from "./file.ts";
-import { Misdirection, type WritePlace } from "./misdirection.ts";
+import { Misdirection, type WriteLocation } from "./misdirection.ts";
 import { Mount } from "./mount.ts";
 
 /** The source of virtual time and randomness. */
@@ -18,7 +18,7 @@ export interface SimDiskOptions {
   readonly createMs?: readonly [number, number];
 }
 
-/** The free space that a batch of the in-memory engine needs. That engine uses no disk space, but a real one would. */
+/** The free space that a write batch of the in-memory engine needs. It uses no disk space, but a real engine would. */
 const ENGINE_ROOM_BYTES = 16 * 1024;
 /** The maximum latency of a slowed request. Anything longer is a hang, which is a separate fault. */
 const SLOW_MS_MAX = 12_000;
@@ -62,7 +62,7 @@ export class SimDisk {
   readonly #creating = new Map<string, number>();
   #withheld: (() => void)[] | undefined;
   /** The last completed write. Everything before it in the WAL counts as old. */
-  #lastWrite: WritePlace | undefined;
+  #lastWrite: WriteLocation | undefined;
   #misdirectNext: (() => number) | undefined;
   #misdirection: Misdirection | undefined;
   #incarnation = 0;

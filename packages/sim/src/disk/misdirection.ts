@@ -1,6 +1,6 @@
 import { SECTOR_BYTES, type SimFile } from "./file.ts";
 
-export interface WritePlace {
+export interface WriteLocation {
   readonly path: string;
   readonly position: number;
 }
@@ -17,9 +17,9 @@ export class Misdirection {
   /**
    * `where` is a random number that selects the target sector. The write is truncated at the end of the target file.
    */
-  constructor(place: WritePlace, file: SimFile, bytes: Uint8Array, target: SimFile, where: number) {
+  constructor(location: WriteLocation, file: SimFile, bytes: Uint8Array, target: SimFile, where: number) {
     this.#file = file;
-    this.#position = place.position;
+    this.#position = location.position;
     this.#bytes = bytes;
     this.#target = target;
     const sectors = Math.max(1, Math.floor(target.bytes.length / SECTOR_BYTES));

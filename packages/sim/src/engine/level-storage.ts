@@ -69,11 +69,11 @@ export class LevelStorage implements Storage {
     return engine;
   }
 
-  crash(kind: "process" | "power", logDamaged: boolean): void {
+  crash(kind: "process" | "power", isLogCorrupt: boolean): void {
     this.#host = undefined;
     if (kind === "process") this.#files.kill(this.#random);
     else this.#files.losePower(this.#random);
-    if (logDamaged) this.#files.flipBit(this.#random, ".log");
+    if (isLogCorrupt) this.#files.flipBit(this.#random, ".log");
   }
 
   rows(): Rows {

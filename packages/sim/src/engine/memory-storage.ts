@@ -4,7 +4,7 @@ import type { SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";
 
-/** The number of batches after which the engine flushes its log to tables. LevelDB may keep thousands of small ones. */
+/** The engine moves its log into tables after this many write batches. LevelDB may keep thousands of small ones. */
 const BATCHES_PER_LOG = [4, 1_000] as const;
 /** Roughly the rows of one SSTable block. */
 const LOST_ROWS_MAX = 50;
@@ -29,9 +29,9 @@ export class MemoryStorage implements Storage {
     return this.#engine;
   }
 
-  crash(_kind: "process" | "power", logDamaged: boolean): void {
+  crash(_kind: "process" | "power", isLogCorrupt: boolean): void {
     // Everything after the corrupt record is lost.
-    const lost = logDamaged ? 1 + this.#random.below(this.#batchesPerLog) : 0;
+    const lost = isLogCorrupt ? 1 + this.#random.below(this.#batchesPerLog) : 0;
     this.#image = this.#engine?.crash(lost) ?? this.#image;
     this.#engine = undefined;
   }

@@ -34,7 +34,7 @@ function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
 
 const SEEDS = seedsFrom(1n, 1);
 const ROUNDS = 40;
-/** The sizes from which batches bypass the log and become tables: no batch, and about half of them. */
+/** The sizes from which write batches bypass the log and become tables: none, and about half of them. */
 const OWN_TABLES = [Number.POSITIVE_INFINITY, 12_000];
 const RUNS = OWN_TABLES.flatMap((bytes) => SEEDS.map((seed) => [seed, bytes] as const));
 
@@ -65,7 +65,7 @@ test.each(SEEDS)("corruption in the engine's log yields an earlier state, never 
   for (let round = 0; round < ROUNDS; round += 1) {
     workUntilCrash(store, "power");
     store.open(() => true);
-    const applied = expectState(store, store.settled);
+    const applied = expectState(store, store.flushedToTables);
     if (applied < store.durable) earlier += 1;
     store.goOnFrom(applied);
   }
@@ -79,7 +79,7 @@ test.each(OWN_TABLES)(
     const store = new WorkingStore(7n, bytes / 4);
     store.open();
     let [whileWorking, whileOpening] = [0, 0];
-    for (let place = 0; place < 250; place += 1) {
+    for (let round = 0; round < 250; round += 1) {
       store.disk.capacityBytes = store.disk.usedBytes() + store.random.below(50_000);
       for (let flushes = 0; flushes < 8 && store.process.alive; flushes += 1) {
         store.entry();

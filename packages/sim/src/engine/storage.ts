@@ -30,10 +30,10 @@ export interface Storage {
    */
   open(host: EngineHost): Engine;
   /**
-   * Handles the exit of the process, if there is one. With `logDamaged`, the engine's own log is corrupted, and the
+   * Handles the exit of the process, if there is one. With `isLogCorrupt`, the engine's own log is corrupted, and the
    * engine silently loses its tail.
    */
-  crash(kind: "process" | "power", logDamaged: boolean): void;
+  crash(kind: "process" | "power", isLogCorrupt: boolean): void;
   /**
    * Returns the rows that the next process will find. No process may be running.
    *

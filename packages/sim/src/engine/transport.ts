@@ -32,7 +32,10 @@ interface InFlight {
 const SERVE_PROBABILITIES = [0.5, 0.1, 0.02] as const;
 /** The probability that background work is postponed while no request is waiting to interleave with it. */
 const POSTPONE_PROBABILITY = 0.9;
-/** The probability of a forced memtable flush after a write. LevelDB flushes at 64 KiB, more than short runs write. */
+/**
+ * The probability that LevelDB is made to write its memtable to an SSTable after a write. By itself it does so at
+ * 64 KiB, which is more than short runs write.
+ */
 const FLUSH_PROBABILITY = 0.1;
 /**
  * The probability that a step reclaims space. A real node waits for a pause in writes, which short runs do not have.
@@ -81,7 +84,7 @@ export class SimTransport implements Transport {
 
   send(request: Request): void {
     if (request.kind === "getNow") return this.#service.take(request);
-    // A piece of a batch has no effect by itself, so its arrival time does not matter.
+    // A piece of a write batch has no effect by itself, so its arrival time does not matter.
     if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
       this.#arrived.push(structuredClone(request));

@@ -67,7 +67,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
   "bit flips in the log": fault<{ node: string; bits: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), bits: random.pick([1, 1, 3, 20]) }),
     inject: (context, { node, bits }, random) =>
-      damage(context, node, ({ disk }) => {
+      corruptDisk(context, node, ({ disk }) => {
         let flipped = false;
         for (let bit = 0; bit < bits; bit += 1) flipped = disk.flipOldBit(LOG, () => random.u32()) || flipped;
         return flipped;
@@ -77,7 +77,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
   "bit flips in rows": fault<{ node: string; bits: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), bits: random.pick([1, 1, 3, 20]) }),
     inject: (context, { node, bits }, random) =>
-      damage(context, node, (host) => {
+      corruptDisk(context, node, (host) => {
         let flipped = false;
         for (let bit = 0; bit < bits; bit += 1) {
           // A real engine detects most bit flips itself, and then cannot read the surrounding block.
@@ -90,7 +90,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
   "write misdirected": fault<{ node: string }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes) }),
     inject: (context, { node }, random) =>
-      damage(context, node, ({ disk }) => {
+      corruptDisk(context, node, ({ disk }) => {
         disk.misdirectNextWrite(() => random.u32());
         return true;
       }),
@@ -111,7 +111,7 @@ function failure(what: "read" | "write"): Fault {
 }
 
 /** Corrupts a node's disk if the budget allows it. */
-function damage(context: FaultContext, node: string, break_: (host: SimHost) => boolean): boolean {
+function corruptDisk(context: FaultContext, node: string, corrupt: (host: SimHost) => boolean): boolean {
   const host = context.host(node);
-  return allowDataLoss(context, host) && break_(host);
+  return allowDataLoss(context, host) && corrupt(host);
 }

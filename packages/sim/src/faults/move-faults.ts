@@ -30,7 +30,7 @@ const WAIT_MS_MAX = 3_000;
 /** The fault strikes between 2^-5 and 2^4 ms after the step begins: before, during or after its replication. */
 const DELAY_EXPONENTS = [-5, 4] as const;
 /** The databases of the fuzzing clients, and that of the markers in `workload/moving-keys.ts`. */
-const FLUSHED_DATABASES = [1, 2, 3, 15] as const;
+const CLEARED_DATABASES = [1, 2, 3, 15] as const;
 const ABSENCE_MS = [50, 2_000] as const;
 
 /** Faults that are aimed at the moves of slots. */
@@ -57,7 +57,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** Flushes or swaps databases in one shard only, as the cluster port does. No client has a model of these databases. */
+  /** Clears or swaps databases in one shard only, as the cluster port does. No client models these databases. */
   "flush during a move": fault<{ step: Step; role: Role; swaps: boolean }>({
     draw: (random) => ({
       step: random.pick(["import", "lock", "lock", "cleanup"]),
@@ -81,7 +81,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
         process?.run(() => {
           if (swaps) send(SWAP, slot(0), [Uint8Array.of(1, 2)]);
           else
-            for (const database of FLUSHED_DATABASES)
+            for (const database of CLEARED_DATABASES)
               send(CLEAR_KEYS, withMultiSlotFlag(withDatabaseNumber(database, slot(0))), []);
           node?.requestIteration();
         });

@@ -149,17 +149,17 @@ test("a node with a corrupt record in the middle of its WAL refuses to start, an
   const scenario = new Scenario(8n);
   const leader = scenario.leader();
   const written = write(scenario, leader, KEYS);
-  const [damaged] = scenario.others(leader);
-  damaged!.mayHaveLostData = true;
+  const [corrupted] = scenario.others(leader);
+  corrupted!.mayHaveLostData = true;
   let state = 7;
   const random32 = (): number => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
     return state;
   };
-  damaged!.process?.crash("process");
-  for (let bit = 0; bit < 30; bit += 1) damaged!.disk.flipOldBit("log", random32);
-  damaged!.start();
-  expect(damaged!.alive).toBe(false);
-  expect(damaged!.refusal?.code).toBe("SHERD_LOG_DAMAGED");
+  corrupted!.process?.crash("process");
+  for (let bit = 0; bit < 30; bit += 1) corrupted!.disk.flipOldBit("log", random32);
+  corrupted!.start();
+  expect(corrupted!.alive).toBe(false);
+  expect(corrupted!.refusal?.code).toBe("SHERD_LOG_DAMAGED");
   expectToRead(scenario, leader, written);
 });

@@ -16,7 +16,7 @@ const READS_WAIT_MS_MAX = 4_000;
 const INSTALL_MS = 1_000;
 
 /**
- * Targeted faults, whose stages are triggered by the cluster's state. They reach states that random faults rarely do.
+ * Targeted faults, whose steps are triggered by the cluster's state. They reach states that random faults rarely do.
  */
 export const targetedFaults: Readonly<Record<string, Fault>> = {
   /**

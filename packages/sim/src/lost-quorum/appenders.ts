@@ -132,7 +132,7 @@ class Appender {
     const acknowledged = this.#writes.filter(({ outcome }) => outcome === "acknowledged");
     const keptUntilMs = loss.keptUntilMs(tag);
     const early = acknowledged.filter(({ sentMs, answeredMs }) => sentMs < loss.atMs && answeredMs < keptUntilMs);
-    // The coordinator answers before the shards have logged the outcome of a batch.
+    // The coordinator answers before the shards have logged the outcome of a cross-shard batch.
     if (Number.isFinite(keptUntilMs) || !loss.isCoordinatorComplete) early.pop();
     const late = acknowledged.filter(({ sentMs }) => sentMs >= loss.atMs);
     const missing = [...early, ...late].find(({ number }) => !numbers.includes(number));

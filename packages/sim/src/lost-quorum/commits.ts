@@ -67,9 +67,9 @@ export class Commits {
     };
   }
 
-  #agree(invariant: string, place: string, now: string): void {
-    const before = this.#facts.get(place) ?? now;
-    if (before !== now) throw new Violation(invariant, `${place}: ${before} and ${now}`);
-    this.#facts.set(place, now);
+  #agree(invariant: string, subject: string, now: string): void {
+    const before = this.#facts.get(subject) ?? now;
+    if (before !== now) throw new Violation(invariant, `${subject}: ${before} and ${now}`);
+    this.#facts.set(subject, now);
   }
 }

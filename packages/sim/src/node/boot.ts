@@ -49,7 +49,7 @@ export interface BootOptions extends SimHostOptions {
   readonly disk: Disk;
   readonly engine: ObservedEngine;
   /** The highest format level that this release supports. */
-  readonly speaks: Level;
+  readonly releaseLevel: Level;
   /** The node with its current addresses. */
   readonly self: NodeInfo;
   /** The peer addresses of other nodes, as `sherd start` passes them. */
@@ -103,7 +103,7 @@ export class Boot {
 
   /** Loads the data directory's identity and increments its boot counter. A new directory gets a new identity. */
   #identify(): Pick<Parts, "self" | "levels"> {
-    const { disk, self, random, newMarks, speaks, sabotage } = this.#options;
+    const { disk, self, random, newMarks, releaseLevel, sabotage } = this.#options;
     const found = disk.readFile(IDENTITY);
     const [directory, boots, marks] =
       found === undefined
@@ -119,7 +119,7 @@ export class Boot {
     return {
       self: { ...self, directory, bootCounter: bootCounter(boots + 1) },
       // An older release would refuse a directory with a higher marker, so assume that the operator starts a newer one.
-      levels: new DirectoryLevels(marks, sabotage?.marks?.(write) ?? write, Math.max(speaks, marks.marked)),
+      levels: new DirectoryLevels(marks, sabotage?.marks?.(write) ?? write, Math.max(releaseLevel, marks.marked)),
     };
   }
 
@@ -132,14 +132,19 @@ export class Boot {
     const bound = network.bind(self.id, `${host}:${peerPort}`, (body) => process.run(body));
     const open = (): void => this.#openNode(parts, bound, bootstrapped);
     if (joinState === undefined || bootstrapped) open();
-    else this.#findPlace(parts, bound, joinState, open);
+    else this.#askWhetherToBootstrap(parts, bound, joinState, open);
   }
 
   /**
    * Sends join requests as `daemon/join.ts` does, but only to decide whether to bootstrap. Simulated nodes never join
    * this way.
    */
-  #findPlace(at: Pick<Parts, "env" | "self">, network: Network, joinState: JoinState, begin: () => void): void {
+  #askWhetherToBootstrap(
+    at: Pick<Parts, "env" | "self">,
+    network: Network,
+    joinState: JoinState,
+    begin: () => void,
+  ): void {
     const { plan, seeds } = this.#options;
     const { env, self } = at;
     const info = { ...self, id: nodeId(self.directory) };
@@ -148,7 +153,7 @@ export class Boot {
     const knocking = new JoinClient(env, network, seeds, knock, (verdicts) => {
       over = true;
       if (mayBootstrap(verdicts, joinState.changed)) begin();
-      else this.#after(JOIN_RETRY_MS, () => this.#findPlace(at, network, joinState, begin));
+      else this.#after(JOIN_RETRY_MS, () => this.#askWhetherToBootstrap(at, network, joinState, begin));
     });
     const tick = (): void => {
       if (over) return;
@@ -213,7 +218,7 @@ export class Boot {
           replies: sizes.replies,
           clockCheckBytes: sizes.clockCheckBytes,
           warmedFromKeys: 0,
-          // Commands wait for rows in place from their first restart on, or in some processes from their third.
+          // Commands read rows synchronously from their first restart on, or in some processes from their third.
           waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
         admissionLimits: sizes.admission,

@@ -173,7 +173,7 @@ export class ObservedEngine implements Engine {
       write: (done) => {
         process.request("engine write");
         const failure = this.#device?.takeEngineFailure();
-        // A failed batch leaves nothing, because its record in the engine's log is incomplete.
+        // A failed write batch leaves nothing, because its record in the engine's log is incomplete.
         if (failure === undefined) process.askEngine("write", () => batch.write(done));
         else this.#engine.sizeBytes(() => this.#failed(failure));
       },

@@ -21,7 +21,7 @@ import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
 import type { Sabotage } from "./sabotage.ts";
-import { withSmallPages } from "./small-pages.ts";
+import { withShortSnapshotReads } from "./short-snapshot-reads.ts";
 import type { NodeWatcher } from "./watcher.ts";
 
 /**
@@ -46,7 +46,7 @@ export interface Sizes {
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
   readonly clockCheckBytes?: number;
   /** The maximum number of rows that one read of an engine snapshot returns. */
-  readonly pageRowsMax?: number;
+  readonly snapshotReadRowsMax?: number;
 }
 
 export interface SimHostOptions {
@@ -90,7 +90,7 @@ const FACTS: ServerInfo = {
  * The probability that a power failure corrupts the engine's own log. The disk still counts as intact, because the node
  * replays the lost writes from its WAL.
  */
-const ENGINE_LOG_DAMAGED = 0.5;
+const CORRUPT_ENGINE_LOG_PROBABILITY = 0.5;
 /** The error codes with which a node may exit if its disk is corrupt. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "SHERD_LOG_DAMAGED",
@@ -120,7 +120,7 @@ export class SimHost {
   /** The cluster map from which the data directory was created. */
   plan: ClusterMap;
   /** The highest format level of the release that is started next. */
-  speaks: Level = LEVEL_NEWEST;
+  releaseLevel: Level = LEVEL_NEWEST;
   /** The error with which the last process refused its data directory, if any. */
   refusal: SherdError | undefined;
   /** Called after each exit of a process. */
@@ -291,9 +291,9 @@ export class SimHost {
       return true;
     }
     const isTooOld = error.code === "SHERD_DATA_OLDER_COPY" || error.code === "SHERD_LEVEL_TOO_LOW";
-    if (isTooOld && this.speaks < LEVEL_NEWEST) {
+    if (isTooOld && this.releaseLevel < LEVEL_NEWEST) {
       // The error tells the operator to start the release that the other nodes run.
-      this.speaks = LEVEL_NEWEST;
+      this.releaseLevel = LEVEL_NEWEST;
       return true;
     }
     if (error.code === "SHERD_DISK_HANGS") return this.disk.late;
@@ -308,7 +308,7 @@ export class SimHost {
     this.#errors.clear();
     this.#options.network.unbind(this.info.id, kind === "process");
     this.disk.crash(kind);
-    this.#storage.crash(kind, kind === "power" && this.#engineRandom.chance(ENGINE_LOG_DAMAGED));
+    this.#storage.crash(kind, kind === "power" && this.#engineRandom.chance(CORRUPT_ENGINE_LOG_PROBABILITY));
     const { image } = this.#options.sabotage ?? {};
     if (image !== undefined && this.#storage instanceof MemoryStorage) {
       this.#storage.replace(image(this.#storage.rows(), this.name));
@@ -341,7 +341,7 @@ export class SimHost {
       clocks: this.clocks,
       disk: sabotage?.disk?.(mounted, { world: this.#world, process }) ?? mounted,
       engine: this.#makeEngine(process),
-      speaks: this.speaks,
+      releaseLevel: this.releaseLevel,
       self: this.info,
       seeds: this.seeds,
       joinState: this.joinState,
@@ -365,8 +365,8 @@ export class SimHost {
       count: (what) => this.#world.coverage.count(what),
       fatal: (error) => process.fatal(error),
     });
-    const { pageRowsMax } = sizes;
-    const given = pageRowsMax === undefined ? opened : withSmallPages(opened, pageRowsMax);
+    const { snapshotReadRowsMax } = sizes;
+    const given = snapshotReadRowsMax === undefined ? opened : withShortSnapshotReads(opened, snapshotReadRowsMax);
     const engine = sabotage?.engine?.(given, { world: this.#world, process }) ?? given;
     return new ObservedEngine(engine, process, this.#options.engineKind === "memory" ? this.disk : undefined);
   }

@@ -12,4 +12,4 @@ export { SimHost, type Sizes } from "./host.ts";
 export { replaceMethods } from "./observed-raft.ts";
 export type { CrashKind, SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
-export { LSNS_PER_ENTRY, type Lsn, type NodeWatcher, REFERRED, type RowChange, storedRow } from "./watcher.ts";
+export { ESCALATED, LSNS_PER_ENTRY, type Lsn, type NodeWatcher, type RowChange, storedRow } from "./watcher.ts";

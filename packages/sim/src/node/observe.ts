@@ -17,7 +17,7 @@ import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { LSNS_PER_ENTRY, type NodeWatcher, REFERRED, type RowChange, storedRow } from "./watcher.ts";
+import { ESCALATED, LSNS_PER_ENTRY, type NodeWatcher, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -61,7 +61,7 @@ type AbortCause = Partial<Pick<RowContext, "hasCacheMiss" | "isWithinLimits" | "
 /** Whether a command that has returned ABORTED gets an error reply, as opposed to running again after a cache miss. */
 const isRefused = ({ hasCacheMiss }: CommandContext & AbortCause): boolean => hasCacheMiss === false;
 
-const isReferredBy = (context: CommandContext & AbortCause): boolean =>
+const isEscalatedBy = (context: CommandContext & AbortCause): boolean =>
   context.isWithinLimits === false && context.abortError?.() === NEEDS_COORDINATOR;
 
 /** The recorded effects of a command on its rows. */
@@ -81,7 +81,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
   /** The recordings of transactions that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
-    // The coordinator runs commands outside the log. Their effects reach the checkers with the batch's prepare.
+    // The coordinator runs commands outside the log. Their effects reach the checkers with the cross-shard batch's
+    // prepare.
     if (context.databases !== undefined) return run(context, slot, args);
     const { slices } = context;
     const known = slices?.progress === undefined ? undefined : begun.get(slices);
@@ -93,8 +94,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
     }
     const { rows, changes } = seen;
     if (reply !== ABORTED || isRefused(context)) {
-      const isReferred = reply === ABORTED && isReferredBy(context);
-      const effect = isReferred ? REFERRED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
+      const isEscalated = reply === ABORTED && isEscalatedBy(context);
+      const effect = isEscalated ? ESCALATED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const lsn = context.level === LEVEL_1 ? context.version * LSNS_PER_ENTRY : context.version;
       watcher.onEffect(lsn, context.level, groupOf(context, componentsOf), name, effect, changes);
     }
@@ -239,7 +240,7 @@ function numberOf(view: DataView): string | undefined {
   return session === 0n ? undefined : `${session} ${view.getBigUint64(SESSION_AT + 8, true)}`;
 }
 
-/** Wraps links so that the watcher sees sent messages, and the process may crash at any send or flush. */
+/** Wraps links so that the watcher sees sent messages, and the process may crash at any send or socket write. */
 export function observeLinks(
   links: PeerLinks,
   process: SimProcess,

@@ -28,8 +28,8 @@ export function storedRow({ kind, expiresAtMs, payload }: Row, version: number):
   return { version, checksum: crc32(payload), expiresAtMs: expiresAtMs || nextExpiryMs };
 }
 
-/** The effect of a command that the shard has referred to the coordinator. */
-export const REFERRED = "referred to the coordinator";
+/** The effect of a command that the shard has escalated to the coordinator. */
+export const ESCALATED = "escalated to the coordinator";
 
 /** The events of one node that the checkers observe. */
 export interface NodeWatcher extends RaftWatcher {

@@ -16,7 +16,7 @@ export const BANK_DATABASES = [12, 13] as const;
 /** The hash tags put the accounts into different shards, and two of them into one slot. */
 const NAMES: readonly string[] = ["{a}1", "{a}2", "{b}", "{c}", "{d}"];
 const ACCOUNTS: readonly string[] = NAMES.map((name) => `account:${name}`);
-/** A set of all names, from which SORT derives the keys of the accounts. It is missing after a flush. */
+/** A set of all names, from which SORT derives the keys of the accounts. It is missing after FLUSHDB. */
 const NAME_SET = "names";
 
 /** Moves all money of KEYS[1] to an account in ARGV that depends on the amount. Empty accounts are deleted. */

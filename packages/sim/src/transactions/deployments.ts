@@ -8,12 +8,12 @@ const CALLS_PER_ROUND = 3;
 /** The keys that select the shard of a call. There are enough for a new shard to get some of them. */
 const KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `called:{${at}}`);
 
-/** A library goes through these stages once, in this order. */
-const Stage = { unloaded: 0, loaded: 1, deleted: 2 } as const;
+/** A library goes through these states once, in this order. */
+const LibraryState = { unloaded: 0, loaded: 1, deleted: 2 } as const;
 
 interface Deployment {
   readonly name: string;
-  /** The latest stage that any reply has shown. */
+  /** The latest state that any reply has shown. */
   seen: number;
   isDeleteSent: boolean;
 }
@@ -39,7 +39,7 @@ export class Deployments {
   }
 
   get hasLibrary(): boolean {
-    return this.#all.some(({ seen }) => seen === Stage.loaded);
+    return this.#all.some(({ seen }) => seen === LibraryState.loaded);
   }
 
   /**
@@ -47,9 +47,9 @@ export class Deployments {
    * could bring a deleted library back.
    */
   *change(random: Random): Program {
-    const loaded = this.#all.filter(({ seen }) => seen === Stage.loaded);
+    const loaded = this.#all.filter(({ seen }) => seen === LibraryState.loaded);
     const old = loaded.length > LOADED_MAX ? loaded[0] : undefined;
-    const deployment = old ?? { name: `library${this.#all.length}`, seen: Stage.unloaded, isDeleteSent: false };
+    const deployment = old ?? { name: `library${this.#all.length}`, seen: LibraryState.unloaded, isDeleteSent: false };
     if (old === undefined) this.#all.push(deployment);
     else old.isDeleteSent = true;
     const command =
@@ -61,7 +61,7 @@ export class Deployments {
     const isGone = old !== undefined && isError(received[0]?.reply, "Library not found");
     if (isGone || resultOf(this.#options, request, received).outcome === "done") {
       this.#options.count("deployments: changed");
-      deployment.seen = Math.max(deployment.seen, old === undefined ? Stage.loaded : Stage.deleted);
+      deployment.seen = Math.max(deployment.seen, old === undefined ? LibraryState.loaded : LibraryState.deleted);
     }
     for (let call = 0; call < CALLS_PER_ROUND; call += 1) yield* this.#call(random, deployment);
   }
@@ -75,8 +75,8 @@ export class Deployments {
 
   /** Calls the newest loaded library and the newest deleted one through every key. */
   *audit(): Program {
-    for (const stage of [Stage.loaded, Stage.deleted]) {
-      const deployment = this.#all.findLast(({ seen }) => seen === stage);
+    for (const state of [LibraryState.loaded, LibraryState.deleted]) {
+      const deployment = this.#all.findLast(({ seen }) => seen === state);
       if (deployment === undefined) continue;
       for (const key of KEYS) yield* this.#check(deployment, [["fcall_ro", `read_${deployment.name}`, "1", key]]);
     }
@@ -103,15 +103,15 @@ export class Deployments {
     if (received === undefined || (!isMissing && resultOf(this.#options, request, received).outcome !== "done")) return;
     this.#options.count("deployments: call checked");
     const isPossible = isMissing
-      ? before === Stage.unloaded || deployment.isDeleteSent
-      : before !== Stage.deleted && reply === name;
+      ? before === LibraryState.unloaded || deployment.isDeleteSent
+      : before !== LibraryState.deleted && reply === name;
     if (!isPossible) {
-      const known = before === Stage.deleted ? "deleted" : "loaded";
+      const known = before === LibraryState.deleted ? "deleted" : "loaded";
       const detail = `${show(request)} got ${showReply(reply ?? null)} after its library was seen ${known}`;
       throw new Violation("a change of functions is atomic and durable", detail);
     }
-    if (!isMissing) deployment.seen = Math.max(deployment.seen, Stage.loaded);
-    else if (before !== Stage.unloaded) deployment.seen = Stage.deleted;
+    if (!isMissing) deployment.seen = Math.max(deployment.seen, LibraryState.loaded);
+    else if (before !== LibraryState.unloaded) deployment.seen = LibraryState.deleted;
   }
 }
 

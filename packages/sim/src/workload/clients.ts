@@ -103,7 +103,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   );
   const fuzzers = hasFuzzers && vocabulary.commands.length > 0 ? 1 + random.below(2) : 0;
   for (let at = 1; at <= fuzzers; at += 1) {
-    // SWAPDB and FLUSHDB flush all client-side caches, which would hide a stale value.
+    // SWAPDB and FLUSHDB invalidate all client-side caches, which would hide a stale value.
     clients.push(
       Object.assign(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary), { replacesDatabases: !hasCaches }),
     );

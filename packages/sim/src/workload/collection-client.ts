@@ -1,4 +1,4 @@
-import { type Place, PossibleStates } from "../checkers/index.ts";
+import { type DatabaseKey, PossibleStates } from "../checkers/index.ts";
 import {
   type Argv,
   type Collection,
@@ -106,7 +106,7 @@ export class CollectionClient {
     };
   }
 
-  get #places(): Place[] {
+  get #databaseKeys(): DatabaseKey[] {
     const { near, far } = this.#names();
     return [
       ...[...near, far].map((key) => ({ key, database: HOME_DATABASE })),
@@ -117,7 +117,7 @@ export class CollectionClient {
   #sendNext(): void {
     if (this.#phase === "stopped") return this.#later(RETRY_MS);
     if (this.#states.hasPending) return this.#fence();
-    if (this.#reads.length === 0) this.#reads = this.#readsOf(this.#states.uncertain(this.#places));
+    if (this.#reads.length === 0) this.#reads = this.#readsOf(this.#states.uncertain(this.#databaseKeys));
     if (this.#reads.length > 0) return this.#read();
     if (this.#phase === "last reads") {
       this.#phase = "finished";
@@ -125,11 +125,11 @@ export class CollectionClient {
     }
     if (this.#phase === "finishing" && !this.#options.maySend()) {
       this.#phase = "last reads";
-      this.#reads = this.#readsOf(this.#places);
+      this.#reads = this.#readsOf(this.#databaseKeys);
       return this.#read();
     }
     if (!this.#options.maySend()) return this.#later(RETRY_MS);
-    if (this.#random.chance(AUDIT_PROBABILITY)) this.#reads = this.#readsOf([this.#random.pick(this.#places)]);
+    if (this.#random.chance(AUDIT_PROBABILITY)) this.#reads = this.#readsOf([this.#random.pick(this.#databaseKeys)]);
     this.#sendDrawn();
   }
 
@@ -176,9 +176,9 @@ export class CollectionClient {
   }
 
   /** Returns reads that together determine the full contents of these keys, given one of the possible states. */
-  #readsOf(places: readonly Place[]): Request[] {
+  #readsOf(databaseKeys: readonly DatabaseKey[]): Request[] {
     const partSize = this.#dependencies.isLimited ? 3 : 100;
-    return places.flatMap(({ key, database }) =>
+    return databaseKeys.flatMap(({ key, database }) =>
       readsOf(key, this.#states.some.get(key, database), partSize).map((argv) =>
         database === HOME_DATABASE ? [argv] : inAway(argv),
       ),

@@ -110,7 +110,7 @@ export class CommandGenerator {
   }
 
   /** Returns an index into a list or a sorted set. */
-  place(): string {
+  index(): string {
     return String(this.#random.below(40) - 20);
   }
 
@@ -139,11 +139,11 @@ export class CommandGenerator {
 
   fields(): string[] {
     return Array.from({ length: 1 + this.#random.below(3) }, () => {
-      const place = [this.one(...FIELD_TYPES), this.one("", "#") + String(this.#random.below(60))];
+      const field = [this.one(...FIELD_TYPES), this.one("", "#") + String(this.#random.below(60))];
       return this.#random.pick([
-        ["get", ...place],
-        ["set", ...place, this.number()],
-        ["overflow", this.one("wrap", "sat", "fail"), "incrby", ...place, this.number()],
+        ["get", ...field],
+        ["set", ...field, this.number()],
+        ["overflow", this.one("wrap", "sat", "fail"), "incrby", ...field, this.number()],
       ]);
     }).flat();
   }
@@ -167,7 +167,7 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ...SERIALIZATION_ARGUMENTS,
   ...TYPE_ARGUMENTS,
   append: keyAndValue,
-  bitcount: (draw) => [draw.key(), ...draw.maybe([draw.place()])],
+  bitcount: (draw) => [draw.key(), ...draw.maybe([draw.index()])],
   bitfield: (draw) => [draw.key(), ...draw.fields()],
   bitfield_ro: (draw) => [draw.key(), "get", "u8", draw.offset()],
   bitop: (draw) => [draw.one("and", "or", "xor"), draw.key(), ...draw.keys()],

@@ -37,7 +37,7 @@ export class Fuzzer extends Caller {
     this.#keyspaceRandom = this.random.stream("keyspace");
   }
 
-  /** Draws a pipeline. Some pipelines use a database that other clients do not use, which may therefore be flushed. */
+  /** Draws a pipeline. Some pipelines use a database that other clients do not use, which may therefore be cleared. */
   protected choose(): (readonly [string, ...string[]])[] {
     const commands = this.#chooseInOne();
     if (this.random.chance(SWAP_PROBABILITY) && this.replacesDatabases) {

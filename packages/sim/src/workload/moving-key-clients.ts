@@ -9,9 +9,9 @@ import { awaitRunners, ProgramRunner } from "./program-runner.ts";
 import type { Recorder } from "./recorder.ts";
 import { OVER_LIMITS } from "./requester.ts";
 
-/** No other client uses these databases. Faults flush the second one. */
+/** No other client uses these databases. Faults clear the second one. */
 const DATABASE = 14;
-const FLUSHED_DATABASE = 15;
+const CLEARED_DATABASE = 15;
 const THINK_MS = [0, 20] as const;
 
 export interface MovingKeyOptions {
@@ -66,7 +66,7 @@ export class MovingKeyClients {
       runner("moving list", DATABASE, (own) => keys.editList(own)),
       runner("moving session", DATABASE, (own) => keys.retry(own)),
       runner("moving bystander", DATABASE, () => keys.watch()),
-      runner("moving markers", FLUSHED_DATABASE, () => keys.mark()),
+      runner("moving markers", CLEARED_DATABASE, () => keys.writeMarker()),
     ];
   }
 

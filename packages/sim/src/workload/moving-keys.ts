@@ -148,7 +148,7 @@ export class MovingKeys {
   }
 
   /** Writes one new key between two handovers. Nothing overwrites it, so the checker of rows notices if it is lost. */
-  *mark(): Program {
+  *writeMarker(): Program {
     const how = this.#markers === 0 ? {} : { when: this.#nextHandover() };
     yield* sendOne(this.#options, [["set", `${this.#tag}marker:${this.#markers}`, "1"]], how);
     this.#markers += 1;

@@ -26,7 +26,7 @@ export interface ClientDependencies {
   readonly isLimited: boolean;
 }
 
-interface Batch {
+interface Pipeline {
   readonly requests: readonly Request[];
   readonly outcomes: Outcome[];
   /** The replies so far to the current request. */
@@ -50,7 +50,7 @@ export class Requester {
   readonly #database: number;
   #connection: ClientConnection | undefined;
   #host: SimHost | undefined;
-  #batch: Batch | undefined;
+  #pipeline: Pipeline | undefined;
   #wasRefused = false;
 
   constructor(dependencies: ClientDependencies, random: Random, database: number) {
@@ -65,11 +65,11 @@ export class Requester {
   }
 
   /** Sends a pipeline. `done` is always called asynchronously. */
-  send(requests: readonly Request[], done: Batch["done"]): void {
+  send(requests: readonly Request[], done: Pipeline["done"]): void {
     if (this.#random.chance(this.#wasRefused ? MOVE_AFTER_REFUSAL_PROBABILITY : MOVE_PROBABILITY)) this.close();
-    const batch: Batch = { requests, outcomes: [], replies: [], isSent: false, done };
-    this.#batch = batch;
-    if (this.#connection !== undefined) return this.#write(batch);
+    const pipeline: Pipeline = { requests, outcomes: [], replies: [], isSent: false, done };
+    this.#pipeline = pipeline;
+    if (this.#connection !== undefined) return this.#write(pipeline);
     const { world, hosts } = this.#dependencies;
     this.#host = this.#random.pick(hosts);
     this.#connection = ClientConnection.open(world, this.#random, this.#host, false, {
@@ -84,36 +84,38 @@ export class Requester {
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
-    const batch = this.#batch;
-    if (batch === undefined) return;
-    this.#batch = undefined;
-    const outcomes = batch.requests.map((_, at) => batch.outcomes[at] ?? (batch.isSent ? "unknown" : "refused"));
-    this.#dependencies.world.after(0, () => batch.done(outcomes));
+    const pipeline = this.#pipeline;
+    if (pipeline === undefined) return;
+    this.#pipeline = undefined;
+    const outcomes = pipeline.requests.map(
+      (_, at) => pipeline.outcomes[at] ?? (pipeline.isSent ? "unknown" : "refused"),
+    );
+    this.#dependencies.world.after(0, () => pipeline.done(outcomes));
   }
 
-  #write(batch: Batch): void {
-    batch.isSent = true;
-    this.#connection?.send(concatBytes(batch.requests.flatMap(commandsOf).map(encode)));
+  #write(pipeline: Pipeline): void {
+    pipeline.isSent = true;
+    this.#connection?.send(concatBytes(pipeline.requests.flatMap(commandsOf).map(encode)));
   }
 
   #onReply(reply: Seen): void {
-    const batch = this.#batch;
-    if (batch === undefined)
+    const pipeline = this.#pipeline;
+    if (pipeline === undefined)
       throw new Violation("a request gets at most one reply", `an extra reply: ${showReply(reply)}`);
-    if (!batch.isSent) {
-      if (reply === "OK") return this.#write(batch);
+    if (!pipeline.isSent) {
+      if (reply === "OK") return this.#write(pipeline);
       if (this.#isRefusal(reply)) return this.close();
       throw new Violation("only expected errors are returned", `SELECT: ${showReply(reply)}`);
     }
-    const request = batch.requests[batch.outcomes.length] as Request;
-    batch.replies.push(reply);
-    if (batch.replies.length < commandsOf(request).length) return;
-    batch.outcomes.push(this.#outcomeOf(request, batch.replies.slice(0, -1), reply));
-    batch.replies = [];
-    if (batch.outcomes.length < batch.requests.length) return;
-    this.#batch = undefined;
-    this.#wasRefused = batch.outcomes.some((outcome) => typeof outcome === "string");
-    batch.done(batch.outcomes);
+    const request = pipeline.requests[pipeline.outcomes.length] as Request;
+    pipeline.replies.push(reply);
+    if (pipeline.replies.length < commandsOf(request).length) return;
+    pipeline.outcomes.push(this.#outcomeOf(request, pipeline.replies.slice(0, -1), reply));
+    pipeline.replies = [];
+    if (pipeline.outcomes.length < pipeline.requests.length) return;
+    this.#pipeline = undefined;
+    this.#wasRefused = pipeline.outcomes.some((outcome) => typeof outcome === "string");
+    pipeline.done(pipeline.outcomes);
   }
 
   /** `queued` holds the replies to MULTI and to the queued commands. */

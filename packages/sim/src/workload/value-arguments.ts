@@ -33,7 +33,7 @@ const random: Arguments = (draw) => [draw.key(), ...draw.maybe(["5"], ["-7"])];
 
 const element: Arguments = (draw) => [draw.key(), draw.value()];
 const elements: Arguments = (draw) => [draw.key(), ...several(draw, (each) => [each.value()])];
-const between: Arguments = (draw) => [draw.key(), draw.place(), draw.place()];
+const between: Arguments = (draw) => [draw.key(), draw.index(), draw.index()];
 const some: Arguments = (draw) => [draw.key(), ...draw.maybe(["3"], ["60"])];
 const side = (draw: CommandGenerator): string => draw.one("left", "right");
 const move: Arguments = (draw) => [draw.key(), draw.key(), side(draw), side(draw)];
@@ -63,7 +63,7 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   bzmpop: (draw) => [soon(draw), ...counted(draw), draw.one("min", "max")],
   bzpopmax: (draw) => [...draw.keys(), soon(draw)],
   bzpopmin: (draw) => [...draw.keys(), soon(draw)],
-  lindex: (draw) => [draw.key(), draw.place()],
+  lindex: (draw) => [draw.key(), draw.index()],
   linsert: (draw) => [draw.key(), draw.one("before", "after"), draw.number(), draw.value()],
   lmove: move,
   lmpop: (draw) => [...counted(draw), side(draw), ...draw.maybe(["count", "30"])],
@@ -73,7 +73,7 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   lpushx: elements,
   lrange: between,
   lrem: (draw) => [draw.key(), draw.one("-1", "0", "2"), draw.number()],
-  lset: (draw) => [draw.key(), draw.place(), draw.value()],
+  lset: (draw) => [draw.key(), draw.index(), draw.value()],
   ltrim: (draw) => [draw.key(), draw.one("0", "3"), draw.one("-1", "-20")],
   rpop: some,
   rpoplpush: (draw) => [draw.key(), draw.key()],
@@ -113,7 +113,7 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   zrank: keyAndMember,
   zrem: members,
   zremrangebylex: names,
-  zremrangebyrank: (draw) => [draw.key(), draw.one("0", "-9"), draw.place()],
+  zremrangebyrank: (draw) => [draw.key(), draw.one("0", "-9"), draw.index()],
   zremrangebyscore: scores,
   zrevrange: between,
   zrevrangebylex: (draw) => [draw.key(), "+", "-"],

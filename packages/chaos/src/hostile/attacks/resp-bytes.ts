@@ -11,7 +11,7 @@ async function send(port: number, { target }: AttackContext, bytes: Uint8Array, 
   const socket = new RawSocket(target.host, port);
   if (!(await socket.opened)) return tally.count("refused");
   if (!(await socket.finish(bytes))) return tally.fail("STILL OPEN");
-  const text = socket.head.toString("latin1");
+  const text = socket.firstBytes.toString("latin1");
   if (text === "") tally.count("closed without a reply");
   else if (text.includes("Protocol error")) tally.count("protocol error, closed");
   else tally.count(text.includes("-") ? "answered, with errors" : "answered");

@@ -163,7 +163,7 @@ function mutate(history: readonly Operation[], [which, how, other]: [number, num
   const another = history[other % Math.max(1, history.length)];
   if (operation === undefined || another === undefined) return [...history];
   const changed = mutateOne(operation, another, how, other);
-  return history.flatMap((one, place) => (place === at ? changed : one));
+  return history.flatMap((one, position) => (position === at ? changed : one));
 }
 
 function mutateOne(operation: Operation, another: Operation, how: number, other: number): Operation[] {

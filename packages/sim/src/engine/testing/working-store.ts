@@ -23,7 +23,7 @@ export class WorkingStore {
   readonly states: State[] = [new Map()];
   /** Applied indexes that the store has reported. */
   durable = 0;
-  settled = 0;
+  flushedToTables = 0;
   process!: SimProcess;
   /** The error with which the last process exited, if any. */
   error: SherdError | Error | undefined;
@@ -31,7 +31,7 @@ export class WorkingStore {
   #store: Store | undefined;
   #keyspace: Keyspace | undefined;
 
-  /** Without `directTableBytesMin`, all batches go through LevelDB's log. */
+  /** Without `directTableBytesMin`, all write batches go through LevelDB's log. */
   constructor(seed: bigint, directTableBytesMin: number = Number.POSITIVE_INFINITY) {
     this.world = new World(seed);
     this.random = this.world.random.stream("test");
@@ -48,13 +48,13 @@ export class WorkingStore {
   }
 
   /** Starts a new process. It may exit at once, in which case nothing is open. */
-  open(logDamaged: () => boolean = () => false): void {
+  open(isLogCorrupt: () => boolean = () => false): void {
     const { world, disk } = this;
     this.error = undefined;
     this.process = new SimProcess("n1", world, {
       ended: (kind) => {
         disk.crash(kind);
-        this.#storage.crash(kind, logDamaged());
+        this.#storage.crash(kind, isLogCorrupt());
         this.#store = undefined;
         this.#keyspace = undefined;
       },
@@ -109,7 +109,7 @@ export class WorkingStore {
         this.durable = applied;
       },
       onFlushedToTables: (applied) => {
-        this.settled = applied;
+        this.flushedToTables = applied;
       },
       onCorruption: (error) => this.process.fatal(error),
     });
@@ -139,7 +139,7 @@ export class WorkingStore {
   goOnFrom(applied: number): void {
     this.states.length = applied + 1;
     this.durable = applied;
-    this.settled = applied;
+    this.flushedToTables = applied;
   }
 
   entry(): void {

@@ -1,8 +1,8 @@
 import type { Engine } from "sherd/core/env";
 import { replaceMethods } from "./observed-raft.ts";
 
-/** Wraps an engine so that its snapshots return only a few rows per read, and copying one takes many pages. */
-export const withSmallPages = (engine: Engine, rowsMax: number): Engine =>
+/** Wraps an engine so that its snapshots return only a few rows per read, and copying one takes many reads. */
+export const withShortSnapshotReads = (engine: Engine, rowsMax: number): Engine =>
   replaceMethods(engine, {
     snapshot() {
       const snapshot = engine.snapshot();
