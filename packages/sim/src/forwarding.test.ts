@@ -119,6 +119,6 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
   });
   scenario.runFor(100);
   observeCoverage(undefined);
-  expect(seen).toContain("session: acknowledged command again");
+  expect(seen).toContain("session: duplicate of an acknowledged command");
   expect(counted()).toEqual({ type: "integer", value: 4 });
 });

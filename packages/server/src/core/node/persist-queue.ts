@@ -56,7 +56,7 @@ export class PersistQueue {
 
   push(ready: Ready): void {
     if (this.#replica.transfers.installing) {
-      coverageProbe("persist: waits for a snapshot");
+      coverageProbe("replica: log write waits for a snapshot to be installed");
       this.#deferredBySnapshot.push(ready);
     } else if (ready.snapshot !== undefined) this.#installSnapshot(ready, ready.snapshot);
     else this.#write(ready);

@@ -103,7 +103,7 @@ export class BatchFetches {
       cache.setRow(cachedKey, copy);
     }
     if (isChanged) {
-      coverageProbe("coordinator: cached row was wrong");
+      coverageProbe("coordinator: cached row was stale");
       cachedKey.wantedPages = undefined;
       this.#batch.invalidateFrom(cachedKey.firstUsedBy);
     }

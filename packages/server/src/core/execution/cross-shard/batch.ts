@@ -179,7 +179,7 @@ export class CrossShardBatch {
 
   /** Drops the requests without a valid result. The batch's first request always stays. */
   dropInvalidRequests(): void {
-    coverageProbe("coordinator: batch cut");
+    coverageProbe("coordinator: requests dropped from a batch");
     this.#rollBackTo(this.validCount);
     this.requests.length = Math.max(this.validCount, 1);
   }

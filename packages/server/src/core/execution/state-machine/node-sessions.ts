@@ -156,7 +156,9 @@ export class NodeSessions {
     }
     if (sequence <= session.lastSequence) {
       const stored = session.replies[sequence - firstStoredSequence(session)];
-      coverageProbe(stored === undefined ? "session: acknowledged command again" : "session: stored reply returned");
+      coverageProbe(
+        stored === undefined ? "session: duplicate of an acknowledged command" : "session: stored reply returned",
+      );
       if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
       return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }

@@ -163,7 +163,7 @@ export class BatchAttempt {
   catchUpWithLogTime(): void {
     const { batch, logTimeMs } = this;
     if (!this.#isClockBehind && batch.results.every(({ validUntilMs }) => validUntilMs > logTimeMs)) return;
-    coverageProbe("coordinator: batch follows a shard's log time");
+    coverageProbe("coordinator: batch catches up with a shard's log time");
     this.#isClockBehind = false;
     batch.timeMs = logTimeMs;
     batch.invalidateFrom(0);

@@ -83,7 +83,7 @@ export class ClusterSnapshotTaker {
    * Asks the shards to release their pins, and does not wait. If a message is lost, the pins expire with their lease.
    */
   #abandon(groups: readonly GroupId[], id: BatchId): Reply {
-    coverageProbe("coordinator: snapshot abandoned");
+    coverageProbe("coordinator: cluster snapshot abandoned");
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.close, id })];
     const request = {
       spec: CLUSTER_SNAPSHOT_STEP,

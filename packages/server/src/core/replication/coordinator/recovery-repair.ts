@@ -142,9 +142,9 @@ export class RecoveryRepair {
     const otherCommits = committing.flatMap((group) => shards.get(group)?.prepared?.id ?? []);
     const finish = (group: GroupId, committed: BatchId = NO_BATCH): Send =>
       this.#requestTo(group, FINISH, FINISH_CODEC.encode({ upTo: this.#finishUpTo, committed, otherCommits }));
-    if (committing.length > 0) coverageProbe("recovery: prepared batch committed");
+    if (committing.length > 0) coverageProbe("recovery: prepared cross-shard batch committed");
     if (groups.some((group) => shards.get(group)?.prepared !== undefined && !committing.includes(group)))
-      coverageProbe("recovery: prepared batch discarded");
+      coverageProbe("recovery: prepared cross-shard batch discarded");
     yield* this.#sendAll(committing.map((group) => finish(group, shards.get(group)?.prepared?.id)));
     yield* this.#sendAll(groups.filter((group) => !committing.includes(group)).map((group) => finish(group)));
   }

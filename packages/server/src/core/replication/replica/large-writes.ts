@@ -104,7 +104,7 @@ export class LargeWrites {
    */
   retry(proposal: Proposal): void {
     if (proposal.largeWrite === undefined || proposal.largeWrite !== this.#waiting[0]) return;
-    coverageProbe("replica: part proposed again");
+    coverageProbe("replica: part of a large write proposed again");
     this.#dropped = proposal;
   }
 

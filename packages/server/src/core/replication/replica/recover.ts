@@ -84,7 +84,7 @@ function fresh(applied: AppliedPosition): RecoveryPlan {
  * leaders.
  */
 function discard(log: RecoveredGroup, applied: AppliedPosition): RecoveryPlan {
-  coverageProbe("recovery: log discarded for the store");
+  coverageProbe("restart: log reset to the store's applied index");
   const newer = applied.term > log.hardState.term;
   const hardState: HardState = {
     term: newer ? applied.term : log.hardState.term,

@@ -292,7 +292,7 @@ export class Replica implements ReplicaView, StateEvents {
     const wasVoteOnly = this.corruption !== undefined;
     const { proposals } = this.requests;
     this.#state.close();
-    if (proposals.inLogCount > 0) coverageProbe("replica: outcome lost with a snapshot");
+    if (proposals.inLogCount > 0) coverageProbe("replica: snapshot hides the outcome of a proposal");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
     this.requests.onStateReplaced();

@@ -82,7 +82,7 @@ export class SnapshotReceiver {
         return true;
       case "end":
         if (message.chunks !== this.#received) {
-          coverageProbe("snapshot: part missing");
+          coverageProbe("snapshot: chunk missing");
           return false;
         }
         this.#totalChunks = message.chunks;

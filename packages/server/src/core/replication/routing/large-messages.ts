@@ -76,7 +76,7 @@ export class LargeMessages {
     if (offset === 0) this.#incoming.set(from, { id, bytes: new Uint8Array(totalBytes), offset, heardMs: 0 });
     const transfer = this.#incoming.get(from);
     if (transfer?.id !== id || transfer.offset !== offset || transfer.bytes.length !== totalBytes) {
-      coverageProbe("messages: part lost");
+      coverageProbe("messages: part of a large message lost");
       this.#incoming.delete(from);
       return undefined;
     }

@@ -242,7 +242,7 @@ export class Router {
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
       return "unordered";
     if (!this.#forwarder.hasWritesInFlight(group)) return "write";
-    coverageProbe("router: write stays in the session");
+    coverageProbe("router: write follows forwarded writes in flight");
     return "nextWrite";
   }
 

@@ -317,7 +317,7 @@ export class SessionForwarder {
     const isLatestAttempt = write.attempts.at(-1) === response.id;
     write.attempts = write.attempts.filter((id) => id !== response.id);
     if (error === INDETERMINATE.kind) {
-      coverageProbe("forward: outcome asked for again");
+      coverageProbe("forward: write with an unknown outcome retried");
       write.isInDoubt = true;
     }
     // The failure of an earlier attempt decides nothing while a later one is in flight.
@@ -361,7 +361,7 @@ export class SessionForwarder {
 
   /** Marks all writes without a reply to be sent again, in order, to whichever node is the leader by then. */
   #rewind(session: ForwardSession): void {
-    if (session.sentCount > 0) coverageProbe("forward: unanswered writes sent again");
+    if (session.sentCount > 0) coverageProbe("forward: writes without a reply sent again");
     session.isOpening = false;
     session.sentCount = 0;
     session.target = undefined;
@@ -413,7 +413,7 @@ export class SessionForwarder {
     if (leaderless && now - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
-    coverageProbe("forward: write expired unsent");
+    coverageProbe("forward: write timed out before it was sent");
     const expired = session.writes.filter(
       (write) => !write.isCompleted && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
     );

@@ -87,7 +87,7 @@ export class WriteReplyFetcher {
       this.release(write);
       return request.complete(REPLY_LOST);
     }
-    coverageProbe("forward: large reply taken again");
+    coverageProbe("forward: large reply fetched again");
     // An error must not tell the client that its write had no effect.
     const complete = (reply: Reply): void => request.complete(reply.type === "error" ? REPLY_LOST : reply);
     this.#operations.push([group, new ReplyOperation(TAKE_REPLY, write, failures, complete)]);

@@ -237,7 +237,7 @@ export class Upgrade {
 
   #raise(replica: Replica, level: Level): void {
     if (this.#proposed.has(replica) || !replica.requests.accepts) return;
-    coverageProbe("upgrade: a level is raised");
+    coverageProbe("upgrade: format level raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
     const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () =>

@@ -40,7 +40,7 @@ export class ShardOperations {
     const attempt = (group: GroupId, slot: Slot): void =>
       sendToShard(client, this.#node, spec, slot, args, (reply) => {
         if (needsCoordinator(reply) && this.#node.nowMs < untilMs) {
-          coverageProbe("keyspace: flush waits for locks");
+          coverageProbe("keyspace: clear or swap waits for locks");
           this.#retries.push(() => attempt(group, slot));
           return;
         }

@@ -42,7 +42,7 @@ export class IncomingSnapshots {
     if (writer === undefined) return this.#start(old, snapshotId, done);
     writer.whenIdle(() => {
       if (writer.snapshotId === snapshotId && writer.canResume) {
-        coverageProbe("store: partial snapshot resumed");
+        coverageProbe("store: incoming snapshot resumed");
         return done(writer);
       }
       writer.drop();

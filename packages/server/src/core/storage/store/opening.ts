@@ -74,7 +74,7 @@ function updateMetadata(
       for (const record of abandoned) putPrefixRecord(codec, batch, { ...record, status: PrefixStatus.garbage });
     },
     written: () => {
-      if (abandoned.length > 0) coverageProbe("store: partial snapshot discarded");
+      if (abandoned.length > 0) coverageProbe("store: incoming snapshot discarded at startup");
       for (const { prefix } of abandoned) gc.add(prefix);
       done();
     },

@@ -83,7 +83,7 @@ export class PinnedRowsReader implements PinnedRows {
         for (const [, value] of result.rows) bytes += value.length;
         reads += 1;
         if (pages.length === keys.length || bytes >= READ_BYTES_MAX || reads >= PAGE_READS_MAX) return done(pages);
-        coverageProbe("store: search for pinned pages goes on");
+        coverageProbe("store: pinned pages need another engine read");
         step(Math.min(READ_ROWS_MAX, SKIP_SCAN_FACTOR * (pages.length - before)));
       });
     step(Math.min(names.length, SKIP_SCAN_FACTOR ** 2));

@@ -368,7 +368,7 @@ class Replay {
  */
 function clampCommit(state: GroupState): void {
   if (state.hardState.commit <= state.last) return;
-  coverageProbe("recovery: commit beyond the log's end");
+  coverageProbe("restart: commit index beyond the log's end");
   state.hardState = { ...state.hardState, commit: index(state.last) };
 }
 

@@ -222,7 +222,7 @@ export class Retention {
         // nothing. The next tick tries again.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
         if (current && entries.length === state.last - keepAfter) this.#finishRewrite(state, keepAfter, entries);
-        else coverageProbe("log: rewrite overtaken by a write");
+        else coverageProbe("log: rewrite abandoned after a concurrent write");
       });
     }
     return true;

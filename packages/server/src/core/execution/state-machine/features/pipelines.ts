@@ -57,7 +57,7 @@ export class PipelineOrderFeature implements ShardFeature, CommandGuard {
       this.#ring.push(pipelineId);
       return;
     }
-    coverageProbe("pipeline: forgotten");
+    coverageProbe("pipeline: oldest escalated pipeline evicted");
     this.#escalated.delete(this.#ring[this.#oldest] as number);
     this.#ring[this.#oldest] = pipelineId;
     this.#oldest = (this.#oldest + 1) % this.#pipelinesMax;

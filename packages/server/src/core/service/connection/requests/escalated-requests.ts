@@ -63,7 +63,7 @@ export class EscalatedRequests {
         request.complete(OVERTAKEN);
       } else if (this.#isClosed && !request.isWrite) request.complete(NIL);
       else {
-        coverageProbe("connection: escalated request coordinated");
+        coverageProbe("connection: escalated request sent to the coordinator");
         send(request);
       }
     }
