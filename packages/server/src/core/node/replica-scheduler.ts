@@ -16,6 +16,8 @@ type Schedulable = Pick<
 export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestIteration" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
+  /** A member of `#runnable`. Every request wakes its replica, and this field saves most of the hash look-ups. */
+  #lastWoken: Schedulable | undefined = undefined;
   /** True between `submitToRaft` and `applyAndServe`. A replica that is woken then needs no further iteration. */
   #willApplyInThisIteration = false;
   /**
@@ -34,7 +36,8 @@ export class ReplicaScheduler {
   }
 
   wake(replica: Schedulable): void {
-    this.#runnable.add(replica);
+    if (replica !== this.#lastWoken) this.#runnable.add(replica);
+    this.#lastWoken = replica;
     if (!this.#willApplyInThisIteration) this.#env.requestIteration();
   }
 
@@ -51,6 +54,7 @@ export class ReplicaScheduler {
   applyAndServe(): void {
     const runnable = this.#runnable;
     this.#runnable = new Set();
+    this.#lastWoken = undefined;
     this.#willApplyInThisIteration = false;
     const deferred: Schedulable[] = [];
     const leadersFirst = this.#doNewLeadersHavePriority();

@@ -116,9 +116,9 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.workLeft -= row.payload.length;
     this.meter.add(ROW_WORK_BYTES);
 
-    // The old row is at hand only if the command has just read it. A plain SET has not, so the key index answers.
+    const oldExpiresAtMs = this.storedExpiryOf(slot, key);
+    // The old row is at hand only if the command has just read it. A plain SET has not.
     const oldRow = this.takeLastLookup(slot, key);
-    const oldExpiresAtMs = oldRow === null ? NO_ROW : (oldRow?.expiresAtMs ?? this.keyspace.expiryOf(slot, key));
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command replaces is known");
     if (oldExpiresAtMs === NO_ROW) this.counts.change(slot, 1);
     else if (this.hasExpired(oldExpiresAtMs)) this.expiredRemoved += 1;

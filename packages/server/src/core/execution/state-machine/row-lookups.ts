@@ -82,10 +82,14 @@ export class RowLookups extends CommandBudget implements PageBudget {
   protected readonly keyspace: CommandKeyspace;
   protected readonly counts: Counts;
 
-  // A command that writes a row has nearly always just read it. The last `get` is remembered to save a second look-up.
+  // A command that writes a row has nearly always just read it. The last `get` or `exists` is therefore remembered,
+  // which saves the write a second look-up.
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
+  /** What `Keyspace.get` returned. It is undefined after `exists`, which reads no row. */
   #lastRow: Row | null | undefined = undefined;
+  /** What `Keyspace.expiryOf` returned, if the last look-up was `exists`. */
+  #lastExpiresAtMs: number | undefined = undefined;
   /** The address of that row in the store's memory. */
   protected lastRowAddress = 0;
 
@@ -124,6 +128,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     this.#lastKey = key;
     this.#lastSlot = slot;
     this.#lastRow = row;
+    this.#lastExpiresAtMs = undefined;
     this.lastRowAddress = this.keyspace.lastAddress;
     if (row === undefined) return this.#getUncached(slot, key);
     if (row === null || !this.isUnexpired(row.expiresAtMs)) {
@@ -174,6 +179,10 @@ export class RowLookups extends CommandBudget implements PageBudget {
     const slot = slotFor(commandSlot, key);
     if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
     const expiresAtMs = this.keyspace.expiryOf(slot, key);
+    this.#lastKey = key;
+    this.#lastSlot = slot;
+    this.#lastRow = undefined;
+    this.#lastExpiresAtMs = expiresAtMs;
     if (expiresAtMs === undefined) {
       this.recordMissingMetadata(slot, key);
       return undefined;
@@ -252,9 +261,16 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return false;
   }
 
+  /** Returns the same as `Keyspace.expiryOf`, from the last look-up if that was for this key. */
+  protected storedExpiryOf(slot: Slot, key: Uint8Array): number | undefined {
+    if (key !== this.#lastKey || slot !== this.#lastSlot) return this.keyspace.expiryOf(slot, key);
+    if (this.#lastRow === null) return NO_ROW;
+    return this.#lastRow?.expiresAtMs ?? this.#lastExpiresAtMs ?? this.keyspace.expiryOf(slot, key);
+  }
+
   /**
-   * Returns the stored row that the last `get` found for this key, or null if it found none. Returns undefined if that
-   * `get` was for another key. It also forgets the look-up.
+   * Returns the stored row that the last look-up found for this key, or null if it found none. Returns undefined unless
+   * that look-up was a `get` of this key. It also forgets the look-up.
    */
   protected takeLastLookup(slot: Slot, key: Uint8Array): Row | null | undefined {
     const isSameKey = key === this.#lastKey && slot === this.#lastSlot;
@@ -263,7 +279,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
   }
 
   /** Every write must call this or `takeLastLookup`, because it may make the remembered row outdated. */
-  protected forgetLastLookup(): void {
+  forgetLastLookup(): void {
     this.#lastKey = undefined;
   }
 

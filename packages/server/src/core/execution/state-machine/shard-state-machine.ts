@@ -10,7 +10,7 @@ import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
-import type { CommandGuard, JobReplica, JobServices, LeaderJob } from "./feature.ts";
+import type { CommandGuard, JobReplica, JobServices, LeaderJob, ShardFeature } from "./feature.ts";
 import { type Features, featuresOf } from "./features/all.ts";
 import type { Decisions } from "./features/decisions.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
@@ -52,6 +52,8 @@ export class ShardStateMachine implements StateMachine {
   readonly #commandOf: CommandOf;
   readonly #features: Features;
   readonly #guards: readonly CommandGuard[];
+  /** The few features that act at the start or the end of every entry. */
+  readonly #entryFeatures: readonly ShardFeature[];
   readonly #runner: CommandRunner;
   readonly #clockCheckBytes: number;
   /** The decoder is positioned at the next command of the entry `#openIndex`. */
@@ -80,6 +82,7 @@ export class ShardStateMachine implements StateMachine {
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
+    this.#entryFeatures = this.#features.all.filter((feature) => "beginEntry" in feature || "endEntry" in feature);
     this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
     this.keyspace = new ShardKeyspaceView(keyspace, this.#state.counts, this.#state.databases);
     this.reads = new ShardReader(this.#state);
@@ -159,14 +162,14 @@ export class ShardStateMachine implements StateMachine {
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0) return context.missingRows;
     }
-    for (const feature of this.#features.all) feature.beginEntry?.(nowMs);
+    for (const feature of this.#entryFeatures) feature.beginEntry?.(nowMs);
     const missing = this.#applyCommands(entry, nowMs, replies, shouldYield);
     this.#countExpired(replies);
     if (missing !== undefined) return missing;
     this.#openIndex = NO_ENTRY;
     applied.logTimeMs = nowMs;
     applied.advance(entry.index, entry.term);
-    for (const feature of this.#features.all) feature.endEntry?.();
+    for (const feature of this.#entryFeatures) feature.endEntry?.();
     return undefined;
   }
 

@@ -75,7 +75,7 @@ export {
 } from "./operator-commands.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
-export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";
+export { type ClusterSettings, clusterSettingsOf, hasOrderedPipelines, NEW_CLUSTER_SETTINGS } from "./settings.ts";
 export { slotCountOf } from "./slot-balance.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

@@ -47,6 +47,10 @@ export function clusterSettingsOf({
   return all;
 }
 
+/** Equals `clusterSettingsOf(map).orderedPipelines`, without the look-up in the cache. Every command reads it. */
+export const hasOrderedPipelines = (map: { readonly settings?: Partial<ClusterSettings> | undefined }): boolean =>
+  map.settings?.orderedPipelines ?? DEFAULTS.orderedPipelines;
+
 /** True if every field is a known setting with a value of the right type. */
 export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
   if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;

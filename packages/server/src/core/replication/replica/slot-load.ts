@@ -2,13 +2,7 @@ import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { type HotKey, HotKeys } from "./hot-keys.ts";
-
-/** The counters of a slot are adjacent, so that a command touches one cache line. */
-const COMMANDS = 0;
-const RECENT_COMMANDS = 1;
-const BYTES_IN = 2;
-const BYTES_OUT = 3;
-const FIELDS = 4;
+import { SlotCounters, type SlotCounts } from "./slot-counters.ts";
 
 /** About what RESP adds to a string, and the size of a reply such as OK. */
 const FRAMING_BYTES = 6;
@@ -23,21 +17,13 @@ interface Request {
   readonly slot: Slot;
 }
 
-export interface SlotCounts {
-  readonly commands: number;
-  readonly bytesIn: number;
-  readonly bytesOut: number;
-}
-
 /**
  * Counts the clients' commands that this node has run as the leader of a shard, by the slot of their first key. The
  * counts are not replicated, so they begin again at a new leader.
  */
 export class SlotLoad {
-  readonly #counters: Float64Array = new Float64Array(SLOT_COUNT * FIELDS);
-  /**
-   * The time over which RECENT_COMMANDS were counted, up to the last decay. It decays by the same factor as the counts.
-   */
+  readonly #counters: SlotCounters = new SlotCounters();
+  /** The time over which the recent commands were counted, up to the last decay. It decays by the same factor. */
   #spanMs = 0;
   #decayedAtMs: number | undefined;
   #hotKeys: HotKeys | undefined = undefined;
@@ -47,11 +33,7 @@ export class SlotLoad {
     if (!isClientCommand(spec.opcode)) return;
     let bytes = spec.name.length + FRAMING_BYTES * (args.length + 2);
     for (let i = 0; i < args.length; i += 1) bytes += (args[i] as Uint8Array).length;
-    const counters = this.#counters;
-    const at = (slot & (SLOT_COUNT - 1)) * FIELDS;
-    (counters[at + COMMANDS] as number) += 1;
-    (counters[at + RECENT_COMMANDS] as number) += 1;
-    (counters[at + BYTES_IN] as number) += bytes;
+    this.#counters.addRequest(slot, bytes);
     // The arguments of EXEC are encoded commands, not keys.
     if (this.#hotKeys !== undefined && spec.name !== "exec") this.#hotKeys.count(slot, args);
   }
@@ -62,7 +44,7 @@ export class SlotLoad {
     let bytes = FRAMING_BYTES;
     if (type === "bulk") bytes += reply.bytes.length;
     else if (type !== "simple" && type !== "integer" && type !== "nil") bytes = replyBytes(reply);
-    (this.#counters[(slot & (SLOT_COUNT - 1)) * FIELDS + BYTES_OUT] as number) += bytes;
+    this.#counters.addReply(slot, bytes);
   }
 
   tick(nowMs: number): void {
@@ -71,18 +53,13 @@ export class SlotLoad {
     const elapsedMs = nowMs - this.#decayedAtMs;
     if (elapsedMs < DECAY_INTERVAL_MS) return;
     const factor = 0.5 ** (DECAY_INTERVAL_MS / HALF_LIFE_MS);
-    const counters = this.#counters;
-    for (let at = RECENT_COMMANDS; at < counters.length; at += FIELDS) {
-      const recent = counters[at] as number;
-      if (recent > 0) counters[at] = recent < 0.01 ? 0 : recent * factor;
-    }
+    this.#counters.decay(factor);
     this.#spanMs = (this.#spanMs + elapsedMs) * factor;
     this.#decayedAtMs = nowMs;
   }
 
   countsOf(slot: number): SlotCounts {
-    const [commands = 0, , bytesIn = 0, bytesOut = 0] = this.#counters.subarray(slot * FIELDS, (slot + 1) * FIELDS);
-    return { commands, bytesIn, bytesOut };
+    return this.#counters.countsOf(slot);
   }
 
   /** Returns the keys with the most commands. Counting begins with the first call, which therefore returns none. */
@@ -96,7 +73,7 @@ export class SlotLoad {
   commandsByRange(slotsPerRange: number): number[] {
     const sums = new Array<number>(SLOT_COUNT / slotsPerRange).fill(0);
     for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
-      (sums[Math.floor(slot / slotsPerRange)] as number) += this.#counters[slot * FIELDS + COMMANDS] as number;
+      (sums[Math.floor(slot / slotsPerRange)] as number) += this.#counters.commandsOf(slot);
     }
     return sums;
   }
@@ -104,7 +81,7 @@ export class SlotLoad {
   /** An exponentially weighted average, in which the last half minute counts most. */
   commandsPerSecond({ from, to }: SlotRange, nowMs: number): number {
     let recent = 0;
-    for (let slot = from; slot <= to; slot += 1) recent += this.#counters[slot * FIELDS + RECENT_COMMANDS] as number;
+    for (let slot = from; slot <= to; slot += 1) recent += this.#counters.recentCommandsOf(slot);
     return (1_000 * recent) / Math.max(1_000, this.#spanMs + nowMs - (this.#decayedAtMs ?? nowMs));
   }
 }

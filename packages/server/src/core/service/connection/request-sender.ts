@@ -2,7 +2,7 @@ import type { ScheduledWork } from "../../execution/admission/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { clusterSettingsOf } from "../../replication/cluster/index.ts";
+import { hasOrderedPipelines } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
@@ -54,7 +54,7 @@ export class RequestSender {
     const client = this.#client;
     const { ownerChanges } = this.#node;
     if (ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
-    const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
+    const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
     // A script that uses keys of other shards is escalated, and then runs later. Making it a barrier keeps commands to

@@ -10,6 +10,7 @@ export function clearDatabase(
 ): void {
   ownership.cancelImport();
   keyspace.clear(database);
+  context.forgetLastLookup();
   counts.clear(database);
   context.pages.garbage.clear(database);
   context.history?.recordUnknownDeletions();
