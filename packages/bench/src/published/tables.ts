@@ -79,9 +79,12 @@ function headlines(results: Results): string {
   const [failover] = results.failovers;
   return [
     `Each system runs in turn on one machine with ${results.machine.processors} cores, which its nodes share with the load generator. sherd has three nodes. Valkey ${results.versions.valkey} syncs every`,
-    `write, but replicates it asynchronously. etcd ${results.versions.etcd}, like sherd, waits for a quorum. Clients have 64 requests or pipelines in flight, except with one connection.`,
+    `write, but replicates it asynchronously. etcd ${results.versions.etcd}, like sherd, waits for a quorum.`,
     "",
     table(["", "sherd", "Valkey", "etcd"], rows),
+    "",
+    'The rows "one connection" have one request in flight, and the other rows 64 requests or pipelines. Valkey has no read leases, so its figure',
+    'for "GET with read leases" is a second measurement of its ordinary GET.',
     "",
     `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(failover ? gapsOf(failover) : []))} (the median of ${failover?.kills.length} kills).`,
   ].join("\n");
