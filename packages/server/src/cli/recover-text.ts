@@ -1,6 +1,6 @@
 import { type GroupId, META_GROUP } from "../core/base/index.ts";
 import { type ClusterMap, shardInfoOf, slotCountOf } from "../core/replication/cluster/index.ts";
-import type { GroupFate, RecoveryOutcome, RecoveryPlan } from "../core/replication/recovery/index.ts";
+import type { GroupPlan, RecoveryOutcome, RecoveryPlan } from "../core/replication/recovery/index.ts";
 import { describeRange } from "./reshard-text.ts";
 import { table } from "./text-table.ts";
 
@@ -9,7 +9,7 @@ function nameOf(map: ClusterMap, group: GroupId): string {
   return group === map.coordinator ? "coordinator" : `${group}`;
 }
 
-function whatMayBeLost(map: ClusterMap, { group, kind, survivor }: GroupFate): string {
+function whatMayBeLost(map: ClusterMap, { group, kind, survivor }: GroupPlan): string {
   if (kind === "intact") return "nothing";
   if (group === META_GROUP) return "the latest changes of users, settings and members";
   if (group === map.coordinator) return "the latest writes over several shards, each as a whole";
@@ -18,8 +18,8 @@ function whatMayBeLost(map: ClusterMap, { group, kind, survivor }: GroupFate): s
   return logTimeMs === 0 ? "all writes" : `writes after ${new Date(logTimeMs).toISOString()}`;
 }
 
-function rowOf(map: ClusterMap, fate: GroupFate): string[] {
-  const { group, kind, survivor } = fate;
+function rowOf(map: ClusterMap, groupPlan: GroupPlan): string[] {
+  const { group, kind, survivor } = groupPlan;
   const slots = slotCountOf(shardInfoOf(map, group)?.slots ?? []);
   return [
     nameOf(map, group),
@@ -27,19 +27,19 @@ function rowOf(map: ClusterMap, fate: GroupFate): string[] {
     kind === "intact" ? "kept" : "LOST",
     survivor === undefined ? "NONE" : (map.nodes.get(survivor.node)?.name ?? survivor.node),
     slots === 0 ? "-" : `${survivor?.keys ?? 0}`,
-    whatMayBeLost(map, fate),
+    whatMayBeLost(map, groupPlan),
   ];
 }
 
 export function describePlan({ before, lost, groups }: RecoveryPlan): string {
   const names = lost.map(({ name }) => name).join(", ");
-  const mayLoseKeys = ({ group, kind }: GroupFate): boolean =>
+  const mayLoseKeys = ({ group, kind }: GroupPlan): boolean =>
     kind !== "intact" && group !== META_GROUP && group !== before.coordinator;
   const headings = ["SHARD", "SLOTS", "QUORUM", "BEST SURVIVOR", "KEYS", "WHAT MAY BE LOST"];
   return [
     `Lost nodes: ${names}`,
     "",
-    ...table([headings, ...groups.map((fate) => rowOf(before, fate))]),
+    ...table([headings, ...groups.map((groupPlan) => rowOf(before, groupPlan))]),
     "",
     "Each shard that has lost its quorum continues from its best survivor, or empty if it has none.",
     "Acknowledged writes that the survivor lacks are lost.",

@@ -293,13 +293,13 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onAddresses = (info: NodeInfo): void => this.#components?.peerEvents.onAddresses(info);
   readonly isBootstrapped = (): boolean =>
     this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
-  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (knock, answer) => {
-    const { token } = knock;
+  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer) => {
+    const { token } = request;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With peer TLS, the sender has already presented a certificate signed by the cluster's CA.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
     const claim = { certified, tokenHash, nowMs: Date.now() };
-    this.#components?.mapChanges.onJoinRequest(knock, claim, this.isBootstrapped(), answer);
+    this.#components?.mapChanges.onJoinRequest(request, claim, this.isBootstrapped(), answer);
   };
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {
     if (code === "SHERD_NODE_REMOVED") this.#disk.writeFile(REMOVED, new Uint8Array(0));

@@ -63,12 +63,12 @@ async function ask(
   network: Pick<Network, "dial">,
 ): Promise<readonly JoinReply[]> {
   const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory, zone };
-  const knock = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
+  const request = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
   let ticks: NodeJS.Timeout | undefined;
   try {
     return await new Promise((resolve) => {
-      const knocking = new JoinClient(env, network, seeds, knock, resolve);
-      ticks = setInterval(() => knocking.tick(), TICK_MS);
+      const joinClient = new JoinClient(env, network, seeds, request, resolve);
+      ticks = setInterval(() => joinClient.tick(), TICK_MS);
     });
   } finally {
     clearInterval(ticks);

@@ -67,11 +67,11 @@ export type NodeMessage =
   | { readonly kind: "ready"; readonly warnings: readonly string[] }
   | { readonly kind: "status"; readonly id: number; readonly status: NodeStatus };
 /**
- * A message from the launcher to the node. `handOver` requests a leadership transfer before the stop. It is not set
+ * A message from the launcher to the node. `transferFirst` requests a leadership transfer before the stop. It is not set
  * when all nodes stop, because leadership would only move between stopping nodes.
  */
 export type LauncherMessage =
-  | { readonly kind: "stop"; readonly handOver?: boolean }
+  | { readonly kind: "stop"; readonly transferFirst?: boolean }
   | { readonly kind: "status"; readonly id: number };
 
 /** The subset of `process` that a node uses. Tests and embedded nodes replace it. */
@@ -352,7 +352,7 @@ class NodeLifecycle {
     }
     this.#host.on("message", (message) => {
       const order = message as LauncherMessage;
-      if (order.kind === "stop") this.stop("a request from the launcher", order.handOver === true);
+      if (order.kind === "stop") this.stop("a request from the launcher", order.transferFirst === true);
       else if (this.#node !== undefined) this.#send({ ...order, status: this.#node.status() });
     });
     this.#host.on("disconnect", () => this.stop("the launcher's exit", false));
@@ -396,13 +396,13 @@ class NodeLifecycle {
     if (!this.#options.supervised) printError(text);
   }
 
-  stop(why: string, handOver: boolean): void {
+  stop(why: string, transferFirst: boolean): void {
     if (this.#stopping) return;
     this.#stopping = true;
     this.inform(`${this.#options.name} is stopping because of ${why}`);
     // The node is still starting and has acknowledged nothing. Exiting here is a crash that recovery handles.
     if (this.#node === undefined) return this.#host.exit(EXIT_CLEAN);
-    void this.#close(this.#node, handOver).catch(this.fatal);
+    void this.#close(this.#node, transferFirst).catch(this.fatal);
   }
 
   /** Closes the node and then calls `start`. A request to stop in between ends the process at once, like a crash. */
@@ -432,8 +432,8 @@ class NodeLifecycle {
     void this.#node?.reloadCertificates().catch(this.fatal);
   }
 
-  async #close(node: RunningNode, handOver: boolean): Promise<void> {
-    if (handOver && (await withTimeout(LEADERSHIP_TRANSFER_MS_MAX, node.transferLeadership())) === "late") {
+  async #close(node: RunningNode, transferFirst: boolean): Promise<void> {
+    if (transferFirst && (await withTimeout(LEADERSHIP_TRANSFER_MS_MAX, node.transferLeadership())) === "late") {
       this.#log.process.warn(`leadership transfer did not finish within ${LEADERSHIP_TRANSFER_MS_MAX} ms`);
     }
     await this.#closeNode(node);

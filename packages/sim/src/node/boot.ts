@@ -148,16 +148,16 @@ export class Boot {
     const { plan, seeds } = this.#options;
     const { env, self } = at;
     const info = { ...self, id: nodeId(self.directory) };
-    const knock = { info, plan: { cluster: plan.clusterId, node: self.id } };
+    const request = { info, plan: { cluster: plan.clusterId, node: self.id } };
     let over = false;
-    const knocking = new JoinClient(env, network, seeds, knock, (verdicts) => {
+    const joinClient = new JoinClient(env, network, seeds, request, (verdicts) => {
       over = true;
       if (mayBootstrap(verdicts, joinState.changed)) begin();
       else this.#after(JOIN_RETRY_MS, () => this.#askWhetherToBootstrap(at, network, joinState, begin));
     });
     const tick = (): void => {
       if (over) return;
-      knocking.tick();
+      joinClient.tick();
       this.#after(TICK_MS, tick);
     };
     this.#after(TICK_MS, tick);
@@ -217,7 +217,7 @@ export class Boot {
           paging: sizes.paging,
           replies: sizes.replies,
           clockCheckBytes: sizes.clockCheckBytes,
-          warmedFromKeys: 0,
+          cpuPrefetchShardKeysMin: 0,
           // Commands read rows synchronously from their first restart on, or in some processes from their third.
           waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
@@ -359,9 +359,9 @@ class LateEvents implements LogHandler, PeersHandler {
     this.#options.disk.readFile(BOOTSTRAPPED) !== undefined ||
     this.#components?.bootstrapBarrier.missingNodes.length === 0;
 
-  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (knock, answer) => {
+  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer) => {
     const claim = { certified: true, tokenHash: undefined, nowMs: 0 };
-    this.#components?.mapChanges.onJoinRequest(knock, claim, this.isBootstrapped(), answer);
+    this.#components?.mapChanges.onJoinRequest(request, claim, this.isBootstrapped(), answer);
   };
 
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {

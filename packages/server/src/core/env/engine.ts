@@ -59,8 +59,8 @@ export interface Engine {
  * it. The caller must therefore be able to replay every write that is not yet in an SSTable.
  */
 export interface EngineWatcher {
-  /** All writes in the engine's logs up to and including `log` are now in SSTables. */
-  onFlushedToTables(log: number): void;
+  /** All writes in the engine's logs up to and including `engineLogNumber` are now in SSTables. */
+  onFlushedToTables(engineLogNumber: number): void;
   /**
    * A compaction found corrupt data. It pauses until `resume` is called, and then skips that data; reads and writes
    * continue meanwhile. Skipping can expose older versions of the lost rows, so the ranges must not be read after
@@ -109,10 +109,10 @@ export interface EngineBatch {
   /**
    * Writes the batch atomically. It is durable (synced) when `done` is called. Only one batch may be in flight.
    *
-   * `log` is the number of the engine's log that holds the batch until it is in an SSTable. If the batch went
-   * directly to an SSTable, `log` is the number that `onFlushedToTables` reports next.
+   * `engineLogNumber` names the engine's log file that holds the batch until it is in an SSTable. If the batch went
+   * directly to an SSTable, it is the number that `onFlushedToTables` reports next.
    */
-  write(done: (log: number) => void): void;
+  write(done: (engineLogNumber: number) => void): void;
 }
 
 export interface EngineSnapshot {

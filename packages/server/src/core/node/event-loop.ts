@@ -52,7 +52,7 @@ interface EventLoopDependencies {
   readonly movedSlots: MovedSlotRouter;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
-  readonly busy: BusyNodes;
+  readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
   readonly recovery: Pick<RecoveryAgent, "isFrozen">;
@@ -105,7 +105,7 @@ export class EventLoop {
   }
 
   runIteration(): void {
-    const { env, recovery, routing, store, busy } = this.#deps;
+    const { env, recovery, routing, store, busyNodes } = this.#deps;
     if (recovery.isFrozen) return this.#runRecoveryIteration();
     const startedMs = env.monotonicMs();
     if (this.#ticks.beginIteration()) this.#processTick();
@@ -115,7 +115,7 @@ export class EventLoop {
     store.runIteration();
     this.#writeOutput();
     routing.endIteration();
-    busy.endIteration();
+    busyNodes.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 
@@ -183,7 +183,7 @@ export class EventLoop {
     const { elapsed } = this.#ticks;
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
-    this.#deps.busy.tick(nowMs);
+    this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
     this.#tickReplicas(nowMs);
     // A node whose clock is wrong must not lead, because its timestamps in the log decide when keys expire, and they
@@ -200,7 +200,7 @@ export class EventLoop {
     this.#deps.emptyShards.tick(nowMs);
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
-    routing.tick(this.#deps.busy.graceMs);
+    routing.tick(this.#deps.busyNodes.timeoutExtensionMs);
     this.#deps.coordinator.tick();
     this.#deps.movedSlots.tick();
     admission.foregroundLoad.tick(nowMs);
@@ -228,7 +228,7 @@ export class EventLoop {
       // A quiescent replica is ticked only once per HINT_TICKS. The group id spreads these calls over the ticks that a
       // quiescent node still processes.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
-      if (isActive || isDue) replica.tick(nowMs, this.#deps.busy.graceMs);
+      if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }
     if (isQuiescent) this.#ticks.quiesce();
   }

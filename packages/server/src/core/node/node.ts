@@ -11,7 +11,7 @@ import {
 import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { errorReply, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
-import { NO_SCRIPT } from "../execution/scripting/index.ts";
+import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
@@ -62,7 +62,7 @@ export class Node implements NodeApi {
     this.components = wireNode(options);
     this.admission = this.components.admission;
     this.recovery = this.components.recovery;
-    this.meter = this.components.busy.meter;
+    this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;
     this.requestLimits = this.#currentRequestLimits(options);
     this.onTick(() => {
@@ -107,7 +107,7 @@ export class Node implements NodeApi {
   }
 
   isVoteOnly(node: NodeId, group: GroupId): boolean {
-    return this.components.hints.abstains(node, group);
+    return this.components.hints.isVoteOnly(node, group);
   }
 
   onMap(listener: () => void): void {
@@ -131,7 +131,8 @@ export class Node implements NodeApi {
   coordinate(request: Request): void {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
-    if (group === undefined) request.complete(request.spec.name.startsWith("evalsha") ? NO_SCRIPT : NO_COORDINATOR);
+    if (group === undefined)
+      request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
     else this.components.routing.route(group, request, request.args);
   }
 

@@ -24,7 +24,7 @@ export interface PeerEventsDependencies {
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
-  readonly busy: BusyNodes;
+  readonly busyNodes: BusyNodes;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
@@ -76,7 +76,7 @@ export class PeerEvents implements PeerLinksHandler {
     if (this.#deps.recovery.isFrozen) return;
     const { env, hints, upgrade, routing, leadership } = this.#deps;
     hints.linkDown(node);
-    this.#deps.busy.linkDown(node);
+    this.#deps.busyNodes.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
     routing.onLinkDown(node);
@@ -129,7 +129,7 @@ export class PeerEvents implements PeerLinksHandler {
         deps.upgrade.onReport(from, message.hints.levels, message.hints.hashSeeds);
         return deps.hints.receive(from, message.hints);
       case MessageTag.busy:
-        return deps.busy.receive(from, message.notice);
+        return deps.busyNodes.receive(from, message.notice);
       case MessageTag.query:
         return deps.queries.onQuery(from, message.query);
       case MessageTag.queryReply:

@@ -59,7 +59,7 @@ interface HostDependencies {
   readonly numbers: UniqueNumbers;
   readonly routing: Routing;
   readonly hints: LeaderHints;
-  readonly busy: BusyNodes;
+  readonly busyNodes: BusyNodes;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
@@ -187,7 +187,7 @@ export class ReplicaHost implements HostingNode {
   }
 
   get meter(): WorkMeter {
-    return this.#deps.busy.meter;
+    return this.#deps.busyNodes.meter;
   }
 
   createStateMachine(keyspace: Keyspace): StateMachine {

@@ -57,7 +57,7 @@ export interface NodeComponents {
   readonly recovery: RecoveryAgent;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
-  readonly busy: BusyNodes;
+  readonly busyNodes: BusyNodes;
   readonly routing: Routing;
   readonly coordinator: Coordinator;
   readonly movedSlots: MovedSlotRouter;
@@ -101,7 +101,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     traffic: new Traffic(options.trafficLimits),
-    busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
+    busyNodes: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
     sessionIdleMs: options.shardLimits?.sessions?.idleMs ?? SESSION_IDLE_MS,
   };

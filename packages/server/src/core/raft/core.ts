@@ -187,8 +187,8 @@ export class WasmRaftCore implements RaftCore {
     this.#command(Command.campaign, group);
   }
 
-  abstain(group: GroupId, abstains: boolean): void {
-    this.#command(Command.abstain, group).u8(abstains ? 1 : 0);
+  setVoteOnly(group: GroupId, isVoteOnly: boolean): void {
+    this.#command(Command.abstain, group).u8(isVoteOnly ? 1 : 0);
   }
 
   reportUnreachable(group: GroupId, peer: ReplicaId): void {

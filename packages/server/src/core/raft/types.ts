@@ -261,11 +261,10 @@ export interface RaftCore {
   /** Starts an election. It has no effect on a learner or a leader, or while this replica's log is not durable. */
   campaign(group: GroupId): void;
   /**
-   * While `abstains` is true, the replica votes and stores entries but never campaigns, even if a leader transfers
-   * leadership to it. If it is the leader, it remains so for at most one election timeout, which leaves time for a
-   * leadership transfer.
+   * A vote-only replica votes and stores entries but never campaigns, even if a leader transfers leadership to it. If
+   * it is the leader, it remains so for at most one election timeout, which leaves time for a leadership transfer.
    */
-  abstain(group: GroupId, abstains: boolean): void;
+  setVoteOnly(group: GroupId, isVoteOnly: boolean): void;
   reportUnreachable(group: GroupId, peer: ReplicaId): void;
   reportSnapshot(group: GroupId, peer: ReplicaId, arrived: boolean): void;
   /** Replies to `onEntriesNeeded`. An empty list means that the log has since discarded the entries. */

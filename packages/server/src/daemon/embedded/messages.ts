@@ -16,7 +16,7 @@ export interface WorkerData {
 
 /** A message from the program's thread to the node's thread. */
 export type ToWorker =
-  | { readonly kind: "stop"; readonly handOver: boolean }
+  | { readonly kind: "stop"; readonly transferFirst: boolean }
   | { readonly kind: "status"; readonly id: number };
 
 /** A message from the node's thread to the program's thread. */

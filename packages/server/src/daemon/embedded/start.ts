@@ -237,7 +237,7 @@ class ThreadNode implements EmbeddedNode {
   close(): Promise<void> {
     if (!this.#stopping) {
       this.#stopping = true;
-      this.#send({ kind: "stop", handOver: true });
+      this.#send({ kind: "stop", transferFirst: true });
     }
     return this.#ended.promise;
   }

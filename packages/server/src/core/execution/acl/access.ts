@@ -52,7 +52,7 @@ export class Access {
       [DEFAULT_USER, this.#parseIfChanged({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES })],
     ]);
     for (const one of stored ?? []) users.set(one.name, this.#parseIfChanged(one));
-    this.#users = new Map([...users].sort(([left], [isAccepted]) => (left < isAccepted ? -1 : 1)));
+    this.#users = new Map([...users].sort(([left], [right]) => (left < right ? -1 : 1)));
     if (!this.isAwaitingUsers) this.#releaseWaiting();
     return true;
   }

@@ -29,6 +29,6 @@ export {
 } from "./library-format.ts";
 export { LuaRuntimes } from "./lua-runtimes.ts";
 export type { ScriptEffect } from "./redis-calls.ts";
-export { NO_SCRIPT, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
+export { NOSCRIPT_ERROR, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { StoredLibraries } from "./stored-libraries.ts";
 export { type ScriptSources, ScriptTexts } from "./texts.ts";

@@ -45,7 +45,7 @@ import { isParsable, parseScriptReply } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
 
-export const NO_SCRIPT: Reply = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
+export const NOSCRIPT_ERROR: Reply = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
 const NO_FUNCTION = err("Function not found");
 const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
 const SCRIPTS_FULL = err(
@@ -186,7 +186,7 @@ export class ShardScripts implements Scripts {
     const bySha = call.source === "sha";
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script. The command is then escalated to the coordinator, which asks all shards.
-    const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#requireDependencies().shardOf);
+    const isElsewhere = script === NOSCRIPT_ERROR && hasOtherShards(this.#requireDependencies().shardOf);
     if (isElsewhere && context.escalate?.() === true) return ABORTED;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
@@ -306,10 +306,10 @@ export class ShardScripts implements Scripts {
   }
 
   #findBySha(name: Uint8Array, context: CommandContext): CompiledScript | Reply {
-    if (name.length !== SHA_BYTES) return NO_SCRIPT;
+    if (name.length !== SHA_BYTES) return NOSCRIPT_ERROR;
     const sha = context.latin1(name).toLowerCase();
     const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
-    if (text === undefined) return NO_SCRIPT;
+    if (text === undefined) return NOSCRIPT_ERROR;
     return this.#requireDependencies().lua.at(context.level).cached(sha) ?? this.#compile(text, context.level);
   }
 

@@ -8,4 +8,4 @@ export const APPLY_CLOCK_CHECK_BYTES: number = 1 * MIB;
 /** Every command adds this much toward APPLY_CLOCK_CHECK_BYTES, in addition to its charged work. */
 export const COMMAND_BASE_WORK_BYTES: number = 4 * KIB;
 /** A shard prefetches keys into the CPU cache only if it has this many. The keys of a smaller one are there anyway. */
-export const WARMED_FROM_KEYS = 1_024;
+export const CPU_PREFETCH_SHARD_KEYS_MIN = 1_024;

@@ -11,7 +11,7 @@ import { KeyCounts } from "./key-counts.ts";
 import { KeyNotifier } from "./key-notifier.ts";
 import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
-import { WARMED_FROM_KEYS } from "./limits.ts";
+import { CPU_PREFETCH_SHARD_KEYS_MIN } from "./limits.ts";
 import { SlotOwnership } from "./moves/ownership.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { RestartTracker } from "./restart-tracker.ts";
@@ -51,7 +51,7 @@ export function loadState(
     texts,
     new ShardLibraries(() => state),
   );
-  const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
+  const cpuPrefetchShardKeysMin = limits.cpuPrefetchShardKeysMin ?? CPU_PREFETCH_SHARD_KEYS_MIN;
   const state: CommandState = {
     keyspace,
     applied: AppliedState.read(row),
@@ -69,7 +69,7 @@ export function loadState(
     onScriptEffect: dependencies?.onEffect,
     statistics,
     newRestartTracker: () => new RestartTracker(env, limits.waitFromWorkBytes),
-    prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
+    prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= cpuPrefetchShardKeysMin),
   };
   if (limits.paging !== undefined) state.context.pages.level3Paging = limits.paging;
   state.context.pages.ownership = ownership;

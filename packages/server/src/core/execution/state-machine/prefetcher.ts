@@ -13,7 +13,7 @@ import type { Read } from "./types.ts";
  */
 const APPLY_AHEAD_COMMANDS = 256;
 /** Prefetching a single key into the CPU cache gains nothing. */
-const WARMED_KEYS_MIN = 2;
+const CPU_PREFETCH_KEYS_MIN = 2;
 
 /**
  * Prefetches the rows that commands will probably need: from the engine into memory, and from memory into the CPU
@@ -24,8 +24,8 @@ export class Prefetcher implements FirstArgumentVisitor {
   readonly #keyspace: Keyspace;
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
   readonly #databases: Databases;
-  /** The keys of a small shard are in the CPU cache anyway. */
-  readonly #isWorthWarming: () => boolean;
+  /** Returns false for a shard so small that its keys are in the CPU cache anyway. */
+  readonly #exceedsCpuCache: () => boolean;
   readonly #lookahead: EntryDecoder = new EntryDecoder();
 
   constructor(
@@ -33,9 +33,9 @@ export class Prefetcher implements FirstArgumentVisitor {
     keyspace: Keyspace,
     commands: (opcode: number) => CommandSpec | undefined,
     databases: Databases,
-    isWorthWarming: () => boolean,
+    exceedsCpuCache: () => boolean,
   ) {
-    this.#isWorthWarming = isWorthWarming;
+    this.#exceedsCpuCache = exceedsCpuCache;
     this.#env = env;
     this.#keyspace = keyspace;
     this.#commandOf = commands;
@@ -64,7 +64,7 @@ export class Prefetcher implements FirstArgumentVisitor {
 
   /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
   warmCpuCacheForEntry(decoder: EntryDecoder): number {
-    if (decoder.commandsLeft < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.commandsLeft;
+    if (decoder.commandsLeft < CPU_PREFETCH_KEYS_MIN || !this.#exceedsCpuCache()) return decoder.commandsLeft;
     const count = decoder.peekFirstArguments(PREFETCH_KEYS_MAX, this);
     this.#keyspace.prefetchKeys();
     return count;
@@ -73,7 +73,7 @@ export class Prefetcher implements FirstArgumentVisitor {
   /** Prefetches the first keys of reads into the CPU cache, starting at index `from`. */
   warmCpuCacheForReads(reads: readonly Read[], from: number): void {
     const end = Math.min(reads.length, from + PREFETCH_KEYS_MAX);
-    if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
+    if (end - from < CPU_PREFETCH_KEYS_MIN || !this.#exceedsCpuCache()) return;
     for (let at = from; at < end; at += 1) {
       const { request, args } = reads[at] as Read;
       const key = args[0];

@@ -32,8 +32,8 @@ export interface ShardLimits {
   readonly clockCheckBytes?: number | undefined;
   /** Overrides WAIT_FROM_WORK_BYTES. */
   readonly waitFromWorkBytes?: number | undefined;
-  /** Overrides WARMED_FROM_KEYS. */
-  readonly warmedFromKeys?: number | undefined;
+  /** Overrides CPU_PREFETCH_SHARD_KEYS_MIN. */
+  readonly cpuPrefetchShardKeysMin?: number | undefined;
 }
 
 /** Receives the replies of an entry, one for each command and in their order. */

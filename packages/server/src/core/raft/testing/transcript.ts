@@ -90,7 +90,7 @@ class Run {
     }),
     campaign: this.#with((replica) => replica.core.campaign(GROUP)),
     // abstain 1 [off]
-    abstain: this.#with((replica, [off]) => replica.core.abstain(GROUP, off === undefined)),
+    abstain: this.#with((replica, [off]) => replica.core.setVoteOnly(GROUP, off === undefined)),
     forget: this.#with((replica) => replica.core.forgetLeader(GROUP)),
     transfer: this.#with((replica, [to]) => replica.core.transferLeader(GROUP, replicaId(Number(to)))),
 

@@ -63,8 +63,8 @@ export interface AttemptOptions {
   readonly locksFirst: boolean;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
-  /** Timeouts are extended by `graceMs`, the time for which a node was busy with a long command. */
-  readonly busy: { readonly graceMs: number } | undefined;
+  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
+  readonly busyNodes: { readonly timeoutExtensionMs: number } | undefined;
 }
 
 /**
@@ -140,7 +140,10 @@ export class BatchAttempt {
 
   #isTooSlow(smallRounds: number): boolean {
     const msMax = smallRounds >= ROUNDS_BEFORE_TIMEOUT ? SMALL_ROUNDS_MS_MAX : LARGE_ROUNDS_MS_MAX;
-    return this.rounds >= ROUNDS_BEFORE_TIMEOUT && this.#elapsedMs >= msMax + (this.#options.busy?.graceMs ?? 0);
+    return (
+      this.rounds >= ROUNDS_BEFORE_TIMEOUT &&
+      this.#elapsedMs >= msMax + (this.#options.busyNodes?.timeoutExtensionMs ?? 0)
+    );
   }
 
   #sendAll(messages: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {

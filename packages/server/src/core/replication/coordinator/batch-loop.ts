@@ -156,18 +156,18 @@ export class BatchLoop {
 
   *#runNextBatch(): Task<void> {
     yield* this.#shards.refresh();
-    const { env, busy } = this.#deps;
-    const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (busy?.graceMs ?? 0));
+    const { env, busyNodes } = this.#deps;
+    const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (busyNodes?.timeoutExtensionMs ?? 0));
     if (selected.length > 0) yield* this.#runBatch(selected);
     this.#batchDeps.cache.shrink(REMOTE_ROW_CACHE_BYTES);
   }
 
   *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
-    const { env, busy } = this.#deps;
+    const { env, busyNodes } = this.#deps;
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
     const timeMs = Math.max(this.#timeMs, Math.floor(env.wallMs()));
-    const options = { id, timeMs, locksFirst: this.#lastOutcome === "conflict", passMs: this.#passMs, busy };
+    const options = { id, timeMs, locksFirst: this.#lastOutcome === "conflict", passMs: this.#passMs, busyNodes };
     const attempt = new BatchAttempt(this.#batchDeps, this.#shards, selected, options);
     this.#lastOutcome = yield* attempt.run();
     this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);

@@ -21,8 +21,8 @@ export interface CoordinatorDependencies {
   scripts(): ScriptDependencies;
   /** Asks the meta group to change the map. */
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
-  /** Timeouts are extended by `graceMs`, the time for which a node was busy with a long command. */
-  readonly busy?: { readonly graceMs: number };
+  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
+  readonly busyNodes?: { readonly timeoutExtensionMs: number };
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;

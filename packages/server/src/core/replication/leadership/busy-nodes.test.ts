@@ -7,7 +7,7 @@ import type { CurrentMap } from "../cluster/index.ts";
 import { decodeMessage, MessageTag } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { BusyNodes, RECOVERY_TICKS } from "./busy-nodes.ts";
-import { GRACE_MS_MAX, TimeoutGrace } from "./timeout-grace.ts";
+import { TIMEOUT_EXTENSION_MS_MAX, TimeoutExtension } from "./timeout-extension.ts";
 
 const IDS = [1, 2, 3];
 const nodeOf = (id: number): NodeId => `node ${id}` as NodeId;
@@ -85,7 +85,7 @@ test.each([
     nodes.blocked.clear();
     nodes.pass(2_000);
     expect(nodes.leaders).toEqual([1, 1, 1]);
-    for (const busy of nodes.busy.values()) expect(Math.abs(busy.graceMs - 3_000)).toBeLessThanOrEqual(200);
+    for (const busy of nodes.busy.values()) expect(Math.abs(busy.timeoutExtensionMs - 3_000)).toBeLessThanOrEqual(200);
   }
 });
 
@@ -113,16 +113,16 @@ test("a blocked leader whose link goes down is replaced", () => {
   expect([2, 3]).toContain(nodes.leaders[1]);
 });
 
-test("the grace covers the busy time that a waiting request can have seen, up to a limit", () => {
-  const grace = new TimeoutGrace();
-  grace.advance(4_000, true);
-  grace.advance(REQUEST_MS_MAX - 1_000, false);
-  grace.advance(500, true);
-  expect(grace.ms).toBe(4_500);
-  grace.advance(2_000, false);
-  expect(grace.ms).toBe(500);
-  grace.advance(10 * GRACE_MS_MAX, true);
-  expect(grace.ms).toBe(GRACE_MS_MAX);
-  grace.advance(REQUEST_MS_MAX + 1, false);
-  expect(grace.ms).toBe(0);
+test("the extension covers the busy time that a waiting request can have seen, up to a limit", () => {
+  const extension = new TimeoutExtension();
+  extension.advance(4_000, true);
+  extension.advance(REQUEST_MS_MAX - 1_000, false);
+  extension.advance(500, true);
+  expect(extension.ms).toBe(4_500);
+  extension.advance(2_000, false);
+  expect(extension.ms).toBe(500);
+  extension.advance(10 * TIMEOUT_EXTENSION_MS_MAX, true);
+  expect(extension.ms).toBe(TIMEOUT_EXTENSION_MS_MAX);
+  extension.advance(REQUEST_MS_MAX + 1, false);
+  expect(extension.ms).toBe(0);
 });

@@ -5,7 +5,7 @@ import { encodeEmptyHeartbeat, type RaftCore, Role } from "../../raft/index.ts";
 import { type CurrentMap, membersOf, nodeOf } from "../cluster/index.ts";
 import { type BusyNotice, encodeBusyNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { TimeoutGrace } from "./timeout-grace.ts";
+import { TimeoutExtension } from "./timeout-extension.ts";
 
 export interface BusyLimits {
   /**
@@ -53,7 +53,7 @@ export class BusyNodes {
   readonly meter: WorkMeter;
   readonly #deps: BusyNodesDependencies;
   readonly #noticeMs: number;
-  readonly #grace: TimeoutGrace = new TimeoutGrace();
+  readonly #timeoutExtension: TimeoutExtension = new TimeoutExtension();
   readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
   /** The last notice of each peer that is no longer blocked, and the tick until which it counts. */
   readonly #recoveringPeers: Map<NodeId, { readonly notice: BusyNotice; readonly untilTick: number }> = new Map();
@@ -73,8 +73,8 @@ export class BusyNodes {
   }
 
   /** By how much the timeouts of requests are extended at present. */
-  get graceMs(): number {
-    return this.#grace.ms;
+  get timeoutExtensionMs(): number {
+    return this.#timeoutExtension.ms;
   }
 
   #onWork(comingBytes: number): void {
@@ -126,7 +126,7 @@ export class BusyNodes {
       this.#notify(false);
       break;
     }
-    this.#grace.advance(nowMs - this.#tickMs, this.#wasBusy || this.#blockedPeers.size > 0);
+    this.#timeoutExtension.advance(nowMs - this.#tickMs, this.#wasBusy || this.#blockedPeers.size > 0);
     this.#tickMs = nowMs;
     this.#wasBusy = false;
     this.#ticks += 1;

@@ -80,7 +80,7 @@ export class LeaderHints {
   readonly #levels: Map<GroupId, Level> = new Map();
   readonly #ineligible: Set<NodeId> = new Set();
   readonly #overloaded: Set<NodeId> = new Set();
-  readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
+  readonly #voteOnlyGroups: Map<NodeId, readonly GroupId[]> = new Map();
   readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
   readonly eligibility: LeaderEligibility = new LeaderEligibility(this.clock);
   readonly load: ExecutionLoad = new ExecutionLoad();
@@ -149,9 +149,9 @@ export class LeaderHints {
   }
 
   /** True if the node's replica of the group only votes, and so cannot take over leadership. */
-  abstains(node: NodeId, group: GroupId): boolean {
+  isVoteOnly(node: NodeId, group: GroupId): boolean {
     if (node === this.#deps.self) return this.#deps.replicas.get(group)?.serves === false;
-    return this.#abstains.get(node)?.includes(group) === true;
+    return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
   linkUp(node: NodeId): void {
@@ -162,7 +162,7 @@ export class LeaderHints {
     this.#upSinceMs.delete(node);
     this.#ineligible.delete(node);
     this.#overloaded.delete(node);
-    this.#abstains.delete(node);
+    this.#voteOnlyGroups.delete(node);
     this.clock.forget(node);
     this.quiescence.forget(node);
     for (const replica of this.#deps.replicas.values()) {
@@ -190,9 +190,9 @@ export class LeaderHints {
   send(): void {
     const { self, env, links, log } = this.#deps;
     const groups: GroupHint[] = [];
-    const abstains: GroupId[] = [];
+    const voteOnlyGroups: GroupId[] = [];
     for (const replica of this.#deps.replicas.values()) {
-      if (!replica.serves) abstains.push(replica.group);
+      if (!replica.serves) voteOnlyGroups.push(replica.group);
       if (!replica.leads) continue;
       replica.minMatchIndex = this.#minMatchIndex(replica);
       replica.release();
@@ -215,7 +215,7 @@ export class LeaderHints {
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, isIneligible, isOverloaded: this.load.isOverloaded, wallMs };
-    const message = encodeHints({ ...state, groups, abstains, levels, hashSeeds });
+    const message = encodeHints({ ...state, groups, voteOnlyGroups, levels, hashSeeds });
     for (const node of map.nodes.keys()) {
       // Each link gets its own copy of the message.
       if (node !== self && links.isUp(node)) links.send(node, message.slice());
@@ -240,8 +240,8 @@ export class LeaderHints {
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
     if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#deps.env.wallMs());
-    if (hints.abstains === undefined) this.#abstains.delete(from);
-    else this.#abstains.set(from, hints.abstains);
+    if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
+    else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     const nowMs = this.#deps.env.monotonicMs();
     this.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);

@@ -28,7 +28,7 @@ const steadyHints = (
   isSteady: () => true,
   isIneligible: () => false,
   isOverloaded: () => false,
-  abstains: () => false,
+  isVoteOnly: () => false,
 });
 
 /** One node of a group with three members: the preferred leader, or another node chosen by position. */

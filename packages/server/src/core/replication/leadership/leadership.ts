@@ -24,7 +24,10 @@ export interface LeadershipDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
-  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "abstains" | "eligibility">;
+  readonly hints: Pick<
+    LeaderHints,
+    "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly" | "eligibility"
+  >;
   readonly traffic: Traffic;
 }
 
@@ -90,7 +93,8 @@ export class Leadership {
    */
   #rank(members: readonly ReplicaInfo[], replica: Replica, deadNode: NodeId): number {
     const living = members.filter(
-      ({ node }) => node !== deadNode && this.#deps.hints.isUp(node) && !this.#deps.hints.abstains(node, replica.group),
+      ({ node }) =>
+        node !== deadNode && this.#deps.hints.isUp(node) && !this.#deps.hints.isVoteOnly(node, replica.group),
     );
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
@@ -120,7 +124,7 @@ export class Leadership {
     for (const replica of this.#deps.replicas.values()) {
       this.#tickFailover(replica);
       // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
-      if (replica.role === Role.leader && !replica.serves) this.#handOver(replica);
+      if (replica.role === Role.leader && !replica.serves) this.#transferToAnyMember(replica);
     }
     if (this.#deps.traffic.tick(nowMs, this.#leads)) this.#followTraffic();
     if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
@@ -204,7 +208,7 @@ export class Leadership {
   /** Whether the member is up, eligible and caught up with the leader. */
   #canTakeOver(member: ReplicaInfo, leader: Replica): boolean {
     const { hints, raft } = this.#deps;
-    if (!hints.isSteady(member.node) || hints.abstains(member.node, leader.group)) return false;
+    if (!hints.isSteady(member.node) || hints.isVoteOnly(member.node, leader.group)) return false;
     const progress = raft.progress(leader.group).find((peer) => peer.peer === member.replica);
     return progress?.recentActive === true && progress.matched >= leader.applied;
   }
@@ -216,13 +220,13 @@ export class Leadership {
   transferAll(): number {
     let started = 0;
     for (const replica of this.#deps.replicas.values()) {
-      if (replica.leads && this.#handOver(replica)) started += 1;
+      if (replica.leads && this.#transferToAnyMember(replica)) started += 1;
     }
     return started;
   }
 
   /** Returns false if no member can take over. */
-  #handOver(replica: Replica): boolean {
+  #transferToAnyMember(replica: Replica): boolean {
     const transferTarget = this.#transferTarget(replica);
     if (transferTarget === undefined) return false;
     this.#deps.raft.transferLeader(replica.group, transferTarget);
@@ -238,7 +242,7 @@ export class Leadership {
       );
       if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isIneligible(member.node))
         continue;
-      if (this.#deps.hints.abstains(member.node, replica.group)) continue;
+      if (this.#deps.hints.isVoteOnly(member.node, replica.group)) continue;
       if (best === undefined || peer.matched > best.matched) best = peer;
     }
     return best?.peer;

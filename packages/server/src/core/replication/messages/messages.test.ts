@@ -107,7 +107,7 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   await expect(asHex(encodeHints(whole))).toMatchFileSnapshot("golden/hints-with-last.hex");
   expect(received(encodeHints(whole), decodeHints)).toEqual(whole);
   const levels = { newest: 2, marked: 2, least: 1, inForce: 1, without: [nodeId("ab".repeat(20))] };
-  const leveled: Hints = { ...whole, abstains: [], levels };
+  const leveled: Hints = { ...whole, voteOnlyGroups: [], levels };
   await expect(asHex(encodeHints(leveled))).toMatchFileSnapshot("golden/hints-with-levels.hex");
   expect(received(encodeHints(leveled), decodeHints)).toEqual(leveled);
   const databases = [{ database: 3, keys: 5, expiring: 2 }];

@@ -75,7 +75,7 @@ export interface Hints {
   /** The sender's clock at the time of sending. Undefined if the sender's version does not report it. */
   readonly wallMs: number | undefined;
   /** Groups whose replica on the sender only votes and never leads, because its rows are corrupt. */
-  readonly abstains?: readonly GroupId[];
+  readonly voteOnlyGroups?: readonly GroupId[];
   /** Undefined if the sender predates format levels. */
   readonly levels?: NodeLevels | undefined;
   /** See `Upgrade.hashSeeds`. Undefined if the sender predates format level 3. */
@@ -199,10 +199,10 @@ export function encodeHints(hints: Hints): Uint8Array {
   out.u64(Math.max(0, Math.floor(hints.wallMs)));
   // These fields follow those that older versions read, so older versions ignore them.
   for (const { last } of hints.groups) if (last !== undefined) out.u64(last);
-  const { abstains = [], levels } = hints;
-  if (abstains.length === 0 && levels === undefined) return out.view();
-  out.u32(abstains.length);
-  for (const group of abstains) out.u32(group);
+  const { voteOnlyGroups = [], levels } = hints;
+  if (voteOnlyGroups.length === 0 && levels === undefined) return out.view();
+  out.u32(voteOnlyGroups.length);
+  for (const group of voteOnlyGroups) out.u32(group);
   if (levels === undefined) return out.view();
   encodeLevels(out, levels);
   for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
@@ -264,12 +264,12 @@ export function decodeHints(input: ByteReader): Hints {
   const wallMs = input.remaining === 0 ? undefined : input.u64();
   if (input.remaining > 0) for (const hint of groups) hint.last = toIndex(input.u64());
   if (input.remaining === 0) return { mapVersion, isIneligible, groups, wallMs };
-  const abstains: GroupId[] = [];
-  for (let left = input.u32(); left > 0; left -= 1) abstains.push(groupId(input.u32()));
+  const voteOnlyGroups: GroupId[] = [];
+  for (let left = input.u32(); left > 0; left -= 1) voteOnlyGroups.push(groupId(input.u32()));
   const levels = input.remaining === 0 ? undefined : decodeLevels(input);
   if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
   if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
-  const hints = { mapVersion, isIneligible, groups, wallMs, abstains, ...(levels && { levels }) };
+  const hints = { mapVersion, isIneligible, groups, wallMs, voteOnlyGroups, ...(levels && { levels }) };
   if (levels === undefined || input.remaining === 0) return hints;
   const created = input.u16();
   const hashSeeds = [input.u32(), input.u32()] as const;

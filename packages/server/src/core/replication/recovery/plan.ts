@@ -31,7 +31,7 @@ interface Survivor extends ReplicaSurvey {
  * - `forced`: `survivor` becomes its only voter. It loses the entries that this replica lacks.
  * - `empty`: no survivor has its rows.
  */
-export type GroupFate =
+export type GroupPlan =
   | { readonly group: GroupId; readonly kind: "intact" | "forced"; readonly survivor: Survivor }
   | { readonly group: GroupId; readonly kind: "empty"; readonly survivor?: undefined };
 
@@ -41,7 +41,7 @@ export interface RecoveryPlan {
   /** The map from which all survivors start again. */
   readonly map: ClusterMap;
   readonly lost: readonly NodeInfo[];
-  readonly groups: readonly GroupFate[];
+  readonly groups: readonly GroupPlan[];
 }
 
 /** Raft's order of logs: by the term of the last entry, and then by its index. */
@@ -84,7 +84,7 @@ const survivorsOf = (surveys: readonly NodeSurvey[], group: GroupId): Survivor[]
  * A replica that the map has removed is about to be deleted, so it does not count as a voter. It may still be chosen to
  * continue, because its rows are better than none.
  */
-function fateOf(surveys: readonly NodeSurvey[], map: ClusterMap, group: GroupId): GroupFate {
+function planGroup(surveys: readonly NodeSurvey[], map: ClusterMap, group: GroupId): GroupPlan {
   const replicas = survivorsOf(surveys, group);
   const survivor = mostAdvanced(replicas.filter(({ hasRows }) => hasRows));
   if (survivor === undefined) return { group, kind: "empty" };
@@ -102,7 +102,7 @@ export const newestMapOf = (surveys: readonly NodeSurvey[]): ClusterMap =>
  */
 function baseMapOf(surveys: readonly NodeSurvey[]): ClusterMap {
   const newest = newestMapOf(surveys);
-  const { kind, survivor } = fateOf(surveys, newest, META_GROUP);
+  const { kind, survivor } = planGroup(surveys, newest, META_GROUP);
   const logged = surveys.find(({ self }) => self.id === survivor?.node)?.loggedMap;
   const isTrusted = kind === "intact" || (survivor?.commit ?? 0) >= newest.version;
   const base = logged !== undefined && isTrusted && logged.version > newest.version ? logged : newest;
@@ -147,15 +147,15 @@ export function planRecovery(
   if (number > RECOVERIES_MAX) {
     return `a cluster can be recovered ${RECOVERIES_MAX} times. Use \`sherd export --data\`, and import into a new cluster`;
   }
-  const groups = placementsOf(before).map(({ group }) => fateOf(surveys, before, group));
+  const groups = placementsOf(before).map(({ group }) => planGroup(surveys, before, group));
   const version = before.version + COUNTER_GAP;
   const base = withCoordinator(before, (surveys[0] as NodeSurvey).self.id, version);
   const builder = new MembershipBuilder(base, surveys, lost);
   for (const { group } of placementsOf(base)) {
-    const fate = groups.find((one) => one.group === group);
+    const groupPlan = groups.find((one) => one.group === group);
     // The meta group is always recreated, so that the new map is its state whatever its replicas had.
-    if (group === META_GROUP || fate?.survivor === undefined) builder.recreate(group);
-    else if (fate.kind === "forced") builder.force(fate.survivor);
+    if (group === META_GROUP || groupPlan?.survivor === undefined) builder.recreate(group);
+    else if (groupPlan.kind === "forced") builder.force(groupPlan.survivor);
   }
   const change = { ...builder.change, ...(before.membership === undefined && { clusterId: newId }) };
   const terms = surveys.flatMap(({ replicas }) => replicas.map(({ term }) => term));

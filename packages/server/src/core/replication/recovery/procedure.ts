@@ -66,7 +66,7 @@ export function* recoverCluster(request: RecoveryRequest): Steps<RecoveryOutcome
 
 const isNeeded = ({ groups }: RecoveryPlan): boolean => groups.some(({ kind }) => kind !== "intact");
 const isFrozen = ({ state }: NodeSurvey): boolean => state === "frozen" || state === "freezing";
-const fatesOf = ({ groups }: RecoveryPlan): string => groups.map(({ group, kind }) => `${group} ${kind}`).join();
+const summaryOf = ({ groups }: RecoveryPlan): string => groups.map(({ group, kind }) => `${group} ${kind}`).join();
 
 class Procedure {
   hasBegun = false;
@@ -115,7 +115,7 @@ class Procedure {
     const frozen = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
     const plan = this.#plan(frozen, names);
     if (!isNeeded(plan)) return yield* this.#cancel(frozen, "unneeded");
-    if (fatesOf(plan) !== fatesOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(frozen, "declined");
+    if (summaryOf(plan) !== summaryOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(frozen, "declined");
     yield* send(this.#nodes.slice(0, 1), ["APPLY", utf8(encodeMap(plan.map))]);
     return yield* this.#awaitEnd(freeze.number);
   }

@@ -218,9 +218,9 @@ export class ReplicaRequests {
   }
 
   /** Fails the requests that have waited too long. */
-  tick(nowMs: number, graceMs: number): void {
-    this.#readServer.tick(nowMs, graceMs);
-    const arrivedBeforeMs = nowMs - graceMs - REQUEST_MS_MAX;
+  tick(nowMs: number, timeoutExtensionMs: number): void {
+    this.#readServer.tick(nowMs, timeoutExtensionMs);
+    const arrivedBeforeMs = nowMs - timeoutExtensionMs - REQUEST_MS_MAX;
     this.proposals.expire(arrivedBeforeMs);
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);
   }

@@ -181,15 +181,15 @@ export class Replica implements ReplicaView, StateEvents {
     return isOutOfTime;
   }
 
-  /** `graceMs` is added to the timeouts of requests while some node is busy with a long command. */
-  tick(nowMs: number, graceMs = 0): void {
+  /** `timeoutExtensionMs` is added to the timeouts of requests while some node is busy with a long command. */
+  tick(nowMs: number, timeoutExtensionMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
     this.lease.tick(this.requests);
-    this.requests.tick(nowMs, graceMs);
+    this.requests.tick(nowMs, timeoutExtensionMs);
     // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
     // every replica with pending work also wakes on each tick.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
@@ -298,7 +298,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.requests.onStateReplaced();
     this.#state.attach();
     if (keyspace.corruption !== undefined) this.#becomeVoteOnly(keyspace.corruption);
-    else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
+    else if (wasVoteOnly) this.#node.raft.setVoteOnly(this.group, false);
   }
 
   // --- Corruption and stopping
@@ -323,7 +323,7 @@ export class Replica implements ReplicaView, StateEvents {
   #becomeVoteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
     this.#node.env.log("error", "a replica is corrupt: it votes, but does not serve", { group, code, detail, advice });
-    this.#node.raft.abstain(group, true);
+    this.#node.raft.setVoteOnly(group, true);
   }
 
   /**

@@ -29,7 +29,7 @@ export interface RoutingDependencies {
     levelOf(node: NodeId): Level | undefined;
   };
   /** Copying a large request blocks the event loop. The meter counts that work, so that the node can warn its peers. */
-  readonly busy: { readonly meter: { add(bytes: number): void } };
+  readonly busyNodes: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: LargeRequestLimits;
   /** A shard drops a node's session that has not been used for this long. */
   readonly sessionIdleMs: number;
@@ -46,7 +46,7 @@ export interface RoutingDependencies {
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
-  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busy" | "replicas"
+  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busyNodes" | "replicas"
 >;
 
 /** Sends a command to a node, which may be this one. */

@@ -92,7 +92,7 @@ beforeEach(() => {
     largeRequests: LARGE,
     sessionIdleMs: SESSION_IDLE_MS,
     replicas: new Map(),
-    busy: { meter: { add: () => {} } },
+    busyNodes: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
   };

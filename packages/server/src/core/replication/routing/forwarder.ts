@@ -88,8 +88,8 @@ export class Forwarder {
     this.#idempotent.onLinkDown(node);
   }
 
-  tick(graceMs = 0): void {
-    this.#sessions.tick(graceMs);
-    this.#idempotent.tick(graceMs);
+  tick(timeoutExtensionMs = 0): void {
+    this.#sessions.tick(timeoutExtensionMs);
+    this.#idempotent.tick(timeoutExtensionMs);
   }
 }

@@ -200,8 +200,8 @@ export class IdempotentForwarder {
     for (const [group, inGroup] of this.#groups) this.#takeBack(group, inGroup, (item) => item.target === node);
   }
 
-  tick(graceMs = 0): void {
-    const now = this.#dependencies.env.monotonicMs() - graceMs;
+  tick(timeoutExtensionMs = 0): void {
+    const now = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);

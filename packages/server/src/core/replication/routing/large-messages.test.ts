@@ -22,7 +22,7 @@ function connect() {
     env,
     links,
     numbers: { next: () => ++number },
-    busy: { meter: { add: () => {} } },
+    busyNodes: { meter: { add: () => {} } },
     largeRequests: { partBytes: PART_BYTES },
   });
   const parts = (): Uint8Array[] => {

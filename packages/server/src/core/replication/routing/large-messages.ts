@@ -9,7 +9,7 @@ export interface LargeMessagesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
   readonly links: PeerLinks;
   readonly numbers: { next(): number };
-  readonly busy: { readonly meter: { add(bytes: number): void } };
+  readonly busyNodes: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: { readonly partBytes: number };
 }
 
@@ -85,7 +85,7 @@ export class LargeMessages {
     transfer.heardMs = this.#deps.env.monotonicMs();
     if (transfer.offset < totalBytes) return undefined;
     this.#incoming.delete(from);
-    this.#deps.busy.meter.add(handlingWorkOf(totalBytes));
+    this.#deps.busyNodes.meter.add(handlingWorkOf(totalBytes));
     return transfer.bytes;
   }
 

@@ -153,7 +153,7 @@ export class Router {
     else if (done > 0) this.#queues.set(group, queue.slice(done));
   }
 
-  tick(graceMs = 0): void {
+  tick(timeoutExtensionMs = 0): void {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
@@ -164,7 +164,7 @@ export class Router {
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
       const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADERLESS_HOLD_MS;
-      const arrivedBeforeMs = this.#arrivals.nowMs() - graceMs - holdMs;
+      const arrivedBeforeMs = this.#arrivals.nowMs() - timeoutExtensionMs - holdMs;
       const expired = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
       if (expired.length === 0) continue;
       const kept = queue.filter((item) => item.arrivedMs > arrivedBeforeMs);

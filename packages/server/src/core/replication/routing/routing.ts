@@ -213,12 +213,12 @@ export class Routing {
     this.largeMessages.pump();
   }
 
-  /** `graceMs` is added to the timeouts of requests, for the time in which a node was busy with a long command. */
-  tick(graceMs: number): void {
+  /** `timeoutExtensionMs` is added to the timeouts of requests, for the time in which a node was busy with a long command. */
+  tick(timeoutExtensionMs: number): void {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
-    this.#router.tick(graceMs);
-    this.#forwarder.tick(graceMs);
+    this.#router.tick(timeoutExtensionMs);
+    this.#forwarder.tick(timeoutExtensionMs);
     const nowMs = this.#dependencies.env.monotonicMs();
     this.replySender.tick(nowMs);
     this.replyReceiver.tick(nowMs);
@@ -228,7 +228,7 @@ export class Routing {
   #deliver(to: NodeId, forward: Forward): void {
     if (to === this.#dependencies.self) this.onForward(to, forward);
     else if (isLargeRequest(forward.args, this.#dependencies.largeRequests)) {
-      this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
+      this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
     } else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
     this.#dependencies.env.requestIteration();

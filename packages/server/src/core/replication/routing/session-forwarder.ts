@@ -186,8 +186,8 @@ export class SessionForwarder {
     for (const session of this.#allSessions()) if (session.target === node) this.#rewind(session);
   }
 
-  tick(graceMs: number): void {
-    const now = this.#dependencies.env.monotonicMs() - graceMs;
+  tick(timeoutExtensionMs: number): void {
+    const now = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
       this.#expire(session, now);
       // The shard expires idle sessions, and a write that is retried in an expired session has an unknown outcome. This
@@ -345,7 +345,7 @@ export class SessionForwarder {
 
   #complete(session: ForwardSession, write: Write, reply: Reply): void {
     this.#remove(session, write);
-    if (session.extraMs > 0) this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
+    if (session.extraMs > 0) this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
     write.request.complete(reply);
   }
 

@@ -3,7 +3,7 @@ import type { Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { hasOrderedPipelines } from "../../replication/cluster/index.ts";
-import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
+import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { recheckPermission } from "./checks/index.ts";
@@ -60,7 +60,7 @@ export class RequestSender {
     // A script that uses keys of other shards is escalated, and then runs later. Making it a barrier keeps commands to
     // those shards from overtaking it. A write in a session needs no barrier, because its client takes care of the
     // order.
-    if (request.scriptId !== NO_SCRIPT && request.sessionHeader === undefined) {
+    if (request.scriptId !== NOT_A_SCRIPT && request.sessionHeader === undefined) {
       request.isBarrier = this.#dispatcher.mayLeaveShard(request.scriptId);
     }
     // The first request after a move of slots is a barrier too, because its keys may now be in several shards.
@@ -101,7 +101,7 @@ export class RequestSender {
   #track(tracker: Tracker, request: InFlightRequest): void {
     request.tracked = this.#shared.tracking.beginRead(tracker, request, true);
     request.traced ||=
-      request.tracked !== undefined && (request.scriptId !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
+      request.tracked !== undefined && (request.scriptId !== NOT_A_SCRIPT || request.spec.hasUndeclaredKeys === true);
   }
 
   #send(request: InFlightRequest): void {
@@ -140,12 +140,12 @@ export class RequestSender {
   /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
   onEscalated(request: InFlightRequest): void {
     if (request.isWrite) this.#pipelineId = NO_PIPELINE;
-    if (request.scriptId !== NO_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId);
+    if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId);
     this.#escalated.add(request);
   }
 
   onCompleted(request: InFlightRequest): void {
-    if (request.scriptId !== NO_SCRIPT && request.group !== COORDINATOR)
+    if (request.scriptId !== NOT_A_SCRIPT && request.group !== COORDINATOR)
       this.#dispatcher.scripts.ranOnShard(request.scriptId, request.reply as Reply);
     this.#order.completed(request);
     this.#dispatcher.release(request);

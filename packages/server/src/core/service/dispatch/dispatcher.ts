@@ -26,7 +26,7 @@ import {
   mayCoordinate,
 } from "../keyspace/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
-import { NO_SCRIPT, ScriptRoutes } from "./script-routes.ts";
+import { NOT_A_SCRIPT, ScriptRoutes } from "./script-routes.ts";
 
 /**
  * The route of a command that needs several requests, such as BLPOP, or an MGET over several shards. The caller must
@@ -200,10 +200,10 @@ export class Dispatcher {
    * Runs a request on its shard or on the coordinator. Unlike a connection, this method keeps no order among requests.
    */
   execute(request: RoutedRequest): void {
-    const { isCoordinated = false, scriptId = NO_SCRIPT } = request;
+    const { isCoordinated = false, scriptId = NOT_A_SCRIPT } = request;
     const node = this.#node;
     if (isCoordinated || this.scripts.skipsShard(scriptId)) return node.coordinate(request);
-    if (scriptId === NO_SCRIPT) return executeOrCoordinate(node, request);
+    if (scriptId === NOT_A_SCRIPT) return executeOrCoordinate(node, request);
     executeOrCoordinate(node, request, (reply) => {
       if (needsCoordinator(reply)) this.scripts.escalated(scriptId);
       else this.scripts.ranOnShard(scriptId, reply);

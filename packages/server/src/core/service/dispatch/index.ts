@@ -15,4 +15,4 @@
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
 export { CoordinatorRoute, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
-export { combinedScriptId, NO_SCRIPT, scriptIdOf } from "./script-routes.ts";
+export { combinedScriptId, NOT_A_SCRIPT, scriptIdOf } from "./script-routes.ts";

@@ -9,14 +9,14 @@ export const SHARD_RUNS_MIN = 100;
 /** The hash of a script covers at most this many bytes, evenly spaced. */
 const HASHED_BYTES_MAX = 256;
 /** The id of a command that is not a script. */
-export const NO_SCRIPT = 0;
+export const NOT_A_SCRIPT = 0;
 
 /**
  * Identifies a script by a hash (FNV-1a) of its text or its SHA-1, whichever the client sends. Two scripts with the
  * same id merely share a route. `args` must have passed validation.
  */
 export function scriptIdOf(spec: CommandSpec, args: readonly Uint8Array[]): number {
-  if (spec.hasUndeclaredKeys !== true) return NO_SCRIPT;
+  if (spec.hasUndeclaredKeys !== true) return NOT_A_SCRIPT;
   const script = args[0] as Uint8Array;
   const step = Math.ceil(script.length / HASHED_BYTES_MAX);
   let hash = script.length;
@@ -26,7 +26,7 @@ export function scriptIdOf(spec: CommandSpec, args: readonly Uint8Array[]): numb
 
 /** Combines the ids of a transaction's scripts into one. `earlier` is the combined id so far. */
 export const combinedScriptId = (earlier: number, next: number): number =>
-  earlier === NO_SCRIPT ? next : (Math.imul(earlier, 0x0100_0193) ^ next) >>> 2 || 1;
+  earlier === NOT_A_SCRIPT ? next : (Math.imul(earlier, 0x0100_0193) ^ next) >>> 2 || 1;
 
 interface Route {
   /** How many runs skip the shard after the next escalation. */
@@ -51,7 +51,7 @@ export class ScriptRoutes {
 
   /** Counts one run of the script, and returns true if that run should go straight to the coordinator. */
   skipsShard(scriptId: number): boolean {
-    const route = scriptId === NO_SCRIPT ? undefined : this.#routes.get(scriptId);
+    const route = scriptId === NOT_A_SCRIPT ? undefined : this.#routes.get(scriptId);
     if (route === undefined || route.coordinatorRuns === 0) return false;
     route.coordinatorRuns -= 1;
     return true;

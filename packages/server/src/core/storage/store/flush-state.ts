@@ -10,7 +10,7 @@ export class FlushState {
   #applied: Index = index(0);
   #durableApplied: Index = index(0);
   /** For each log file of the engine that is not in an SSTable yet, the last applied index that was written to it. */
-  readonly #inEngineLogs: { readonly log: number; applied: Index }[] = [];
+  readonly #inEngineLogs: { readonly engineLogNumber: number; applied: Index }[] = [];
   #changed = false;
   #insideCommand = false;
   #earliestExpiryMs: number = Number.POSITIVE_INFINITY;
@@ -68,22 +68,22 @@ export class FlushState {
     return this.#applied;
   }
 
-  /** Records that a flush up to `applied` is durable in the engine's log file number `log`. */
-  written(applied: Index, log: number): void {
+  /** Records that a flush up to `applied` is durable in the engine's log file `engineLogNumber`. */
+  written(applied: Index, engineLogNumber: number): void {
     this.#durableApplied = applied;
     const last = this.#inEngineLogs.at(-1);
-    if (last?.log === log) last.applied = applied;
-    else this.#inEngineLogs.push({ log, applied });
+    if (last?.engineLogNumber === engineLogNumber) last.applied = applied;
+    else this.#inEngineLogs.push({ engineLogNumber, applied });
   }
 
   /**
-   * Records that the engine's log files up to number `log` are in SSTables. Returns the applied index that the SSTables
-   * now hold, or undefined if those files contained no flush of this keyspace.
+   * Records that the engine's log files up to `engineLogNumber` are in SSTables. Returns the applied index that the
+   * SSTables now hold, or undefined if those files contained no flush of this keyspace.
    */
-  movedToTables(log: number): Index | undefined {
+  movedToTables(engineLogNumber: number): Index | undefined {
     const files = this.#inEngineLogs;
     let applied: Index | undefined;
-    while (files[0] !== undefined && files[0].log <= log) applied = files.shift()?.applied;
+    while (files[0] !== undefined && files[0].engineLogNumber <= engineLogNumber) applied = files.shift()?.applied;
     return applied;
   }
 }

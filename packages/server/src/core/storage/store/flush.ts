@@ -154,13 +154,13 @@ export class FlushJob implements WriteJob {
     return false;
   }
 
-  written(log: number): void {
+  written(engineLogNumber: number): void {
     this.#rows.flushed();
     for (const frozen of this.#databases) {
       this.#prefixes.onFrozenDurable(frozen);
       const { keyspace, applied } = frozen;
       if (applied === undefined || keyspace.lifecycle.state === "dropped") continue;
-      keyspace.flushState.written(applied, log);
+      keyspace.flushState.written(applied, engineLogNumber);
       keyspace.lifecycle.owner?.onDurable(applied);
     }
     this.#notifyWaiters();

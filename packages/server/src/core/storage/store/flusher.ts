@@ -52,10 +52,13 @@ export class Flusher {
     if (this.schedule.tick(this.#dependencies.keyspaces.all)) this.#queueFlush();
   }
 
-  /** Tells each replica which applied index is in SSTables, now that the engine's log files up to `log` are. */
-  onFlushedToTables(log: number): void {
+  /**
+   * Called when the engine has moved its log files up to `engineLogNumber` into SSTables. Tells each replica which
+   * applied index the SSTables now cover.
+   */
+  onFlushedToTables(engineLogNumber: number): void {
     for (const { flushState, lifecycle } of this.#dependencies.keyspaces.all) {
-      const applied = flushState.movedToTables(log);
+      const applied = flushState.movedToTables(engineLogNumber);
       if (applied !== undefined) lifecycle.owner?.onFlushedToTables(applied);
     }
   }

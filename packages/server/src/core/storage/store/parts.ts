@@ -82,7 +82,7 @@ export function createParts(
   const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces }, options);
   const pausedCompactions = new PausedCompactions(env, (done) => flusher.flushToTables(() => writes.addCallback(done)));
   engine.watch({
-    onFlushedToTables: (log) => flusher.onFlushedToTables(log),
+    onFlushedToTables: (engineLogNumber) => flusher.onFlushedToTables(engineLogNumber),
     onCorruption: (corruptions, resume) => pausedCompactions.add({ corruptions, resume }),
   });
   return {

@@ -15,8 +15,8 @@ export interface WriteJob {
   begin(): boolean;
   /** Adds rows until `writer.full` is true. Returns true once all rows have been added. */
   fill(writer: BatchWriter): boolean;
-  /** Called when the batch is durable in the engine's log file number `log` (see `EngineWatcher`). */
-  written(log: number): void;
+  /** Called when the batch is durable in the engine's log file `engineLogNumber` (see `EngineWatcher`). */
+  written(engineLogNumber: number): void;
   /**
    * Set this if replaying the node's write-ahead log could not repeat the batch. The engine can lose the end of its own
    * log, so it must then write the batch to an SSTable before `written` is called and the next batch starts.
@@ -142,17 +142,17 @@ export class WriteQueue {
     if (!complete) return this.#env.requestIteration();
     running.filled = true;
     this.#putMarker(running.batch);
-    running.batch.write((log) => {
-      if (running.job.needsTable === true) this.#engine.writeMemtable(() => this.#finish(running, log));
-      else this.#finish(running, log);
+    running.batch.write((engineLogNumber) => {
+      if (running.job.needsTable === true) this.#engine.writeMemtable(() => this.#finish(running, engineLogNumber));
+      else this.#finish(running, engineLogNumber);
     });
   }
 
-  #finish(running: ActiveWrite, log: number): void {
+  #finish(running: ActiveWrite, engineLogNumber: number): void {
     assert(this.#running === running, "batches are written one at a time");
     this.#running = undefined;
     this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
-    running.job.written(log);
+    running.job.written(engineLogNumber);
     // The next job can start, and a flush may have filled the cache beyond its limit.
     this.#env.requestIteration();
   }

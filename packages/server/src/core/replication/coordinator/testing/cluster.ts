@@ -74,7 +74,7 @@ export class TestCluster {
   readonly clock: { nowMs: number } = { nowMs: 1_000_000 };
   readonly shards: TestShard[];
   /** The time by which the node extends timeouts. */
-  readonly busy: { graceMs: number } = { graceMs: 0 };
+  readonly busyNodes: { timeoutExtensionMs: number } = { timeoutExtensionMs: 0 };
   /** The coordinator's own group. */
   readonly own: TestShard;
   readonly coordinator: Coordinator;
@@ -141,7 +141,7 @@ export class TestCluster {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();
       },
-      busy: this.busy,
+      busyNodes: this.busyNodes,
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
       moveLimits: this.moveLimits,

@@ -2,7 +2,7 @@ import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index
 import type { User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
 import { NO_PIPELINE, type SessionHeader, type WriterId } from "../../../execution/state-machine/index.ts";
-import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
+import { type CostedRequest, NOT_A_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandClient, type CommandStatistics, recordReply, type TimedRequest } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
 
@@ -62,7 +62,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   /** Shared by the writes of one connection. A shard that escalates one of them also escalates the later ones. */
   pipelineId: number = NO_PIPELINE;
   /** Identifies the request's script, or the scripts of its transaction, in `ScriptRoutes`. */
-  scriptId: number = NO_SCRIPT;
+  scriptId: number = NOT_A_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
   isBarrier = false;
   /** The shard has escalated the request, and it has not been sent to the coordinator yet. */

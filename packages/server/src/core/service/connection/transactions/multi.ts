@@ -21,7 +21,7 @@ import {
   transactions,
 } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
-import { combinedScriptId, NO_SCRIPT } from "../../dispatch/index.ts";
+import { combinedScriptId, NOT_A_SCRIPT } from "../../dispatch/index.ts";
 import { LocalCommandBudget, type Queued } from "./queued.ts";
 
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
@@ -77,8 +77,8 @@ export class Multi {
   /** One of the queued commands needs the coordinator even on its own. */
   needsCoordinator = false;
   /** The result of `combinedScriptId` for the queued scripts. */
-  scriptId: number = NO_SCRIPT;
-  #lastScriptId: number = NO_SCRIPT;
+  scriptId: number = NOT_A_SCRIPT;
+  #lastScriptId: number = NOT_A_SCRIPT;
   /**
    * Every command must be encoded with its database. `location` is the key of an invalid command that is not encoded,
    * and its database may be a different one.
@@ -145,7 +145,7 @@ export class Multi {
    * number of calls get the same id.
    */
   addScript(scriptId: number): void {
-    if (scriptId === NO_SCRIPT || scriptId === this.#lastScriptId) return;
+    if (scriptId === NOT_A_SCRIPT || scriptId === this.#lastScriptId) return;
     this.#lastScriptId = scriptId;
     this.scriptId = combinedScriptId(this.scriptId, scriptId);
   }

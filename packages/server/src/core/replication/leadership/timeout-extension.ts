@@ -1,10 +1,10 @@
 import { REQUEST_MS_MAX } from "../../base/index.ts";
 
 /** Timeouts are extended by at most this much, so that requests fail in the end even if some node is always busy. */
-export const GRACE_MS_MAX = 60_000;
+export const TIMEOUT_EXTENSION_MS_MAX = 60_000;
 
 /** Measures by how much request timeouts are extended, so that time in which a node was busy does not count. */
-export class TimeoutGrace {
+export class TimeoutExtension {
   /** The recent busy periods, oldest first, with the value of `#idleMs` during each. */
   readonly #periods: { readonly idleMs: number; busyMs: number }[] = [];
   /** The total time in which no node was busy. */
@@ -13,7 +13,7 @@ export class TimeoutGrace {
 
   /** The recent busy time. It is the most that a request that has not timed out yet can have waited for busy nodes. */
   get ms(): number {
-    return Math.min(this.#busyMs, GRACE_MS_MAX);
+    return Math.min(this.#busyMs, TIMEOUT_EXTENSION_MS_MAX);
   }
 
   advance(elapsedMs: number, wasBusy: boolean): void {
