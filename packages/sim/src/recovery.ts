@@ -114,7 +114,7 @@ export class Recovery {
     const key = "probe:traffic";
     const group = this.#handovers.ownerOf(slotOf(key));
     // A node whose clock has jumped stays ineligible after the faults.
-    const mayLead = ({ node }: SimHost): boolean => node?.components.hints.eligibility.isIneligible === false;
+    const mayLead = ({ node }: SimHost): boolean => node?.components.eligibility.isIneligible === false;
     const host = this.#intactHosts().find((one) => mayLead(one) && one.node?.replicaOf(group)?.leads === false);
     if (host?.node === undefined || !clusterSettingsOf(host.node.map).leadersFollowTraffic) return;
     this.#until("a leader follows the traffic", this.#world.nowMs, `shard ${group} led by ${host.name}`, () => {

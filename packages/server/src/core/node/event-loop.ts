@@ -3,7 +3,15 @@ import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
-import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type {
+  BusyNodes,
+  ClockSkewMonitor,
+  ExecutionLoad,
+  LeaderEligibility,
+  LeaderHints,
+  Leadership,
+  Quiescence,
+} from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
@@ -51,6 +59,10 @@ interface EventLoopDependencies {
   readonly coordinator: Coordinator;
   readonly movedSlots: MovedSlotRouter;
   readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
+  readonly clockSkew: ClockSkewMonitor;
+  readonly executionLoad: ExecutionLoad;
+  readonly quiescence: Quiescence;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
@@ -136,7 +148,7 @@ export class EventLoop {
 
   /** Applies the committed entries and serves the reads. Their replies are buffered until `#writeOutput`. */
   #execute(): void {
-    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, admission, hints } = this.#deps;
+    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, admission, executionLoad } = this.#deps;
     const startedMs = env.monotonicMs();
     scheduler.applyAndServe();
     // The applied entries may have moved slots, raised a format level or changed the cluster map.
@@ -146,7 +158,7 @@ export class EventLoop {
     // Expensive requests that admission control has queued get their turn after all cheap ones.
     admission.runIteration();
     // A node that spends nearly all its time on executing commands counts as overloaded.
-    hints.load.add(env.monotonicMs() - startedMs);
+    executionLoad.add(env.monotonicMs() - startedMs);
   }
 
   /** Writes what the iteration has produced to the clients and to the peers. */
@@ -179,7 +191,7 @@ export class EventLoop {
   }
 
   #processTick(): void {
-    const { env, log, store, admission, routing, hints, leadership, mapChanges } = this.#deps;
+    const { env, log, store, admission, routing, hints, clockSkew, eligibility, leadership, mapChanges } = this.#deps;
     const { elapsed } = this.#ticks;
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
@@ -188,10 +200,10 @@ export class EventLoop {
     this.#tickReplicas(nowMs);
     // A node whose clock is wrong must not lead, because its timestamps in the log decide when keys expire, and they
     // cannot be taken back. The clock is therefore checked on every tick.
-    if (hints.clock.changed(env)) hints.send();
-    if (hints.clock.reportedSkewed) leadership.transferAll();
+    if (clockSkew.changed(env)) hints.send();
+    if (clockSkew.reportedSkewed) leadership.transferAll();
     leadership.tick(elapsed, nowMs);
-    log.setDiskNearlyFull(hints.eligibility.diskFull);
+    log.setDiskNearlyFull(eligibility.diskFull);
     log.tick();
     store.tick();
     this.#deps.bootstrapBarrier.check();
@@ -210,8 +222,8 @@ export class EventLoop {
     if (elapsed % HINT_TICKS === 0) {
       hints.send();
       this.#deps.membership.tick();
-      if (hints.eligibility.diskFull) leadership.transferAll();
-      if (!hints.eligibility.shuttingDown) mapChanges.retry();
+      if (eligibility.diskFull) leadership.transferAll();
+      if (!eligibility.shuttingDown) mapChanges.retry();
     }
   }
 
@@ -220,10 +232,10 @@ export class EventLoop {
    * election timers. The whole node becomes quiescent if all its groups are, and no request is waiting.
    */
   #tickReplicas(nowMs: number): void {
-    const { raft, replicas, routing, hints } = this.#deps;
+    const { raft, replicas, routing, quiescence } = this.#deps;
     let isQuiescent = routing.waiting === 0;
     for (const replica of replicas.values()) {
-      const isActive = raft.tick(replica.group, hints.quiescence.quiesceAfterTicks(replica, nowMs));
+      const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // A quiescent replica is ticked only once per HINT_TICKS. The group id spreads these calls over the ticks that a
       // quiescent node still processes.

@@ -1,7 +1,7 @@
 import type { GroupId, Index } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { LeaderEligibility, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { LogHandler } from "../storage/wal/index.ts";
@@ -12,6 +12,7 @@ interface LogEventsDependencies {
   readonly store: Store;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
 }
 
@@ -28,9 +29,9 @@ export class LogEvents implements LogHandler {
   }
 
   onSlowWrite(runningMs: number): void {
-    const { env, hints, leadership } = this.#deps;
+    const { env, eligibility, hints, leadership } = this.#deps;
     env.log("warn", "a log write is slow: transferring leadership to other nodes", { runningMs });
-    hints.eligibility.diskWasSlow(env.monotonicMs());
+    eligibility.diskWasSlow(env.monotonicMs());
     hints.send();
     leadership.transferAll();
     env.requestIteration();

@@ -263,11 +263,11 @@ export class Node implements NodeApi {
 
   /** Set by the daemon, which monitors the disk. While it is true, writes that add data are rejected. */
   get diskFull(): boolean {
-    return this.components.hints.eligibility.diskFull;
+    return this.components.eligibility.diskFull;
   }
 
   set diskFull(full: boolean) {
-    this.components.hints.eligibility.diskFull = full;
+    this.components.eligibility.diskFull = full;
   }
 
   /**
@@ -277,9 +277,9 @@ export class Node implements NodeApi {
    */
   beginShutdown(): number {
     if (this.recovery.isFrozen) return 0;
-    const { hints, leadership } = this.components;
-    if (!hints.eligibility.shuttingDown) {
-      hints.eligibility.shuttingDown = true;
+    const { eligibility, hints, leadership } = this.components;
+    if (!eligibility.shuttingDown) {
+      eligibility.shuttingDown = true;
       hints.send();
     }
     const led = leadership.transferAll();

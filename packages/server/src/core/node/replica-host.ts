@@ -26,7 +26,7 @@ import {
   MetaStateMachine,
   nodeOf,
 } from "../replication/cluster/index.ts";
-import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
+import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import { type HostingNode, type PendingRequest, Replica, SlotLoad } from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
@@ -59,6 +59,8 @@ interface HostDependencies {
   readonly numbers: UniqueNumbers;
   readonly routing: Routing;
   readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
+  readonly catchUp: CatchUp;
   readonly busyNodes: BusyNodes;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
@@ -142,7 +144,7 @@ export class ReplicaHost implements HostingNode {
   }
 
   isDiskNearlyFull(): boolean {
-    return this.#deps.hints.eligibility.diskFull;
+    return this.#deps.eligibility.diskFull;
   }
 
   /**
@@ -163,9 +165,9 @@ export class ReplicaHost implements HostingNode {
   }
 
   roleChanged(replica: Replica): void {
-    const { hints, onLeaderChange } = this.#deps;
+    const { hints, catchUp, onLeaderChange } = this.#deps;
     if (replica.leads) hints.send();
-    hints.catchUp.roleChanged(replica);
+    catchUp.roleChanged(replica);
     onLeaderChange(replica.group);
   }
 

@@ -11,7 +11,17 @@ import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
-import { BusyNodes, LeaderHints, Leadership, Traffic } from "../replication/leadership/index.ts";
+import {
+  BusyNodes,
+  CatchUp,
+  ClockSkewMonitor,
+  ExecutionLoad,
+  LeaderEligibility,
+  LeaderHints,
+  Leadership,
+  Quiescence,
+  Traffic,
+} from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import { Routing } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
@@ -56,6 +66,7 @@ export interface NodeComponents {
   readonly upgrade: Upgrade;
   readonly recovery: RecoveryAgent;
   readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
   readonly routing: Routing;
@@ -83,6 +94,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
+  const clockSkew = new ClockSkewMonitor();
   return {
     self: self.id,
     name: self.name,
@@ -100,6 +112,11 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
+    clockSkew,
+    eligibility: new LeaderEligibility(clockSkew),
+    executionLoad: new ExecutionLoad(),
+    catchUp: new CatchUp(),
+    quiescence: new Quiescence(),
     traffic: new Traffic(options.trafficLimits),
     busyNodes: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,

@@ -4,7 +4,13 @@ import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
 import type { Coordinator } from "../../replication/coordinator/index.ts";
-import { databasesOf, type LeaderHints } from "../../replication/leadership/index.ts";
+import {
+  type CatchUp,
+  type ClockSkewMonitor,
+  databasesOf,
+  type LeaderEligibility,
+  type LeaderHints,
+} from "../../replication/leadership/index.ts";
 import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Routing } from "../../replication/routing/index.ts";
@@ -40,6 +46,9 @@ interface CollectorDependencies {
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
+  readonly clockSkew: ClockSkewMonitor;
+  readonly catchUp: CatchUp;
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
   readonly routing: Routing;
@@ -98,7 +107,7 @@ export class StatusCollector {
   }
 
   #observe(): NodeObservations {
-    const { raft, log, store, map, replicas, hints, upgrade, routing, host } = this.#deps;
+    const { raft, log, store, map, replicas, hints, eligibility, clockSkew, upgrade, routing, host } = this.#deps;
     const { lastBackupAtMs } = map.current;
     const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
     return {
@@ -108,7 +117,7 @@ export class StatusCollector {
       mapIsCurrent: map.isCurrent,
       levels: upgrade.levels,
       recovering: this.#deps.recovery.refusal?.text,
-      shuttingDown: hints.eligibility.shuttingDown,
+      shuttingDown: eligibility.shuttingDown,
       bootstrapWaitsFor: this.#deps.bootstrapBarrier.missingNodes,
       peers: peers.map(({ id, name }) => ({ node: id, name, up: hints.isUp(id) })),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
@@ -117,8 +126,8 @@ export class StatusCollector {
         coordinatorOf(map.current) === undefined &&
         upgrade.areAllCreatedAt(LEVEL_3) &&
         upgrade.obstacleTo(LEVEL_3) === undefined,
-      disk: { full: hints.eligibility.diskFull, freeBytes: this.diskFreeBytes },
-      clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.isSkewed },
+      disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
+      clock: { offsetMs: clockSkew.offsetMs, isSkewed: clockSkew.isSkewed },
       iterations: this.#deps.loop.iterations,
       requests: routing.counts,
       coordinator: this.#deps.coordinator.counts,
@@ -142,7 +151,7 @@ export class StatusCollector {
   }
 
   #replicaState(replica: Replica): ReplicaState {
-    const { log, hints, host } = this.#deps;
+    const { log, catchUp, host } = this.#deps;
     const { group, stateMachine } = replica;
     return {
       group,
@@ -156,10 +165,10 @@ export class StatusCollector {
       commit: host.commitIndexOf(group),
       lastIndex: log.last(group),
       keys: stateMachine.keyspace.keys,
-      behind: hints.catchUp.entriesBehind(replica),
+      behind: catchUp.entriesBehind(replica),
       stopped: replica.stopped?.message,
       damaged: replica.corruption?.message,
-      isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
+      isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,

@@ -16,11 +16,11 @@ import { type ClusterMap, type CurrentMap, hostsOf, nodeOf } from "../cluster/in
 import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
-import { CatchUp } from "./catch-up.ts";
-import { ClockSkewMonitor } from "./clock-skew.ts";
-import { ExecutionLoad } from "./execution-load.ts";
-import { LeaderEligibility } from "./leader-eligibility.ts";
-import { HINT_TIMEOUT_MS, Quiescence } from "./quiescence.ts";
+import type { CatchUp } from "./catch-up.ts";
+import type { ClockSkewMonitor } from "./clock-skew.ts";
+import type { ExecutionLoad } from "./execution-load.ts";
+import type { LeaderEligibility } from "./leader-eligibility.ts";
+import { HINT_TIMEOUT_MS, type Quiescence } from "./quiescence.ts";
 
 /** A node must have been connected for this long before leadership is transferred to it. */
 const STEADY_MS = 2_000;
@@ -59,6 +59,11 @@ export interface LeaderHintsDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly upgrade: Pick<Upgrade, "levels" | "hashSeeds">;
+  readonly clockSkew: ClockSkewMonitor;
+  readonly eligibility: LeaderEligibility;
+  readonly executionLoad: ExecutionLoad;
+  readonly catchUp: CatchUp;
+  readonly quiescence: Quiescence;
 }
 
 /**
@@ -81,11 +86,6 @@ export class LeaderHints {
   readonly #ineligible: Set<NodeId> = new Set();
   readonly #overloaded: Set<NodeId> = new Set();
   readonly #voteOnlyGroups: Map<NodeId, readonly GroupId[]> = new Map();
-  readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
-  readonly eligibility: LeaderEligibility = new LeaderEligibility(this.clock);
-  readonly load: ExecutionLoad = new ExecutionLoad();
-  readonly catchUp: CatchUp = new CatchUp();
-  readonly quiescence: Quiescence = new Quiescence();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
   /** The nodes that host replicas, cached for the map in `#hostsOf`. */
   #hosts: ReadonlySet<NodeId> = new Set();
@@ -145,7 +145,7 @@ export class LeaderHints {
 
   /** True if no leadership should be transferred to the node because of its clients' traffic (see `ExecutionLoad`). */
   isOverloaded(node: NodeId): boolean {
-    return node === this.#deps.self ? this.load.isOverloaded : this.#overloaded.has(node);
+    return node === this.#deps.self ? this.#deps.executionLoad.isOverloaded : this.#overloaded.has(node);
   }
 
   /** True if the node's replica of the group only votes, and so cannot take over leadership. */
@@ -163,8 +163,8 @@ export class LeaderHints {
     this.#ineligible.delete(node);
     this.#overloaded.delete(node);
     this.#voteOnlyGroups.delete(node);
-    this.clock.forget(node);
-    this.quiescence.forget(node);
+    this.#deps.clockSkew.forget(node);
+    this.#deps.quiescence.forget(node);
     for (const replica of this.#deps.replicas.values()) {
       if (nodeOf(this.#deps.map.current, replica.group, replica.leader) === node)
         replica.leaderHeardMs = Number.NEGATIVE_INFINITY;
@@ -172,23 +172,24 @@ export class LeaderHints {
     for (const [group, hint] of this.#leaders) if (hint.node === node) this.#leaders.delete(group);
   }
 
+  /** Updates the state that this node reports in its hints, and the state that it derives from its peers' hints. */
   tick(nowMs: number): void {
-    const { self, map, upgrade } = this.#deps;
+    const { self, env, map, upgrade, eligibility, executionLoad, quiescence } = this.#deps;
     if (this.#hostsOf !== map.current) {
       this.#hostsOf = map.current;
       this.#hosts = hostsOf(map.current);
     }
-    this.eligibility.tick(nowMs);
-    const wasOverloaded = this.load.isOverloaded;
-    this.load.tick(nowMs);
-    if (this.load.isOverloaded && !wasOverloaded)
-      this.#deps.env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
-    this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
+    eligibility.tick(nowMs);
+    const wasOverloaded = executionLoad.isOverloaded;
+    executionLoad.tick(nowMs);
+    if (executionLoad.isOverloaded && !wasOverloaded)
+      env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
+    quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
   }
 
   /** Sends this node's hints to all connected nodes. */
   send(): void {
-    const { self, env, links, log } = this.#deps;
+    const { self, env, links, log, eligibility, executionLoad } = this.#deps;
     const groups: GroupHint[] = [];
     const voteOnlyGroups: GroupId[] = [];
     for (const replica of this.#deps.replicas.values()) {
@@ -211,10 +212,10 @@ export class LeaderHints {
       });
     }
     const map = this.#deps.map.current;
-    const isIneligible = this.eligibility.isIneligible;
+    const { isIneligible } = eligibility;
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
-    const state = { mapVersion: map.version, isIneligible, isOverloaded: this.load.isOverloaded, wallMs };
+    const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
     const message = encodeHints({ ...state, groups, voteOnlyGroups, levels, hashSeeds });
     for (const node of map.nodes.keys()) {
       // Each link gets its own copy of the message.
@@ -239,11 +240,11 @@ export class LeaderHints {
     else this.#ineligible.delete(from);
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
-    if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#deps.env.wallMs());
+    if (hints.wallMs !== undefined) this.#deps.clockSkew.heard(from, hints.wallMs, this.#deps.env.wallMs());
     if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
     else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     const nowMs = this.#deps.env.monotonicMs();
-    this.quiescence.heard(from, nowMs);
+    this.#deps.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);
   }
 
@@ -255,7 +256,7 @@ export class LeaderHints {
     // below.
     if (replica !== undefined && replica.stopped === undefined) {
       // The first hint may arrive before the replica knows its leader.
-      if (hint.term >= replica.term) this.catchUp.heard(hint.group, hint.last);
+      if (hint.term >= replica.term) this.#deps.catchUp.heard(hint.group, hint.last);
       if (replica.leader === hint.leader && replica.term === hint.term) {
         replica.minMatchIndex = hint.minMatchIndex;
         replica.leaderHeardMs = nowMs;

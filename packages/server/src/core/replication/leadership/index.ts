@@ -9,8 +9,11 @@
  */
 
 export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";
-export type { CatchUp } from "./catch-up.ts";
-export type { ClockSkewMonitor } from "./clock-skew.ts";
+export { CatchUp } from "./catch-up.ts";
+export { ClockSkewMonitor } from "./clock-skew.ts";
+export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
+export { LeaderEligibility } from "./leader-eligibility.ts";
 export { Leadership } from "./leadership.ts";
+export { Quiescence } from "./quiescence.ts";
 export { Traffic, type TrafficLimits } from "./traffic.ts";

@@ -19,11 +19,7 @@ interface World {
   readonly leadership: Leadership;
 }
 
-const steadyHints = (
-  eligibility: LeaderEligibility,
-  isUp: (node: NodeId) => boolean,
-): LeadershipDependencies["hints"] => ({
-  eligibility,
+const steadyHints = (isUp: (node: NodeId) => boolean): LeadershipDependencies["hints"] => ({
   isUp,
   isSteady: () => true,
   isIneligible: () => false,
@@ -48,7 +44,8 @@ function preferred(leaves?: true, place = 0): World {
     } as unknown as RaftCore,
     map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
     replicas: new Map([[G, replica as unknown as Replica]]),
-    hints: steadyHints(eligibility, (node) => node === nodes[place] || up.has(node)),
+    eligibility,
+    hints: steadyHints((node) => node === nodes[place] || up.has(node)),
     traffic: new Traffic(),
   });
   return { replica, up, eligibility, campaigns, leadership };
@@ -154,7 +151,8 @@ test.each<[string, Work, boolean]>([
     raft: raft as unknown as RaftCore,
     map: { current: map as unknown as ClusterMap },
     replicas: new Map([[G, leader as unknown as Replica]]),
-    hints: steadyHints(new LeaderEligibility(new ClockSkewMonitor()), () => true),
+    eligibility: new LeaderEligibility(new ClockSkewMonitor()),
+    hints: steadyHints(() => true),
     traffic: new Traffic(),
   }).tick(0, 0);
   expect(targets).toEqual(isReturned ? [1] : []);

@@ -10,6 +10,7 @@ import {
 } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
+import type { LeaderEligibility } from "./leader-eligibility.ts";
 import type { Traffic } from "./traffic.ts";
 
 /** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
@@ -24,10 +25,9 @@ export interface LeadershipDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
-  readonly hints: Pick<
-    LeaderHints,
-    "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly" | "eligibility"
-  >;
+  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly">;
+  /** Whether this node itself may lead. */
+  readonly eligibility: LeaderEligibility;
   readonly traffic: Traffic;
 }
 
@@ -99,7 +99,7 @@ export class Leadership {
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
-    return this.#deps.hints.eligibility.isIneligible ? living.length + rank : rank;
+    return this.#deps.eligibility.isIneligible ? living.length + rank : rank;
   }
 
   /**
@@ -109,7 +109,7 @@ export class Leadership {
    * transfer.
    */
   campaignWherePreferred(): void {
-    if (this.#deps.hints.eligibility.isIneligible) return;
+    if (this.#deps.eligibility.isIneligible) return;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
       const members = membersOf(this.#deps.map.current, replica.group);
@@ -157,10 +157,8 @@ export class Leadership {
 
   /** Whether this node goes on leading the group for the sake of its own clients. */
   #keepsForOwnClients({ group }: Replica): boolean {
-    const { self, traffic, hints } = this.#deps;
-    return (
-      traffic.keepsLeader(group) && !hints.eligibility.isIneligible && this.#eligibleMemberOn(self, group) !== undefined
-    );
+    const { self, traffic, eligibility } = this.#deps;
+    return traffic.keepsLeader(group) && !eligibility.isIneligible && this.#eligibleMemberOn(self, group) !== undefined;
   }
 
   /** The member on the other node that has most of the group's traffic, if it may lead. */

@@ -2,7 +2,7 @@ import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../bas
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
-import type { LeaderHints, Traffic } from "../leadership/index.ts";
+import type { LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 
@@ -15,8 +15,8 @@ export interface RoutingDependencies {
   readonly links: PeerLinks;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** Tells where the leaders are, and whether this node's disk is nearly full. */
-  readonly hints: Pick<LeaderHints, "reachableLeader" | "eligibility">;
+  readonly hints: Pick<LeaderHints, "reachableLeader">;
+  readonly eligibility: Pick<LeaderEligibility, "diskFull">;
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {
     /**

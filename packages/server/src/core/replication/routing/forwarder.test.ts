@@ -18,8 +18,6 @@ import { ReplyMemory } from "../../execution/admission/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
 import { NodeSessions, Opcode, RELEASE_REPLY } from "../../execution/state-machine/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
-import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
-import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
 import type { Forward } from "../messages/index.ts";
 import type { PendingRequest, Request } from "../replica/index.ts";
 import type { ForwardDependencies } from "./dependencies.ts";
@@ -94,7 +92,7 @@ beforeEach(() => {
     replicas: new Map(),
     busyNodes: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
-    hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
+    hints: { reachableLeader: () => leader },
   };
   // No reply in these tests is large, so the receiver never uses the links.
   const receiver = new ReplyReceiver({ env: dependencies.env, links: undefined as never }, new ReplyMemory(), () => {});

@@ -97,7 +97,7 @@ beforeEach(() => {
     },
   };
   const replicas = { get: () => replicaHere() } as unknown as ReadonlyMap<GroupId, Replica>;
-  const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), eligibility };
+  const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote) };
   obstacle = "c is old";
   const upgrade = {
     levelOf: () => LEVEL_NEWEST,
@@ -111,6 +111,7 @@ beforeEach(() => {
     map,
     replicas,
     hints,
+    eligibility,
     coordinator: { handles: () => false },
     upgrade,
     largeRequests: LARGE_REQUEST_LIMITS,

@@ -345,10 +345,10 @@ const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_
 function leaderErrorFor(
   replica: Replica,
   request: Request,
-  { hints, name }: RoutingDependencies,
+  { eligibility, name }: RoutingDependencies,
 ): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
-  if (!hints.eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
+  if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   return errorReply(
     "MISCONF",
     `The disk of node ${name} is nearly full, so writes that add data are refused. Free some space; deletes still work.`,

@@ -19,7 +19,7 @@ test("below level 3, a reply whose statuses exceed a frame is replaced by an err
     replicas: new Map([
       [group, { leads: true, stateMachine: { level: LEVEL_2 }, requests: { accepts: true, submitRead } }],
     ]),
-    hints: { eligibility: {} },
+    eligibility: {},
     traffic: { countForwarded: () => {} },
     largeRequests: LARGE_REQUEST_LIMITS,
     sessionIdleMs: Number.POSITIVE_INFINITY,
