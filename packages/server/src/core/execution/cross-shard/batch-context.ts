@@ -110,6 +110,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
 
   clear(database: number | undefined): void {
     if (!this.#lockAllShardsForWrite()) return;
+    this.forgetLastLookup();
     for (let physical = 0; physical < DATABASES; physical += 1) {
       if (database !== undefined && physical !== this.#databaseNumbers.physicalNumberOf(database)) continue;
       this.#chargeForWrittenKeys();
