@@ -68,7 +68,7 @@ function authenticate(node: NodeApi, access: Access, requester: Requester): User
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
   logDenial(access, requester, "auth", protocol, name);
-  node.warnRateLimited(`auth ${host}`, "a client sent a wrong password", { address: host, user: name, protocol });
+  node.warnRateLimited(`auth ${host}`, "a client offered a wrong password", { address: host, user: name, protocol });
   return "unauthenticated";
 }
 

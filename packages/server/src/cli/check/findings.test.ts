@@ -24,11 +24,11 @@ test("notes do not make the check fail", () => {
   });
 });
 
-test("the summary counts each damaged key once, and apart from the keys at risk", () => {
+test("the summary counts each corrupt key once, and apart from the keys at risk", () => {
   expect(report(["a"], ["a"], [undefined], ["a", "at risk"], ["b", "at risk"], ["c", "at risk"])).toEqual({
-    labels: ["damaged", "damaged", "damaged", "at risk", "at risk"],
+    labels: ["corrupt", "corrupt", "corrupt", "at risk", "at risk"],
     isOk: false,
     summary:
-      "1 damaged key, 2 intact keys at risk until the upgrade is finished, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
+      "1 corrupt key, 2 intact keys at risk until the upgrade is finished, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
   });
 });

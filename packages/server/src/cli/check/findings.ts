@@ -8,7 +8,7 @@ const PRINTED_MAX = 100;
 /** Prints what `sherd check --data` finds, and counts it for the summary. */
 export class Findings {
   readonly #write: (line: string) => void;
-  readonly #lines = { damaged: 0, "at risk": 0, note: 0 };
+  readonly #lines = { corrupt: 0, "at risk": 0, note: 0 };
   /** A key can have several lines, and counts once. */
   readonly #corruptKeys: Set<string> = new Set();
   #keysAtRisk = 0;
@@ -19,7 +19,7 @@ export class Findings {
   }
 
   get isOk(): boolean {
-    return this.#lines.damaged + this.#lines["at risk"] === 0;
+    return this.#lines.corrupt + this.#lines["at risk"] === 0;
   }
 
   /** If a key is both corrupt and at risk, the caller must add the corruption first. The risk is then not reported. */
@@ -31,7 +31,7 @@ export class Findings {
       else if (this.#corruptKeys.has(id)) return;
       else if (severity === "at risk") this.#keysAtRisk += 1;
     } else if (severity === undefined) this.#otherProblems += 1;
-    const label = severity ?? "damaged";
+    const label = severity ?? "corrupt";
     this.#lines[label] += 1;
     if (this.#lines[label] > PRINTED_MAX) return;
     this.#write(`${label}: ${key === undefined ? where : `key ${describeBytes(key)} (${where})`}: ${what}\n`);
@@ -40,7 +40,7 @@ export class Findings {
   summary({ keys, values, pages }: ValuesChecked): string {
     const checked = `${count(keys, "key")}, ${values.toLocaleString("en")} of them with ${count(pages, "page")}`;
     if (this.isOk) return `ok: ${checked}\n`;
-    const found = [count(this.#corruptKeys.size, "damaged key")];
+    const found = [count(this.#corruptKeys.size, "corrupt key")];
     if (this.#keysAtRisk > 0)
       found.push(`${count(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
     if (this.#otherProblems > 0) found.push(count(this.#otherProblems, "other problem"));

@@ -109,7 +109,7 @@ export function authenticate(
   logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
   const address = client.socket.remoteAddress.replace(/:\d+$/, "");
   const fields = { address, user: utf8(latin1Bytes(userName)) };
-  shared.node.warnRateLimited(`auth ${address}`, "a client sent a wrong password", fields);
+  shared.node.warnRateLimited(`auth ${address}`, "a client offered a wrong password", fields);
   return WRONG_PASSWORD;
 }
 
