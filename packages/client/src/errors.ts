@@ -87,7 +87,7 @@ export class ClientError extends Error {
   /** Returns this error with another outcome. One connection failure affects sent and unsent commands differently. */
   withOutcome(outcome: Outcome): ClientError {
     if (outcome === this.outcome) return this;
-    const copy = new ClientError(this.code, outcome, "", { cause: this.cause });
+    const copy = new ClientError(this.code, outcome, "", { cause: this.cause, shard: this.shard, node: this.node });
     copy.message = this.message;
     return copy;
   }
