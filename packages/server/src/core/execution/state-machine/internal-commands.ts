@@ -4,31 +4,32 @@
  */
 
 import { ByteWriter, DATABASES } from "../../base/index.ts";
-import { type CommandSpec, defineInternalCommand, type FixedLevel, NO_KEYS, ONE_KEY } from "../commands/index.ts";
+import {
+  type CommandSpec,
+  defineInternalCommand,
+  type FixedLevel,
+  type KeyPositions,
+  NO_KEYS,
+  ONE_KEY,
+} from "../commands/index.ts";
 import { isSessionNumbers } from "./client-sessions.ts";
 import { FIRST_INTERNAL_OPCODE, Opcode, ShardOpcode, type ShardOperation } from "./opcodes.ts";
 
-function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: FixedLevel = 1): CommandSpec {
-  return defineInternalCommand({
-    name,
-    opcode,
-    level,
-    arity: -1,
-    flags: ["write"],
-    keys: keys === 1 ? ONE_KEY : NO_KEYS,
-  });
+/** Declares an internal write. `level` is the lowest format level at which it may be logged. */
+function internal(name: string, opcode: number, level: FixedLevel, keys: KeyPositions = NO_KEYS): CommandSpec {
+  return defineInternalCommand({ name, opcode, level, arity: -1, flags: ["write"], keys });
 }
 
 /** Opens the session in which a node forwards writes. */
-export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.sessionOpen);
-export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 0, 2);
-export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close", Opcode.sessionClose, 0, 2);
-export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
-export const TAKE_REPLY: CommandSpec = internal("reply.take", Opcode.takeReply, 0, 3);
-export const RELEASE_REPLY: CommandSpec = internal("reply.release", Opcode.releaseReply, 0, 3);
-export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce);
-export const USERS: CommandSpec = internal("users", Opcode.users);
-export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
+export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.sessionOpen, 1);
+export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 2);
+export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close", Opcode.sessionClose, 2);
+export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse, 1);
+export const TAKE_REPLY: CommandSpec = internal("reply.take", Opcode.takeReply, 3);
+export const RELEASE_REPLY: CommandSpec = internal("reply.release", Opcode.releaseReply, 3);
+export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce, 1);
+export const USERS: CommandSpec = internal("users", Opcode.users, 1);
+export const MEMBERS: CommandSpec = internal("members", Opcode.members, 2);
 export const MAP_VERSION: CommandSpec = defineInternalCommand({
   name: "map.version",
   opcode: Opcode.mapVersion,
@@ -37,31 +38,31 @@ export const MAP_VERSION: CommandSpec = defineInternalCommand({
   flags: ["readonly"],
   keys: NO_KEYS,
 });
-export const TIME: CommandSpec = internal("time.entry", Opcode.time);
-export const EXPIRE_KEY: CommandSpec = internal("key.expire", Opcode.expireKey, 1);
-export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expireFields, 1, 2);
-export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
-export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages);
-export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
-export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.clearKeys);
-export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 0, 3);
-export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 0, 3);
-export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 0, 3);
+export const TIME: CommandSpec = internal("time.entry", Opcode.time, 1);
+export const EXPIRE_KEY: CommandSpec = internal("key.expire", Opcode.expireKey, 1, ONE_KEY);
+export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expireFields, 2, ONE_KEY);
+export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level, 1);
+export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages, 1);
+export const SWAP: CommandSpec = internal("swap", Opcode.swap, 2);
+export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.clearKeys, 1);
+export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 3);
+export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 3);
+export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 3);
 export const PREPARE_GROWING: CommandSpec = { ...PREPARE, opcode: Opcode.prepareGrowing, flags: ["write", "denyoom"] };
-export const DECIDE: CommandSpec = internal("batch.decide", Opcode.decide, 0, 3);
-export const FINISH: CommandSpec = internal("batch.finish", Opcode.finish, 0, 3);
-export const IMPORT_ROWS: CommandSpec = internal("slots.import", Opcode.importRows, 0, 3);
+export const DECIDE: CommandSpec = internal("batch.decide", Opcode.decide, 3);
+export const FINISH: CommandSpec = internal("batch.finish", Opcode.finish, 3);
+export const IMPORT_ROWS: CommandSpec = internal("slots.import", Opcode.importRows, 3);
 export const IMPORT_ROWS_GROWING: CommandSpec = {
   ...IMPORT_ROWS,
   opcode: Opcode.importRowsGrowing,
   flags: ["write", "denyoom"],
 };
-export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 0, 3);
-export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 0, 3);
-export const CLUSTER_SNAPSHOT_STEP: CommandSpec = internal("snapshot.step", Opcode.snapshot, 0, 3);
-export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 0, 3);
-export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 0, 3);
-export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 0, 3);
+export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 3);
+export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 3);
+export const CLUSTER_SNAPSHOT_STEP: CommandSpec = internal("snapshot.step", Opcode.snapshot, 3);
+export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 3);
+export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 3);
+export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 3);
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
