@@ -149,7 +149,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   // The nodes that miss the bootstrap are recorded as dead, so that the others raise the format level without them.
   // Such a node must run this release or a newer one when it connects.
   const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (excluded) =>
-    levels.raise(levels.marks.least, excluded),
+    levels.raise(levels.minPeerLevel, excluded),
   );
   const upgrade = new Upgrade(base, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);

@@ -198,7 +198,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|replace-node",
         syntax: "CLUSTER REPLACE-NODE node",
         summary:
-          "Declares a node's data lost, so that an empty node can take its name. Used by `sherd cluster " + "replace`.",
+          "Declares a node's data lost, so that an empty node can take its name. Used by `sherd cluster replace`.",
         since: "",
         arity: 3,
         flags: ["admin", "stale"],

@@ -108,6 +108,7 @@ export {
   commandsByOpcode,
   findCommand,
   findSubcommand,
+  isExec,
   isWrite,
   observing,
   shardCommandOf,

@@ -147,6 +147,9 @@ const isWriteByOpcode: readonly boolean[] = Array.from(byOpcode, (spec) => spec?
 /** Returns true if the command has an opcode and changes the shard, and is therefore replicated. */
 export const isWrite = (spec: CommandSpec): boolean => isWriteByOpcode[spec.opcode] === true;
 
+/** Returns true for the internal commands that carry a whole transaction (see `transactions`). */
+export const isExec = (spec: CommandSpec): boolean => spec.commandsIn !== undefined;
+
 /** Finds the command for an opcode from a log entry or from another node. */
 export const commandByOpcode = (opcode: number): CommandSpec | undefined =>
   opcode > 0 && opcode < byOpcode.length ? byOpcode[opcode] : undefined;

@@ -1,7 +1,7 @@
 /** Turns a complete batch into a `prepare` for each shard, and updates the coordinator's cache after the commit. */
 
 import type { GroupId, Slot } from "../../base/index.ts";
-import { NEVER_MS, newRow, type Row } from "../../storage/store/index.ts";
+import { newRow, type Row } from "../../storage/store/index.ts";
 import { type KeyEvent, type RowChange, slotOfKey } from "../commands/index.ts";
 import {
   type KeyVersion,
@@ -10,6 +10,7 @@ import {
   type ShardChanges,
   type ValueChange,
   type WriterId,
+  withoutPlaceholderExpiry,
 } from "../state-machine/index.ts";
 import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
 import { valueName } from "./batch-rows.ts";
@@ -41,10 +42,6 @@ class PartBuilder {
   mayGrow = false;
 }
 
-/** A row that has pages but no TTL has the expiry time NEVER_MS. The shard sets that itself, and expects 0. */
-const withoutSentinelExpiry = (row: Row | null): Row | null =>
-  row?.expiresAtMs === NEVER_MS ? newRow(row.kind, 0, row.version, row.payload) : row;
-
 /** Returns the part of each participant. A shard that the batch has only read from is a participant too. */
 export function splitByShard(
   { shards }: Pick<BatchDependencies, "shards">,
@@ -57,8 +54,10 @@ export function splitByShard(
   for (const { group, slot, key, version } of rows.used) builderOf(group).reads.push({ slot, key, version });
   for (const [cachedKey, row] of rows.written) {
     if (row === null && cachedKey.row === null) continue;
-    builderOf(cachedKey.group).rows.push({ slot: cachedKey.slot, key: cachedKey.key, row: withoutSentinelExpiry(row) });
-    if (rows.writers.size > 0) builderOf(cachedKey.group).writers.push(rows.writers.get(cachedKey) ?? NO_WRITER);
+    const { group, slot, key } = cachedKey;
+    // The shard adds the placeholder expiry time itself.
+    builderOf(group).rows.push({ slot, key, row: row && withoutPlaceholderExpiry(row) });
+    if (rows.writers.size > 0) builderOf(group).writers.push(rows.writers.get(cachedKey) ?? NO_WRITER);
   }
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
     builderOf(shards.shardOf(slot)).values.push({ slot, valueId, pages: [...pages], unlinked: unlinked.flat() });

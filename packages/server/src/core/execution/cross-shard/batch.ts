@@ -12,6 +12,7 @@ import {
   type ErrorReply,
   err,
   errorReply,
+  isExec,
   isWrite,
   type Reply,
   recorderFor,
@@ -240,7 +241,7 @@ export class CrossShardBatch {
     const rejection = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
     if (rejection !== undefined) return this.#undoAndReply(rejection, true);
     // A transaction that does not reply with an array was aborted, and must have no effect.
-    if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#undoAndReply(reply, true);
+    if (isExec(request.spec) && reply.type !== "array") return this.#undoAndReply(reply, true);
     this.#replyBytes += bytes;
     // Keyspace notifications count towards the batch's size, but not towards the request's limit. They have their own.
     this.rows.writtenBytes += events?.bytes ?? 0;

@@ -1,5 +1,5 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
-import { ABORTED, type CommandSpec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { ABORTED, type CommandSpec, isExec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
@@ -55,8 +55,7 @@ export class CommandRunner {
     const { args } = command;
     // Parsing the arguments touches no row, so nothing else would tell the meter that it takes long.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
-    // `commandsIn` identifies an EXEC.
-    const mayYield = spec.commandsIn !== undefined || spec.runsInSlices === true;
+    const mayYield = isExec(spec) || spec.runsInSlices === true;
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
@@ -82,7 +81,7 @@ export class CommandRunner {
     const effects = this.#state.scripts.commit();
     // Only the proposer performs the effects, so that they happen once. An EXEC that replies with anything but an array
     // was discarded.
-    if (!this.#state.context.notifier.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
+    if (!this.#state.context.notifier.isProposer || (isExec(spec) && reply.type !== "array")) return;
     for (const effect of effects) this.#state.onScriptEffect?.(effect);
   }
 }

@@ -167,6 +167,7 @@ export {
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { PageGarbage } from "./page-garbage.ts";
 export { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
+export { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
 export type { ReadyKeyTracker } from "./ready-keys.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";

@@ -48,6 +48,11 @@ export class DirectoryLevels {
     return this.#marks;
   }
 
+  /** The lowest format level that a peer must support in order to connect. */
+  get minPeerLevel(): Level {
+    return this.#marks.least;
+  }
+
   /**
    * Raises the required level to `least`: peers that do not support it are refused, and this node cannot be downgraded
    * below it.

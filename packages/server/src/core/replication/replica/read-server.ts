@@ -1,5 +1,12 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, coverageProbe, type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
-import { ABORTED, errorReply, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import {
+  ABORTED,
+  errorReply,
+  isExec,
+  REPLY_MEMORY_FULL,
+  type Reply,
+  replyBytes,
+} from "../../execution/commands/index.ts";
 import {
   isClientCommand,
   isKeyRead,
@@ -362,7 +369,7 @@ export class ReadServer {
    */
   #slicesOf(pending: PendingRead, clockMs: number): SlicedRead | undefined {
     const { stateMachine } = this.#replica;
-    if (pending.read.request.spec.commandsIn === undefined) return undefined;
+    if (!isExec(pending.read.request.spec)) return undefined;
     const { lsn } = stateMachine.applied;
     const sinceLsn = pending.slicesLsn;
     pending.slicesLsn = lsn;

@@ -201,16 +201,17 @@ export class IdempotentForwarder {
   }
 
   tick(timeoutExtensionMs = 0): void {
-    const now = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
+    // Setting the clock back extends all the timeouts below.
+    const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
     for (const [group, inGroup] of this.#groups) {
       inGroup.items = new Set(inGroup.items);
-      this.#expire(inGroup, now - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
+      this.#expire(inGroup, delayedNowMs - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
       this.retarget(group);
       for (const item of inGroup.items) {
-        if (!isLost(item, inGroup, now)) continue;
+        if (!isLost(item, inGroup, delayedNowMs)) continue;
         this.#sendAttempt(item);
       }
     }

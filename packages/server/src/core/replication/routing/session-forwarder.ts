@@ -187,14 +187,16 @@ export class SessionForwarder {
   }
 
   tick(timeoutExtensionMs: number): void {
-    const now = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
+    // Setting the clock back extends all the timeouts below.
+    const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
-      this.#expire(session, now);
+      this.#expire(session, delayedNowMs);
       // The shard expires idle sessions, and a write that is retried in an expired session has an unknown outcome. This
       // node therefore stops using a session after half the idle time.
-      if (session.writes.length === 0 && now - session.activeMs > this.#dependencies.sessionIdleMs / 2) session.id = 0;
+      if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
+        session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
-      if (isLost(session, now)) this.#rewind(session);
+      if (isLost(session, delayedNowMs)) this.#rewind(session);
       this.retarget(session.group);
     }
     // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
@@ -395,23 +397,23 @@ export class SessionForwarder {
   }
 
   /** Fails writes that have waited too long. The oldest write decides, because later ones cannot run before it. */
-  #expire(session: ForwardSession, now: number): void {
+  #expire(session: ForwardSession, delayedNowMs: number): void {
     const first = session.writes.find((write) => !write.isCompleted);
     if (first === undefined) return;
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
-    if (!leaderless) session.leaderSeenMs = now;
+    if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
     // Large writes and writes to the coordinator get a longer timeout. The extension is at most the time from the
     // write's arrival until a leader was last seen, so it does not prolong the wait for a missing leader.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
-      if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
+      if (delayedNowMs - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
     // A write that has queued behind others for seconds must not fail because of an ordinary election.
-    if (leaderless && now - session.leaderSeenMs < LEADER_CHANGE_MS) return;
-    const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
+    if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
+    const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
     coverageProbe("forward: write timed out before it was sent");
     const expired = session.writes.filter(

@@ -3,6 +3,7 @@ import {
   arityFits,
   type CommandSpec,
   commandByName,
+  isExec,
   isWrite,
   keysOf,
   type Reply,
@@ -23,7 +24,7 @@ export interface ReadKeys {
 
 /** Whether the reply to this command can depend on keys that a client may cache. */
 export const mayReadKeys = (spec: CommandSpec): boolean =>
-  spec.opcode !== 0 && (!isWrite(spec) || spec.hasUndeclaredKeys === true || spec.commandsIn !== undefined);
+  spec.opcode !== 0 && (!isWrite(spec) || spec.hasUndeclaredKeys === true || isExec(spec));
 
 const commandsOf = ({ spec, args }: ReadCommand): readonly ReadCommand[] => [
   ...(spec.commandsIn?.(args) ?? [{ spec, args }]),

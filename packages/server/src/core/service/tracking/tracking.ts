@@ -1,5 +1,5 @@
 import { coverageProbe, latin1 } from "../../base/index.ts";
-import { isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
+import { isExec, isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
 import type { SubscriberOutputLimits } from "../pubsub/index.ts";
 import { KeyTable } from "./key-table.ts";
@@ -143,7 +143,7 @@ export class Tracking implements ChangeListener {
   }
 
   #track(tracker: Tracker, command: ReadCommand, reply: Reply, since: number, isCacheable: boolean): void {
-    if (reply.type === "nilArray" && command.spec.commandsIn !== undefined) return;
+    if (reply.type === "nilArray" && isExec(command.spec)) return;
     const read = readKeysOf(command, reply, tracker.options.isNoLoop);
     if (read === undefined) return tracker.invalidate();
     const outdated = new Set(read.uncacheable.map(latin1));

@@ -164,6 +164,7 @@ export class MemoryDatabase implements Database {
     this.#rows.put(this.#pageIndex, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
+  /** See `Keyspace.editInPlace`. */
   editInPlace(
     slot: Slot,
     name: Uint8Array,
@@ -175,7 +176,8 @@ export class MemoryDatabase implements Database {
     this.#changed = true;
     if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version ?? 0);
     rows.currentKey.set(name);
-    return rows.editInPlace(version === undefined ? this.#pageIndex : this.#keyIndex, slot, length, version ?? 0);
+    const isPage = version === undefined;
+    return rows.editInPlace(isPage ? this.#pageIndex : this.#keyIndex, slot, length, version ?? 0);
   }
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {

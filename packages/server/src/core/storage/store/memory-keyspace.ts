@@ -178,7 +178,8 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return undefined;
     this.#beginWrite();
-    this.observer?.changed(slot, name, version === undefined);
+    const isPage = version === undefined;
+    this.observer?.changed(slot, name, isPage);
     return database.editInPlace(hashSlotOf(slot), name, length, version, address);
   }
 

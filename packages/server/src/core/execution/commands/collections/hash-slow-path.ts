@@ -140,10 +140,16 @@ export class Hash extends Collection {
     const expiries = this.#expiryIndex();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
-    // The result treats the fields before this rank as expired. `isUnexpired` is called only to tell the context so,
-    // because the reply may then have to wait until log time has passed the last of their expiry times.
-    if (expired > 0 && expiries.seekAt(expired - 1)) this.context.isUnexpired(expiryAt(expiries.key, 0));
+    if (expired > 0 && expiries.seekAt(expired - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
+  }
+
+  /**
+   * Tells the context that the reply depends on a field having expired at this time. A read's reply then waits until
+   * log time has passed that time too. The context records this as a side effect of `isUnexpired`.
+   */
+  #noteExpired(expiresAtMs: number): void {
+    this.context.isUnexpired(expiresAtMs);
   }
 
   /** True if all fields have expired. */

@@ -1,6 +1,12 @@
 import { AUTH_FAILURES_MAX, keyOfMapKey, latin1, latin1Bytes, utf8 } from "../../../base/index.ts";
 import { denialOf, denialText, isAlwaysAllowed, type User } from "../../../execution/acl/index.ts";
-import { type CommandSpec, type ErrorReply, errorReply, findSubcommand } from "../../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  type ErrorReply,
+  errorReply,
+  findSubcommand,
+  isExec,
+} from "../../../execution/commands/index.ts";
 import type { Subscriber } from "../../pubsub/index.ts";
 import type { InFlightRequest } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -73,7 +79,7 @@ export function recheckPermission(
   const { checkedForUser } = request;
   if (checkedForUser !== undefined) {
     if (checkedForUser === client.user) return undefined;
-    return request.spec.commandsIn === undefined ? SCRIPT_RULES_CHANGED : RULES_CHANGED;
+    return isExec(request.spec) ? RULES_CHANGED : SCRIPT_RULES_CHANGED;
   }
   return checkPermission(client, shared, request.clientSpec, request.args);
 }

@@ -1,6 +1,12 @@
 import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
-import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  isExec,
+  needsCoordinator,
+  type Reply,
+  replyBytes,
+} from "../../../execution/commands/index.ts";
 import { NO_PIPELINE, type SessionHeader, type WriterId } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NOT_A_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandClient, type CommandStatistics, recordReply, type TimedRequest } from "../../statistics/index.ts";
@@ -124,7 +130,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
 
   /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
   get mayCallCommands(): boolean {
-    return this.spec.hasUndeclaredKeys === true || this.spec.commandsIn !== undefined;
+    return this.spec.hasUndeclaredKeys === true || isExec(this.spec);
   }
 
   /** The command that the client sent, which is the one that ACL rules refer to. */
