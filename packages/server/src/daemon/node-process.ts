@@ -67,8 +67,8 @@ export type NodeMessage =
   | { readonly kind: "ready"; readonly warnings: readonly string[] }
   | { readonly kind: "status"; readonly id: number; readonly status: NodeStatus };
 /**
- * A message from the launcher to the node. `transferFirst` requests a leadership transfer before the stop. It is not set
- * when all nodes stop, because leadership would only move between stopping nodes.
+ * A message from the launcher to the node. `transferFirst` requests a leadership transfer before the stop. It is not
+ * set when all nodes stop, because leadership would only move between stopping nodes.
  */
 export type LauncherMessage =
   | { readonly kind: "stop"; readonly transferFirst?: boolean }

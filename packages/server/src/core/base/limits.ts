@@ -121,7 +121,7 @@ export const PATTERN_BYTES_MAX: number = 8 * KIB;
 export const PREFETCH_ENTRIES = 64;
 /** The maximum number of rows prefetched at a time. One command can name thousands of keys. */
 export const PREFETCH_ROWS_MAX = 1_024;
-/** The maximum size of a group's proposed but uncommitted entries (`max_uncommitted_size` in raft-rs). */
+/** The maximum size of a group's proposed but uncommitted entries (like `max_uncommitted_size` in raft-rs). */
 export const GROUP_UNCOMMITTED_BYTES_MAX: number = 16 * MIB;
 
 // --- Timeouts and waiting requests
@@ -208,8 +208,8 @@ export const SESSION_IDLE_MS: number = 30 * 60 * 1000;
 /** The number of sequence numbers that a client session can have in flight. */
 export const CLIENT_SESSION_WINDOW = 1_024;
 /**
- * Sessions expire by a clock that follows the timestamps of the entries. It advances by at most this much per entry, so
- * that a leader with a wrong clock cannot expire all sessions at once.
+ * A session's idle time is measured on a clock that follows the timestamps of the entries. That clock advances by at
+ * most this much per entry, so that a leader with a wrong clock cannot expire all sessions at once.
  */
 export const SESSION_STEP_MS_MAX = 60_000;
 

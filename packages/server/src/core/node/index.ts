@@ -24,7 +24,7 @@
  * Invariants
  * - The Raft core runs only within an event-loop iteration. Other events only queue input for it and request an
  *   iteration.
- * - An iteration combines its output: one buffer per peer, one write to the WAL, and one write per client connection.
+ * - An iteration combines its output to the WAL, to each peer and to each client into few writes.
  * - A Raft message that reports stored state, such as a vote, is sent only after that state is durable
  *   (`persist-queue.ts`).
  *

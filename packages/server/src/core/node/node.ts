@@ -131,9 +131,8 @@ export class Node implements NodeApi {
   coordinate(request: Request): void {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
-    if (group === undefined)
-      request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
-    else this.components.routing.route(group, request, request.args);
+    if (group !== undefined) this.components.routing.route(group, request, request.args);
+    else request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 
   costOf(request: Request): number {

@@ -129,8 +129,8 @@ export interface RaftEvents {
   onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void;
   onDropped(group: GroupId, proposalId: number, reason: DropReason): void;
   /**
-   * The message may be sent immediately. If it is a MsgSnapshot, the caller must call `reportSnapshot` when the peer
-   * has installed the snapshot or the transfer has failed.
+   * The message may be sent immediately, unless it is a MsgSnapshot. In that case the caller must send the snapshot's
+   * rows first, and call `reportSnapshot` when the peer has installed the snapshot or the transfer has failed.
    */
   onMessage(group: GroupId, message: OutMessage): void;
   onReady(ready: Ready): void;

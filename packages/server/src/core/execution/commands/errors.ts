@@ -74,7 +74,8 @@ export const crossSlot = (first: Uint8Array, firstSlot: Slot, other: Uint8Array,
 
 /**
  * The error for keys in different shards, for a client that may combine any slots of one shard. It starts with Redis
- * Cluster's text, which applications match on.
+ * Cluster's text, which applications match on. Below format level 3 a script can receive this error and store it, so
+ * the text must never change.
  */
 export const crossShard = (
   first: Uint8Array,

@@ -8,7 +8,7 @@
  * - A handler sees only the shard and its arguments, so all replicas that apply the same entries produce the same
  *   replies. A handler changes nothing until it has found every row that it needs in memory.
  * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
- *   replicated, but has changed nothing.
+ *   replicated, but has changed nothing. The exception is a script that raises an error: its earlier writes remain.
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
  * - Keyspace notifications (`events/`) follow from a rule in the command's declaration. Recording them changes no
  *   result.

@@ -48,9 +48,9 @@ export class Overlay implements TransactionRows {
   readonly events: EventRecorder | undefined;
   readonly #base: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
-  /** Indexed by `#nameOf`. */
+  /** Indexed by `#mapKeyOf`. */
   readonly #changes: Map<string, Change> = new Map();
-  /** Caches the last result of `#nameOf`, because a write usually follows a lookup of the same key. */
+  /** Caches the last result of `#mapKeyOf`, because a write usually follows a lookup of the same key. */
   #lastKey: Uint8Array | undefined;
   #lastSlot: Slot | undefined;
   #lastMapKey = "";

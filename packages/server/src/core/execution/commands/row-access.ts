@@ -7,9 +7,11 @@ import type { Presence } from "./events/types.ts";
  * How a handler reads and writes keys. Each key is stored as one row, which has the key's type, version and expiry
  * time, and a payload with the value. A large value also has pages (`CollectionPages`).
  *
- * A lookup never waits for the disk. If the row is not in memory, the lookup queues it for fetching and returns
- * undefined, and the handler must return `ABORTED`. The same applies if the command may not continue, for example
- * because it has exceeded a limit. A handler must therefore finish all its lookups before its first write.
+ * If a row is not in memory, the lookup queues it for fetching and returns undefined, and the handler must return
+ * `ABORTED`. The same applies if the command may not continue, for example because it has exceeded a limit. A handler
+ * must therefore finish all its lookups before its first write.
+ *
+ * A lookup waits for the disk instead only if cache misses have restarted the command repeatedly (`RestartTracker`).
  */
 export interface RowAccess {
   // --- Lookups

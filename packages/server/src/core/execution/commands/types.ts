@@ -34,7 +34,8 @@ export type HandlerResult = Reply | typeof ABORTED;
 /**
  * A handler returns this instead of a reply if it cannot finish now. It must not have changed anything. The context has
  * recorded the reason, which decides what happens next:
- * - A row is not in memory. Handlers never wait for the disk, so the row is fetched and the command runs again.
+ * - A row is not in memory. The row is fetched, and the command runs again. After repeated restarts, lookups may wait
+ *   for the disk instead (`RestartTracker`).
  * - The command has exceeded a limit (`WorkLimits`). The client gets an error.
  * - A key is locked or in another shard. The command is sent to the coordinator (see `escalate`).
  * - The command has used up its time slice, and continues later (`TransactionSlices`).

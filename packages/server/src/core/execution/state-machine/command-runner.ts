@@ -9,8 +9,9 @@ import { TransactionSlicer } from "./sliced-transaction.ts";
 
 const MANY_ARGUMENTS = 1_024;
 /**
- * The work, measured in bytes, that each argument of a very long command is expected to cause. It is reported to the
- * `WorkMeter`, but does not count against the command's limits.
+ * The work, measured in bytes, that each argument of a very long command is expected to cause. It does not count
+ * against the command's limits. It is only added to the `WorkMeter`, which tells the peers that this node is busy, so
+ * that they do not start an election.
  */
 const ARGUMENT_WORK_BYTES = 4_096;
 
@@ -42,6 +43,7 @@ export class CommandRunner {
   run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
+    // After SWAPDB, a database's number in the store (the physical database) differs from the client's number.
     const slot = databases.physicalSlotOf(command.slot);
     // The log sequence number (LSN) is unique and the same on all replicas. It becomes the version of the written rows.
     const lsn = index * LSNS_PER_ENTRY + position;
@@ -53,7 +55,7 @@ export class CommandRunner {
     scripts.begin(false);
     context.notifier.beginWrite(context);
     const { args } = command;
-    // Parsing the arguments touches no row, so nothing else would tell the meter that it takes long.
+    // The meter otherwise counts only the work on rows, and parsing the arguments touches none.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const mayYield = isExec(spec) || spec.runsInSlices === true;
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);

@@ -124,7 +124,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     else if (this.hasExpired(oldExpiresAtMs)) this.expiredRemoved += 1;
     this.#countExpiring(slot, oldExpiresAtMs, row.expiresAtMs);
 
-    // An old row without an expiry time has neither pages nor field TTLs (see `placeholder-expiry.ts`).
+    // A value with pages or field TTLs is always stored with an expiry time, which is NEVER_MS if its key has no TTL
+    // (see `placeholder-expiry.ts`). So an old row without an expiry time needs no cleanup.
     const oldFieldExpiryMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, oldRow, row) : 0;
     if (row.kind === RowKind.string) {
       this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, 0);

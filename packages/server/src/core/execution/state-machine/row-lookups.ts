@@ -59,7 +59,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
   /** The locks that a cross-shard batch holds on this shard. The caller sets this field after `RowContext.begin`. */
   locks: LockCheck | undefined;
 
-  /** Keys expire by this time. It is the log time, or in a read the leader's clock if that is later. */
+  /** Expiry times are compared with this time. It is the log time, or in a read the leader's clock if that is later. */
   nowMs = 0;
   /** The log time, which is the highest leader timestamp in any applied entry. */
   protected logTimeMs = 0;
@@ -70,7 +70,10 @@ export class RowLookups extends CommandBudget implements PageBudget {
 
   /** The rows that the command needs and that are not in memory. */
   missingRows: RowToFetch[] = [];
-  /** The complete key lists that were fetched for the command (KEYS, for example), by physical database. */
+  /**
+   * The complete key lists that were fetched for the command (KEYS, for example), by physical database. That is the
+   * database's number in the store, which differs from the client's number after SWAPDB.
+   */
   readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
   /** The physical database whose key list the command needs and `keyLists` lacks. */
   missingKeyList: number | undefined;
@@ -251,8 +254,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
    * delete a value other than a plain string, the write needs the old row. If that row is not in memory, this method
    * records a cache miss and returns false.
    *
-   * Only a key with an expiry time needs this check, because every value that needs cleaning up has one (see
-   * `placeholder-expiry.ts`).
+   * A value with pages or field TTLs is always stored with an expiry time, which is NEVER_MS if its key has no TTL
+   * (see `placeholder-expiry.ts`). So only a row with an expiry time needs this check.
    */
   protected isReadyToReplace(slot: Slot, key: Uint8Array): boolean {
     const kind = this.keyspace.kindOf(slot, key);

@@ -38,7 +38,7 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
  * Each command passes through these steps:
  * 1. `#runAndTrackRestarts` notes whether an earlier run of the command was aborted by a cache miss.
  * 2. `#runWithGuards` lets the guards check the command. A guard may reply in its place, for example to a retry.
- * 3. `#dispatch` passes a client's command to `CommandRunner`, and an internal command to its `ShardFeature`.
+ * 3. `#dispatch` passes a client's command to `CommandRunner`, and a log operation to its `ShardFeature`.
  *
  * A command that needs a row that is not in memory aborts without effect. `apply` then returns the missing rows, and
  * the command restarts when the caller has fetched them.

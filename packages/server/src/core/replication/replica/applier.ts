@@ -25,8 +25,8 @@ export class Applier {
   #currentIndex: Index = toIndex(0);
   #proposal: Proposal | undefined;
   /**
-   * A configuration change that the Raft core is about to apply. No later entry is applied until the core has reported
-   * the new configuration.
+   * A configuration change that the Raft core is about to apply. No later entry is applied until the Raft core has
+   * reported the new configuration.
    */
   #confChange: Entry | undefined;
   /** The end of the current time slice. */
@@ -82,9 +82,9 @@ export class Applier {
    * snapshot's configuration at once. Applying a queued configuration change would corrupt that configuration.
    */
   discardForSnapshot(): void {
-    // An iteration runs the Raft core before it applies entries, and the core reports the result of `applyConfChange`
-    // before its next Ready.
-    assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
+    // An iteration runs the Raft core before it applies entries, and the Raft core reports the result of
+    // `applyConfChange` before its next Ready.
+    assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
 

@@ -14,10 +14,10 @@ export interface Writer {
 /**
  * The reads that wait for log time to catch up with the leader's clock.
  *
- * Keys expire by log time, which is the highest leader timestamp in any applied entry. A read may find a key that has
- * expired by the leader's clock, but not yet by log time. If the read reported that key as gone, a later leader with a
- * slower clock could show it again. So the leader first commits an entry, whose timestamp advances log time, and then
- * runs the read again.
+ * Expiry times are compared with log time, which is the highest leader timestamp in any applied entry. A read may find
+ * a key that has expired according to the leader's clock, but not yet according to log time. If the read reported that
+ * key as gone, a later leader with a slower clock could show it again. So the leader first commits an entry, whose
+ * timestamp advances log time, and then runs the read again.
  */
 export class LogTimeWaits {
   readonly #writer: Writer;

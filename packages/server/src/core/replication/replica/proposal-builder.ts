@@ -12,7 +12,7 @@ import type { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
 const KIB = 1024;
-/** An entry collects commands up to this size. A single larger command gets an entry of its own. */
+/** An entry is finished once it has reached this size, so its last command may take it far beyond. */
 export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 /** The maximum number of commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;
@@ -134,8 +134,8 @@ export class Proposal implements ReplySink {
 export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
 /**
- * The leader's timestamp for an entry. Replicas expire keys by the highest such timestamp that they have applied, which
- * is called log time, so all of them agree on what has expired.
+ * The leader's timestamp for an entry. The highest such timestamp that a replica has applied is called log time.
+ * Replicas compare expiry times with log time, so all of them agree on what has expired.
  */
 export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
 
@@ -183,7 +183,7 @@ export class ProposalBuilder {
     return this.#finishedBytes + this.#encoder.bytes + this.#growth;
   }
 
-  /** The sum of `EntryBatch.bytes` over all writes so far, including those that were never applied. */
+  /** The sum of `Proposal.bytes` over all writes so far, including those that were never applied. */
   get cumulativeBytes(): number {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }

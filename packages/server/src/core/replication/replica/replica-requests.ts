@@ -217,7 +217,10 @@ export class ReplicaRequests {
     this.#isPausedUntilTick = false;
   }
 
-  /** Fails the requests that have waited too long. */
+  /**
+   * Fails the requests that have waited too long. They get `timeoutExtensionMs` of extra time, because a long command
+   * has blocked this node or a peer.
+   */
   tick(nowMs: number, timeoutExtensionMs: number): void {
     this.#readServer.tick(nowMs, timeoutExtensionMs);
     const arrivedBeforeMs = nowMs - timeoutExtensionMs - REQUEST_MS_MAX;

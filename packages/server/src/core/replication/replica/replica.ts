@@ -181,7 +181,7 @@ export class Replica implements ReplicaView, StateEvents {
     return isOutOfTime;
   }
 
-  /** `timeoutExtensionMs` is added to the timeouts of requests while some node is busy with a long command. */
+  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(nowMs: number, timeoutExtensionMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();

@@ -84,7 +84,7 @@ export class SnapshotTransfers {
     this.#keptSnapshot = undefined;
   }
 
-  /** Sends the Raft core's MsgSnapshot. If it belongs to no transfer, the core is told that it has failed. */
+  /** Sends the Raft core's MsgSnapshot. If it belongs to no transfer, the Raft core is told that it has failed. */
   sendInstall(peer: ReplicaId, message: Uint8Array): void {
     if (this.#sender?.peer === peer) return this.#sender.install(message);
     coverageProbe("snapshot: install without its transfer");

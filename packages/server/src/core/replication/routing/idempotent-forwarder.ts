@@ -200,6 +200,7 @@ export class IdempotentForwarder {
     for (const [group, inGroup] of this.#groups) this.#takeBack(group, inGroup, (item) => item.target === node);
   }
 
+  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs = 0): void {
     // Setting the clock back extends all the timeouts below.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;

@@ -53,7 +53,7 @@ type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordere
  * - `local`: to the local replica, which is the leader.
  * - `localStale`: to the local replica, without a ReadIndex round.
  * - `remote`: to the leader's node. The request is forwarded, or the client is redirected with MOVED.
- * - `session`: to the leader behind the writes that are being forwarded, in the same session (see `SessionForwarder`).
+ * - `session`: into the same session as the writes that are being forwarded, after them (see `SessionForwarder`).
  * - `return`: back to the node that forwarded it.
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
@@ -153,6 +153,7 @@ export class Router {
     else if (done > 0) this.#queues.set(group, queue.slice(done));
   }
 
+  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs = 0): void {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {

@@ -213,7 +213,7 @@ export class Routing {
     this.largeMessages.pump();
   }
 
-  /** `timeoutExtensionMs` is added to the timeouts of requests, for the time in which a node was busy with a long command. */
+  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs: number): void {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;

@@ -30,8 +30,8 @@ const NOT_TAKEN: Reply = {
 };
 
 /**
- * After these errors the write is sent again, and the shard deduplicates it. If the shard no longer knows the session,
- * that is possible only for a write that has certainly not run (see `#abandon`).
+ * After these errors the write is sent again, and the shard deduplicates it. If the shard has forgotten the session,
+ * only writes that certainly have not run are sent again (see `#abandon`).
  */
 const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
@@ -186,6 +186,7 @@ export class SessionForwarder {
     for (const session of this.#allSessions()) if (session.target === node) this.#rewind(session);
   }
 
+  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs: number): void {
     // Setting the clock back extends all the timeouts below.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
@@ -404,8 +405,8 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get a longer timeout. The extension is at most the time from the
-    // write's arrival until a leader was last seen, so it does not prolong the wait for a missing leader.
+    // Large writes and writes to the coordinator get a longer timeout. The extra time counts only up to the moment at
+    // which the shard last had a leader, so it does not prolong the wait for a missing leader.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (delayedNowMs - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

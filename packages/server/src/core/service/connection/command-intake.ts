@@ -58,7 +58,7 @@ export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 /** The number of arguments that precede the wrapped command in `SHERD.ONCE session sequence ackedBelow COMMAND ...`. */
 const ONCE_ARGS = 4;
 
-/** An opcode identifies a command in Raft entries. A local command never enters a log, so it has none. */
+/** An opcode identifies a command in Raft entries. A command that never runs on a shard, such as PING, has none. */
 const NO_OPCODE = 0;
 
 const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
@@ -203,7 +203,8 @@ export class CommandIntake {
 
   #startParsed(): boolean {
     const parser = this.#parser;
-    // A large command blocks the event loop for a while. Reporting that work lets the node keep its leaderships.
+    // A large command blocks the event loop for a while. The meter tells the peers that this node is busy, so that they
+    // do not start an election.
     if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
@@ -356,8 +357,9 @@ export class CommandIntake {
   }
 
   /**
-   * Starts a local command. Most wait until all earlier replies are encoded, because a command such as HELLO changes
-   * how replies are encoded.
+   * Starts a local command, which is one whose handler runs on this node. The handler may send requests to shards, as
+   * that of BLPOP does. Most local commands wait until all earlier replies are encoded, because a command such as HELLO
+   * changes how replies are encoded.
    */
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     if (spec.family === "transactions") return this.#startTransactionCommand(spec, args, sessionHeader);

@@ -128,8 +128,8 @@ export class Connection extends Client implements ScheduledWork {
     if (this.#sender.hasEscalated) this.#scheduleIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
-      // The reply has to wait for an earlier one. The held command may still be able to start now, if it waited only
-      // for this request.
+      // The reply has to wait for an earlier one. If a command is waiting to start (the held command), it may
+      // still be able to start now, because it may have waited only for this request.
       if (this.#intake.hasHeldCommand) this.#schedule();
       return;
     }
@@ -172,8 +172,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Admission control calls this when it is this client's turn, so that the held command asks for admission again. If
-   * the command cannot start for another reason, the next `#processInput` retries it.
+   * Admission control calls this when it is this client's turn. The command that is waiting to start then asks for
+   * admission again. If it cannot start for another reason, the next `#processInput` retries it.
    */
   runTimeSlice(): boolean {
     this.#processInput();

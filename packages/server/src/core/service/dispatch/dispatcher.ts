@@ -58,7 +58,7 @@ export interface CostedRequest extends Request {
   cost: number;
 }
 
-/** Scripts and SORT may use any key, and so may the internal commands on the whole keyspace. */
+/** Scripts and SORT may use any key. So may internal commands, such as the one with which a node runs KEYS. */
 const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
   hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";
 

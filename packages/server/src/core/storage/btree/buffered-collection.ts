@@ -139,8 +139,8 @@ export class BufferedCollection {
     out.u8(trees);
     for (let i = 0; i < trees; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
-    // `out` is reused. Callers copy a view that covers a part of a buffer, but keep a view of a whole buffer without a
-    // copy (`canRetainWithoutCopy`), so such a view must not be returned.
+    // `out` is reused, and callers keep a payload that fills its whole buffer without copying it
+    // (`canRetainWithoutCopy`). Return a copy in that case.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }

@@ -2,7 +2,8 @@
  * The interfaces through which a tree reaches its pages. A page is identified by the slot of its collection's Redis
  * key, the collection's value id, and a page number.
  *
- * Nothing here waits for the disk. A page that is not in memory is queued for fetching, and the command then aborts.
+ * A page that is not in memory is queued for fetching, and the command aborts and restarts later. Only after repeated
+ * restarts does a command wait for the disk instead (`RestartTracker`).
  */
 
 import { NO_PAGING, type Paging, type Slot } from "../../base/index.ts";

@@ -205,7 +205,7 @@ export class MemoryDatabase implements Database {
 
   // --- flushing and clearing
 
-  /** Returns what the flush that begins needs to know. The caller freezes the rows themselves in the same event. */
+  /** Returns this database's state for a new flush. The caller must freeze the rows too, before it yields. */
   freeze(): FrozenPrefix {
     const fieldExpiries = this.#fieldExpiries;
     if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();

@@ -12,9 +12,9 @@
  * - `done` means durable, and callbacks run in the order of the calls.
  * - Only one write is in flight, and a write is one frame, so only the final frame can be torn. Recovery truncates that
  *   frame and treats every other inconsistency as corruption.
- * - Replay can start at any record, because each has its group's hard state and the index and term before its entries.
- *   An old segment can therefore be released without a checkpoint. Only a group that has no newer record needs a new
- *   one first.
+ * - Replay can start at any record, because each has its group's hard state, and the index and term of the preceding
+ *   entry. An old segment can therefore be released without a checkpoint. If a group's latest record is in that
+ *   segment, the WAL first appends a new record for the group.
  * - Each frame names the first *live* segment, which is the oldest one that is still needed. The file of an older
  *   segment is recycled only after such a frame is durable.
  * - A WAL with almost no writes shrinks to two segments, unless a follower still needs older entries.

@@ -33,11 +33,7 @@ import { Segments } from "./segments.ts";
 import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
 import { WriteWatch } from "./write-watch.ts";
 
-const KIB = 1024;
 const MIB = 1024 * 1024;
-
-/** The largest entry holds one command with the largest value. */
-const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
 
 /** The size of a segment, which is one file of the WAL. */
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
@@ -74,10 +70,11 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
  * The most bytes that the WAL copies to its end for one group, in order to free an old segment. If a group needs more,
  * the store is flushed first, which releases the applied entries.
  *
- * A flush cannot release uncommitted entries, so the limit covers all uncommitted entries of a group. It is still small
- * enough for the copy to fit in one frame.
+ * A flush cannot release uncommitted entries, so the limit covers all that a leader may have. The margin is for the
+ * entries' headers, and for a large entry that an earlier leader has left uncommitted. The copy still fits in one
+ * frame. A group that exceeds the limit only keeps the old segment until its entries are committed and flushed.
  */
-const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
+const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + COMMAND_BYTES_MAX;
 
 /**
  * Recovers and opens the WAL. `ready` is called after a first write has succeeded.

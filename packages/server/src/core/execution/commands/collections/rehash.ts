@@ -87,7 +87,7 @@ function rehashSome(context: CommandContext, source: Members, to: Slot, wanted: 
       isComplete = false;
     }
   }
-  // `Cursor.follow` only moves forwards, and the caller may use it on this tree.
+  // `Cursor.advanceTo` only moves forwards, and the caller may use it on this tree.
   wanted.seekAt(0);
   return isComplete ? batch : abortCommand();
 }
