@@ -1,21 +1,21 @@
 #!/usr/bin/env bash
-# Builds the Raft core and puts it where the server package ships it from.
+# Builds the Raft core and installs it in the server package.
 #
 #   build.sh           build, replace packages/server/wasm/raft-core.wasm and its record
 #   build.sh --check   build from scratch in a temporary directory, compare with the committed bytes, change nothing
 #
-# The result depends on the sources, Cargo.lock and the compiler alone: every path is remapped, crates come from a
-# vendored copy that Cargo checks against Cargo.lock. README.md names the Debian packages that give these bytes.
+# The output depends only on the sources, Cargo.lock and the compiler: all paths are remapped, and Cargo checks the
+# vendored crates against Cargo.lock. README.md lists the Debian packages that reproduce the committed bytes.
 set -euo pipefail
 
 crate="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 shipped="$crate/../server/wasm"
 rustc="${RAFT_CORE_RUSTC:-/usr/bin/rustc}"
 cargo="${RAFT_CORE_CARGO:-/usr/bin/cargo}"
-# Only a current Cargo can read today's registry; it is used for nothing but fetching.
+# Debian's Cargo is too old to read the registry, so a current one fetches the crates.
 vendor_cargo="${RAFT_CORE_VENDOR_CARGO:-$(command -v "$HOME/.cargo/bin/cargo" || command -v cargo)}"
 
-# A vendored copy is good for exactly one Cargo.lock.
+# Vendors the crates again whenever Cargo.lock has changed.
 vendor() {
   local stamp
   stamp="$(sha256sum <"$crate/Cargo.lock")"
@@ -26,7 +26,7 @@ vendor() {
   fi
 }
 
-# compile DIRECTORY: builds the crate that lies there (with its vendor/) into DIRECTORY/target.
+# compile DIRECTORY: builds the crate in DIRECTORY, which includes vendor/, into DIRECTORY/target.
 compile() {
   (cd "$1" && RUSTC="$rustc" RUSTFLAGS="--remap-path-prefix=$1=/raft-core -C target-feature=+bulk-memory" CARGO_HOME="$1/target/cargo-home" \
     "$cargo" build --quiet --offline --locked --release --target wasm32-unknown-unknown \

@@ -1,7 +1,8 @@
-//! Bringing a follower forward with what is no longer in memory: entries fetched from the log, or a snapshot.
+//! Catches up a follower that needs entries which are no longer in memory, with entries from the disk or with a
+//! snapshot.
 //!
-//! raft-rs asks its storage while it tries to send; the storage notes what is missing. Here that becomes a question to
-//! the node, and the answer another try.
+//! When raft-rs tries to send such entries, the storage records what is missing. This file turns that record into a
+//! request to the host, and retries the send when the host provides the data.
 
 use raft::eraftpb::{Entry, SnapshotMetadata};
 
@@ -9,12 +10,12 @@ use crate::group::Group;
 use crate::guards;
 use crate::output::Events;
 
-/// One fetch asks for this many messages' worth: a follower far behind needs many.
+/// One fetch reads enough entries for this many messages, because a follower that lags far behind needs many.
 const FETCH_MESSAGES: u64 = 4;
 
 impl Group {
-    /// Asks for what the commands of this exec could not send: entries once per peer until they are provided,
-    /// snapshots again and again (each heartbeat) until one is.
+    /// Requests the data that raft-rs could not send during this `exec`. Each peer has at most one request for entries
+    /// in flight. A request for a snapshot is repeated with each heartbeat until the host provides one.
     pub fn report_wanted(&mut self, message_bytes_max: u64, events: &mut Events) {
         let mut wanted = self.node.mut_store().take_wanted();
         if !guards::leads(&self.node.raft) {
@@ -39,7 +40,7 @@ impl Group {
         }
     }
 
-    /// Sends the fetched entries on, as many messages as the peer's window takes.
+    /// Sends the fetched entries to the peer, in as many messages as its in-flight window allows.
     pub fn provide_entries(&mut self, peer: u64, entries: Vec<Entry>) {
         self.fetching.retain(|fetching| *fetching != peer);
         let consecutive = entries.windows(2).all(|pair| pair[0].index + 1 == pair[1].index);
@@ -55,7 +56,7 @@ impl Group {
         self.node.mut_store().fetched = Vec::new();
     }
 
-    /// A snapshot for this peer is ready to be sent: raft-rs takes it as soon as the peer is known to be there.
+    /// The host has a snapshot ready for this peer. raft-rs sends it as soon as it considers the peer active.
     pub fn provide_snapshot(&mut self, peer: u64, metadata: SnapshotMetadata) {
         assert!(metadata.index <= self.node.raft.raft_log.applied, "a snapshot holds applied entries");
         if guards::leads(&self.node.raft) && self.node.raft.prs().get(peer).is_some() {
@@ -64,7 +65,7 @@ impl Group {
         }
     }
 
-    /// The index the peer gets next, if this replica may send to it now.
+    /// Returns the peer's next index, or `None` if this replica is not the leader or replication to the peer is paused.
     fn sendable(&self, peer: u64) -> Option<u64> {
         let progress = self.node.raft.prs().get(peer)?;
         match guards::leads(&self.node.raft) && !progress.is_paused() {

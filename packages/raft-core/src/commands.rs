@@ -1,4 +1,4 @@
-//! The numbers of the commands; `docs/formats/raft-core.md` has their fields.
+//! The command numbers. `docs/formats/raft-core.md` describes the fields of each command.
 
 pub const OPEN: u8 = 1;
 pub const CLOSE: u8 = 2;

@@ -1,4 +1,6 @@
-//! What raft-rs is configured with: the node's settings, and what sherd never varies.
+//! Builds raft-rs' configuration from the node's settings and from the options that are fixed in sherd.
+//!
+//! "Thesis" in this crate refers to Diego Ongaro's "Consensus: Bridging Theory and Practice".
 
 use raft::{Config, ReadOnlyOption};
 
@@ -9,9 +11,9 @@ pub struct Settings {
     pub message_bytes_max: u64,
     pub inflight_messages_max: usize,
     pub uncommitted_bytes_max: u64,
-    /// Committed entries handed over for one group in one exec.
+    /// The limit on the committed entries that one `exec` returns for one group.
     pub committed_bytes_max: u64,
-    /// Entries of all groups held in memory.
+    /// The limit on the entries that all groups together hold in memory.
     pub node_bytes_max: usize,
 }
 
@@ -24,14 +26,14 @@ pub fn raft_config(settings: &Settings, replica: u64, applied: u64) -> Config {
         max_size_per_msg: settings.message_bytes_max,
         max_inflight_msgs: settings.inflight_messages_max,
         max_committed_size_per_ready: settings.committed_bytes_max,
-        // A replica that was cut off must not force an election when it comes back (thesis 9.6), ...
+        // A partitioned replica must not force an election when it reconnects (thesis 9.6).
         pre_vote: true,
-        // ... and a leader that was cut off must not answer for ever (thesis 6.2).
+        // A leader that cannot reach a quorum must step down (thesis 6.2).
         check_quorum: true,
         read_only_option: ReadOnlyOption::Safe,
-        // Followers learn what is committed with the next append or heartbeat: half the messages of a write.
+        // Followers learn the commit index from the next append or heartbeat, which halves the messages per write.
         skip_bcast_commit: true,
-        // Joining appends would ignore `max_size_per_msg`.
+        // raft-rs ignores `max_size_per_msg` when it merges appends.
         batch_append: false,
         ..Config::default()
     }

@@ -1,4 +1,8 @@
-//! One replica of one group: raft-rs' RawNode, the guards around it, and which Readies are durable.
+//! This node's replica of one Raft group. It wraps raft-rs' RawNode, checks preconditions, and tracks which Readies are
+//! durable.
+//!
+//! A Ready is raft-rs' unit of output: state and entries to persist, messages to send, and committed entries. Readies
+//! are numbered. The host persists them asynchronously and reports each completion with `persisted`.
 
 use std::collections::VecDeque;
 
@@ -14,20 +18,20 @@ use crate::kept::data_length;
 use crate::output::{DropReason, Events, ReadyParts};
 use crate::storage::{GroupStorage, Start};
 
-/// Entries that a group keeps for followers that lag; one that is silent for longer is not waited for.
+/// A leader keeps applied entries in memory for lagging followers only while its entries total at most this many bytes.
 const LAG_BYTES_MAX: usize = 1 << 20;
 
-/// A heartbeat that belongs to a read round, ...
+/// Whether the message is a heartbeat of a ReadIndex round.
 fn asks_for_read(message: &Message) -> bool {
     message.msg_type == MessageType::MsgHeartbeat as i32 && !message.context.is_empty()
 }
 
-/// ... and the answer to one.
+/// Whether the message is the response to a heartbeat of a ReadIndex round.
 fn answers_read(message: &Message) -> bool {
     message.msg_type == MessageType::MsgHeartbeatResponse as i32 && !message.context.is_empty()
 }
 
-/// What a step came to, for the counters.
+/// The outcome of `step`. The node counts malformed messages.
 pub enum Stepped {
     Taken,
     Malformed,
@@ -36,38 +40,40 @@ pub enum Stepped {
 pub struct Group {
     pub id: u32,
     pub node: RawNode<GroupStorage>,
-    /// As last reported: role, leader, term.
+    /// The role, leader and term that were last reported to the host.
     reported: (StateRole, u64, u64),
-    /// Contexts of read rounds under way, all of `reads_term`.
+    /// The contexts (ids) of the ReadIndex rounds in flight. All of them started in `reads_term`.
     reads: VecDeque<u64>,
     reads_term: u64,
-    /// The voter that was the first to answer a read round since the last tick: until the next one rounds go to it alone, as it and the
-    /// leader are a majority. 0: they go to all.
+    /// The only follower to which ReadIndex rounds are sent, or 0 if they go to all. It is the first one that has
+    /// replied to a round since the last tick and that forms a quorum with the leader.
     confirms: u64,
-    /// Data of what was proposed in this leadership and is not committed, ...
+    /// The payload bytes that this leader has proposed in its term and not yet committed.
     uncommitted_bytes: usize,
     uncommitted_bytes_max: usize,
-    /// ... which begins behind this index.
+    /// The last index of the log when this replica became leader. Only later entries count toward `uncommitted_bytes`.
     led_after: u64,
-    /// The last Ready of raft-rs, ...
+    /// The number of the last Ready that was taken from raft-rs.
     taken: u64,
-    /// ... the last that was handed out to be persisted, ...
+    /// The number of the last Ready that was passed to the host to persist.
     handed_out: u64,
-    /// ... and the last that is durable.
+    /// The number of the last Ready that the host has persisted.
     durable: u64,
-    /// Term and vote as last handed out, and the Ready that did it.
+    /// The term and vote that were last passed to the host to persist.
     voted: (u64, u64),
+    /// The number of the last Ready that changed the term or the vote.
     vote_changed: u64,
-    /// The last Ready with entries or a snapshot.
+    /// The number of the last Ready with entries or a snapshot.
     log_changed: u64,
-    /// Snapshots under way to the disk: the number of the Ready and the index.
+    /// The snapshots that are not yet durable, as (Ready number, snapshot index).
     installing: VecDeque<(u64, u64)>,
     /// Peers for which older entries are being fetched.
     pub fetching: Vec<u64>,
-    /// It votes and keeps entries, but never stands for election: it has no state that it could serve. The number: for how
-    /// many ticks it may still lead, if it does, until another takes over.
+    /// `Some` in vote-only mode: the replica votes and stores entries, but never campaigns, because it has no state
+    /// machine to serve requests from. If it is the leader, the value is the number of ticks left for a leadership
+    /// transfer before it steps down.
     abstains: Option<usize>,
-    /// Waits in the node's list for its Ready.
+    /// Whether the group is in `Node::touched`, the list of groups to check for a Ready.
     pub touched: bool,
 }
 
@@ -81,7 +87,7 @@ impl Group {
     ) -> Self {
         let config = raft_config(settings, replica, start.applied);
         let node = RawNode::new(&config, storage(start), &host::logger(id)).expect("a group starts from a valid state");
-        // Nothing is reported before it changes: the caller knows what it started the group from.
+        // The initial role is not reported, because the host knows the state from which it opened the group.
         let reported = (node.raft.state, node.raft.leader_id, node.raft.term);
         let voted = (node.raft.term, node.raft.vote);
         Group {
@@ -114,7 +120,8 @@ impl Group {
         let leads = guards::leads(raft);
         let election_due = !leads && raft.election_elapsed + 1 >= raft.randomized_election_timeout();
         match self.abstains {
-            // As long as it believes in a leader it refuses its vote, and it is the campaign that ends that.
+            // A follower refuses to vote while it knows a leader. Campaigning normally makes it forget the leader, so a
+            // replica that never campaigns must do that here.
             Some(_) if election_due => return self.become_follower(),
             Some(0) if leads => return self.become_follower(),
             Some(left) if leads => self.abstains = Some(left - 1),
@@ -123,13 +130,13 @@ impl Group {
         if election_due && !self.may_campaign() {
             return;
         }
-        // Whoever was asked alone may be slow or gone: the next round finds out who is the fastest now, and raft-rs' next heartbeats
-        // ask all again for what waits.
+        // The follower in `confirms` may have become slow or unreachable. The next ReadIndex round goes to all
+        // followers and finds the fastest one. raft-rs' next heartbeats also repeat the pending round to all of them.
         self.confirms = 0;
         self.node.tick();
     }
 
-    /// `Some`: from now on it votes for others only, and leads for that many ticks at most.
+    /// Enters vote-only mode with `Some(ticks)`, and leaves it with `None`. A leader steps down after that many ticks.
     pub fn abstain(&mut self, leads_for: Option<usize>) {
         self.abstains = leads_for;
         let stands = matches!(self.node.raft.state, StateRole::Candidate | StateRole::PreCandidate);
@@ -138,7 +145,7 @@ impl Group {
         }
     }
 
-    /// Of nobody that is known.
+    /// Becomes a follower in the current term, with no known leader.
     fn become_follower(&mut self) {
         let term = self.node.raft.term;
         self.node.raft.become_follower(term, 0);
@@ -146,13 +153,14 @@ impl Group {
 
     pub fn campaign(&mut self) {
         if self.node.raft.promotable() && !guards::leads(&self.node.raft) && self.may_campaign() {
-            // It fails for nothing but local reasons that raft-rs has logged.
+            // This fails only for local reasons, which raft-rs has already logged.
             let _ = self.node.campaign();
         }
     }
 
-    /// A replica stands for election only with a durable log. raft-rs asserts that a new leader's log is durable and
-    /// relies on its votes being asked for after that; and it cannot look into a log that a snapshot just replaced.
+    /// A replica may campaign only while its whole log is durable. raft-rs asserts that a new leader's log is durable,
+    /// and assumes that votes are requested only after that. It also cannot read a log that a snapshot has just
+    /// replaced.
     fn may_campaign(&self) -> bool {
         let log = &self.node.raft.raft_log;
         let log_durable = self.durable >= self.log_changed && log.persisted == log.last_index() && log.unstable.snapshot.is_none();
@@ -205,10 +213,10 @@ impl Group {
         }
     }
 
-    /// False: over the limit of uncommitted bytes.
+    /// Returns false if the entry would exceed the limit on uncommitted bytes, or if raft-rs drops it.
     fn propose_entry(&mut self, kind: EntryType, mut entry: Entry) -> bool {
         let bytes = data_length(&entry);
-        // One is always taken.
+        // If nothing is uncommitted, an entry of any size is accepted.
         if self.uncommitted_bytes > 0 && bytes > 0 && self.uncommitted_bytes + bytes > self.uncommitted_bytes_max {
             return false;
         }
@@ -244,13 +252,15 @@ impl Group {
         let forces_election = message.msg_type == MessageType::MsgTimeoutNow as i32;
         let may_elect = message.msg_type == MessageType::MsgRequestVoteResponse as i32;
         if (forces_election || may_elect) && !self.may_campaign() {
-            // No loss: votes are asked for, and a transfer is finished, only when the log is durable.
+            // Dropping these is harmless, because a replica requests votes, and is told to take over, only once its log
+            // is durable.
             return Stepped::Taken;
         }
         if self.confirms == 0 && answers_read(&message) && guards::one_confirms(&self.node.raft, &message) {
             self.confirms = message.from;
         }
-        // What it refuses comes from a replica that is not a member (any more): normal after a change.
+        // raft-rs returns an error for a message from a replica that is not a member, which is normal after a
+        // membership change.
         let _ = self.node.step(message);
         Stepped::Taken
     }
@@ -268,17 +278,19 @@ impl Group {
         self.node.report_snapshot(peer, status);
     }
 
-    // --- what is durable and applied
+    // --- persistence and apply
 
+    /// The host has persisted all Readies up to this number.
     pub fn persisted(&mut self, number: u64) {
         assert!(self.durable < number && number <= self.handed_out, "Readies become durable once and in order");
         self.durable = number;
-        // Readies that had nothing to persist are not handed out: those behind the last one are as durable as it.
+        // Readies with nothing to persist are never passed to the host. Once the last one that was passed is durable,
+        // all later ones count as durable too.
         let up_to = if number == self.handed_out { self.taken } else { number };
         self.node.on_persist_ready(up_to);
         while self.installing.front().map_or(false, |(ready, _)| *ready <= number) {
             let (_, index) = self.installing.pop_front().expect("not empty");
-            // The rows came with the snapshot.
+            // Installing the snapshot has brought the state machine to this index.
             self.applied(index);
         }
     }
@@ -292,8 +304,9 @@ impl Group {
         let last = log.last_index();
         self.node.advance_apply_to(index);
         if self.node.raft.raft_log.last_index() > last {
-            // Here raft-rs proposes to leave a joint configuration: when the change that entered it is applied, and again
-            // when a new leader's first entry is. It would send that with the next heartbeat.
+            // raft-rs has just proposed leaving a joint configuration. It does so when the change that entered it is
+            // applied, and again when a new leader's first entry is applied. Send the entry now, because raft-rs would
+            // wait for the next heartbeat.
             self.node.raft.bcast_append();
         }
     }
@@ -320,23 +333,25 @@ impl Group {
         self.node.mut_store().truncate(index);
     }
 
-    /// Lets go of applied entries, but keeps what followers a little behind are still to be sent, unless `all`.
+    /// Frees applied entries. Unless `all` is set, a leader keeps those that it still has to send to slightly lagging
+    /// followers.
     pub fn release(&mut self, all: bool) {
         let raft = &self.node.raft;
         let store = self.node.store();
         let mut up_to = raft.raft_log.applied;
         if !all && guards::leads(raft) && store.bytes() <= LAG_BYTES_MAX {
             let memory_first = store.memory_first();
-            // One that is further back gets its entries from the log anyhow.
+            // A follower that lags further needs entries from the disk in any case.
             let close = raft.prs().iter().map(|(_, peer)| peer.next_idx).filter(|next| *next >= memory_first);
             up_to = close.map(|next| next - 1).fold(up_to, u64::min);
         }
         self.node.mut_store().release(up_to);
     }
 
-    // --- what comes out
+    // --- output
 
-    /// Once after each command: the caller hears of a role before of anything that follows from it.
+    /// Reports a change of role, leader or term. It runs after each command, so that the host learns of the change
+    /// before any event that results from it.
     pub fn report_role(&mut self, events: &mut Events) {
         let raft = &self.node.raft;
         let now = (raft.state, raft.leader_id, raft.term);
@@ -357,7 +372,7 @@ impl Group {
         };
         events.role(self.id, role, raft.leader_id, raft.term);
         if !guards::leads(&self.node.raft) || self.reads_term != self.node.raft.term {
-            // raft-rs forgets them without a word.
+            // raft-rs drops pending ReadIndex rounds silently.
             for context in self.reads.drain(..) {
                 events.read_dropped(self.id, context, DropReason::NotLeader);
             }
@@ -366,7 +381,7 @@ impl Group {
         }
     }
 
-    /// Takes one Ready, if there is one. True: there is more.
+    /// Takes one Ready, if there is one, and emits its events. Returns whether another Ready is waiting.
     pub fn take_ready(&mut self, events: &mut Events) -> bool {
         if !self.node.has_ready() {
             return false;
@@ -416,7 +431,8 @@ impl Group {
         self.node.has_ready()
     }
 
-    /// raft-rs reads what it handed out through its storage at once, durable or not.
+    /// Copies the Ready's entries and snapshot into the storage, and returns the snapshot's metadata. raft-rs expects
+    /// to read them there immediately, even before they are durable.
     fn store(&mut self, ready: &Ready) -> Option<SnapshotMetadata> {
         let snapshot = match ready.snapshot().is_empty() {
             true => None,
@@ -433,11 +449,13 @@ impl Group {
         snapshot
     }
 
-    /// Emits what may leave at once and returns what has to wait for this Ready's write (thesis 10.2.1).
+    /// Emits the messages that may be sent immediately, and returns those that must wait until this Ready is durable
+    /// (thesis 10.2.1).
     fn send(&mut self, ready: &mut Ready, events: &mut Events) -> Vec<Message> {
         let leads = guards::leads(&self.node.raft);
         let messages = if leads { ready.take_messages() } else { ready.take_persisted_messages() };
-        // Nothing of a term leaves before the term is durable: after a crash this replica could use the term again.
+        // No message is sent before the term and vote are durable. Otherwise this replica could reuse the term after a
+        // crash.
         let vote_durable = self.durable >= self.vote_changed;
         let mut held = Vec::new();
         for message in messages {
@@ -446,9 +464,10 @@ impl Group {
                 continue;
             }
             let at_once = match leads {
-                // Answers from before it led promise a write of then.
+                // These responses date from before its election, and acknowledge a write that may not be durable yet.
                 true => !matches!(kind, MessageType::MsgAppendResponse | MessageType::MsgRequestVoteResponse),
-                // An answered heartbeat promises the term and nothing of the log: a slow disk causes no election.
+                // A heartbeat response depends on the term but not on the log. Sending it immediately keeps a slow disk
+                // from causing an election.
                 false => kind == MessageType::MsgHeartbeatResponse,
             };
             if at_once && vote_durable {

@@ -1,4 +1,4 @@
-//! When raft-rs may be asked to do something. Each guard names what happens without it.
+//! Preconditions for calls into raft-rs. Each comment says what would go wrong without the check.
 
 use prost::Message as _;
 use raft::eraftpb::{ConfChangeV2, Message};
@@ -14,7 +14,7 @@ pub fn leads(raft: &Replica) -> bool {
     raft.state == StateRole::Leader
 }
 
-/// Followers would forward a proposal, and it could take effect long after its client was told otherwise.
+/// A follower would forward the proposal, which could then take effect long after its client received an error.
 pub fn refuse_proposal(raft: &Replica) -> Option<DropReason> {
     if !leads(raft) {
         Some(DropReason::NotLeader)
@@ -25,7 +25,8 @@ pub fn refuse_proposal(raft: &Replica) -> Option<DropReason> {
     }
 }
 
-/// Followers would forward it; a leader without a commit in its term would swallow it (thesis 6.4).
+/// A follower would forward the read. A leader that has not yet committed an entry in its term would silently drop it
+/// (thesis 6.4).
 pub fn refuse_read(raft: &Replica) -> Option<DropReason> {
     if leads(raft) && raft.commit_to_current_term() {
         None
@@ -34,14 +35,15 @@ pub fn refuse_read(raft: &Replica) -> Option<DropReason> {
     }
 }
 
-/// Whether the replica that sent this is a majority together with its leader, in a joint configuration of both.
+/// Whether the leader and the sender of `answer` form a quorum. In a joint configuration, they must be a majority of
+/// both the old and the new voters.
 pub fn one_confirms(raft: &Replica, answer: &Message) -> bool {
     let pair = [raft.id, answer.from].iter().copied().collect();
     leads(raft) && answer.term == raft.term && raft.prs().has_quorum(&pair)
 }
 
-/// raft-rs would turn a second change, or one that does not fit the configuration, into an empty entry and report
-/// success; an impossible change would be found out only when it is applied, on every replica.
+/// If another change is pending, or this one does not fit the joint state, raft-rs would replace it with an empty entry
+/// and report success. An invalid change would be detected only when each replica applies it.
 pub fn refuse_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason> {
     if let Some(reason) = refuse_proposal(raft) {
         return Some(reason);
@@ -50,7 +52,7 @@ pub fn refuse_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason
     if raft.has_pending_conf() || (joint && !change.leave_joint()) {
         return Some(DropReason::ChangePending);
     }
-    // An explicit transition without changes: raft-rs would take it for leaving and for entering at once.
+    // raft-rs would treat an explicit transition without changes as both leaving and entering a joint configuration.
     if change.changes.is_empty() && !change.leave_joint() {
         return Some(DropReason::InvalidChange);
     }
@@ -68,16 +70,17 @@ pub fn refuse_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason
     outcome.err().map(|_| DropReason::InvalidChange)
 }
 
-/// A leader that is not a voter any more has no progress of its own, and raft-rs dies at the next commit.
+/// Whether a leader or candidate is no longer a voter, and must step down. raft-rs no longer tracks the progress of
+/// such a leader, and would panic at the next commit.
 pub fn leads_or_campaigns_without_vote(raft: &Replica) -> bool {
     !raft.promotable() && raft.state != StateRole::Follower
 }
 
-/// What a committed membership entry says. Garbage is `None`: it changes nothing, on every replica alike.
+/// Decodes a membership change. Returns `None` for malformed data, which every replica then ignores alike.
 pub fn decode_change(kind: EntryType, data: &[u8]) -> Option<ConfChangeV2> {
     match kind {
         EntryType::EntryConfChangeV2 => ConfChangeV2::decode(data).ok(),
-        // sherd proposes the second form alone.
+        // sherd proposes only ConfChangeV2.
         EntryType::EntryConfChange | EntryType::EntryNormal => None,
     }
 }

@@ -1,4 +1,4 @@
-//! The two imports, and what raft-rs needs connected to them: randomness, log lines, the text of a panic.
+//! The module's two imports, `random` and `log`, and the adapters that connect raft-rs and the panic handler to them.
 
 use std::fmt::{Arguments, Write};
 
@@ -21,12 +21,12 @@ pub fn log(level: u32, text: &str) {
     unsafe { imports::log(level, text.as_ptr(), text.len() as u32) }
 }
 
-/// Sends the text of a panic out before the trap: a trap alone says nothing.
+/// Installs a panic hook that logs the panic's message, because the trap that follows carries no text.
 pub fn install() {
     std::panic::set_hook(Box::new(|info| log(LOG_PANIC, &info.to_string())));
 }
 
-/// Election timeouts come from `rand`'s generator, which is seeded here: the host decides what is random.
+/// Seeds the `rand` generator from which raft-rs draws election timeouts, so that the host controls all randomness.
 fn fill_random(bytes: &mut [u8]) -> Result<(), Error> {
     for chunk in bytes.chunks_mut(4) {
         let word = unsafe { imports::random() }.to_le_bytes();
@@ -36,7 +36,8 @@ fn fill_random(bytes: &mut [u8]) -> Result<(), Error> {
 }
 register_custom_getrandom!(fill_random);
 
-/// raft-rs' warnings and errors. What it says about its normal life the node says better, from events.
+/// Passes raft-rs' warnings and errors to the host. Less severe messages are dropped, because the host writes its own
+/// log lines from the events.
 struct HostDrain;
 
 struct Line(String);

@@ -1,7 +1,8 @@
-//! What a peer may send: a whitelist of types, and for each what raft-rs takes for granted and would panic on.
+//! Validates messages from peers against an allowlist of types, and against the preconditions on which raft-rs would
+//! panic.
 //!
-//! Nobody is trusted to be well: a damaged message, one for another replica or one of a peer that lost its data must be
-//! dropped here, because a trap ends the node with all of its groups.
+//! A message may be corrupt, addressed to another replica, or sent by a peer that has lost its data. It must be dropped
+//! here, because a panic stops the node with all of its groups.
 
 use raft::eraftpb::{ConfState, Message};
 use raft::prelude::MessageType;
@@ -9,9 +10,10 @@ use raft::{Raft, StateRole};
 
 use crate::storage::GroupStorage;
 
-/// Terms and indexes are counted, they never come near this; what does would overflow or leave the safe integers.
+/// Real terms and indexes never come near this limit. Much larger ones could overflow or exceed JavaScript's safe
+/// integers.
 const COUNTER_MAX: u64 = 1 << 48;
-/// Members of a group, in all roles together, that a snapshot may name.
+/// The maximum number of members, voters and learners together, in a snapshot's configuration.
 const MEMBERS_MAX: usize = 64;
 
 pub fn acceptable(raft: &Raft<GroupStorage>, m: &Message) -> bool {
@@ -24,7 +26,8 @@ pub fn acceptable(raft: &Raft<GroupStorage>, m: &Message) -> bool {
             MessageType::MsgAppend => append(m),
             MessageType::MsgAppendResponse => append_response(raft, m),
             MessageType::MsgSnapshot => snapshot(m),
-            // Raft has acknowledged all that the leader believes matched; if not, this log has lost entries.
+            // A heartbeat's commit index is at most the index that this follower has acknowledged. If the log is
+            // shorter, it has lost entries.
             MessageType::MsgHeartbeat => m.commit <= raft.raft_log.last_index(),
             MessageType::MsgHeartbeatResponse
             | MessageType::MsgRequestVote
@@ -32,13 +35,14 @@ pub fn acceptable(raft: &Raft<GroupStorage>, m: &Message) -> bool {
             | MessageType::MsgRequestPreVote
             | MessageType::MsgRequestPreVoteResponse
             | MessageType::MsgTimeoutNow => true,
-            // Local messages; and proposals, reads and transfers, which sherd forwards itself, outside of Raft.
+            // The other types are either local to a replica, or forward proposals, reads and leadership transfers.
+            // sherd does its own forwarding outside Raft.
             _ => false,
         }
 }
 
-/// Where the snapshot stands that the message brings; none: it brings none. raft-rs gives its log up for one at once, so
-/// its rows have to be there already.
+/// Returns the snapshot's index if the message is a MsgSnapshot. raft-rs discards its log as soon as it accepts a
+/// snapshot, so the caller must check that the snapshot's rows have already been received.
 pub fn snapshot_index(m: &Message) -> Option<u64> {
     if m.msg_type != MessageType::MsgSnapshot as i32 {
         return None;
@@ -55,18 +59,18 @@ fn well_formed(raft: &Raft<GroupStorage>, m: &Message) -> bool {
         // Term 0 marks a local message.
         && m.term != 0
         && counters.iter().all(|counter| *counter < COUNTER_MAX)
-        // Features that sherd does not use.
+        // sherd does not use these features.
         && m.priority == 0
         && m.deprecated_priority == 0
         && m.request_snapshot == 0
-        // raft-rs reads both wherever they are.
+        // raft-rs reads entries and snapshots whatever the message's type is.
         && (m.msg_type == MessageType::MsgAppend as i32 || m.entries.is_empty())
         && (m.msg_type == MessageType::MsgSnapshot as i32 || m.snapshot.is_none())
 }
 
-/// Entries follow the position they are anchored at, without gaps, with terms that do not go back.
+/// Checks that the entries are consecutive from `m.index + 1` on, and that their terms never decrease.
 fn append(m: &Message) -> bool {
-    // Position 0 would match the empty log of a new replica, which must begin with a snapshot.
+    // Index 0 would match the empty log of a new replica, which must start from a snapshot.
     if m.index == 0 || m.log_term == 0 || m.log_term > m.term {
         return false;
     }
@@ -79,8 +83,10 @@ fn append(m: &Message) -> bool {
     })
 }
 
-/// Nobody can have matched what the leader does not have. (A leader that crashed before its own write ended may get an
-/// answer to its lost entries, of the same term: it does not lead then, and raft-rs ignores it.)
+/// Checks that a follower does not acknowledge more than the leader's log holds.
+///
+/// Only the leader of the message's term checks this. A leader that crashed before its own write was durable can
+/// receive acknowledgements of entries that it has lost. It is no longer the leader then, and raft-rs ignores them.
 fn append_response(raft: &Raft<GroupStorage>, m: &Message) -> bool {
     let last = raft.raft_log.last_index();
     raft.state != StateRole::Leader || m.term != raft.term || (m.index <= last && m.reject_hint <= last)
@@ -98,7 +104,7 @@ fn snapshot(m: &Message) -> bool {
         && metadata.conf_state.as_ref().map_or(false, possible_configuration)
 }
 
-/// The rules of `confchange::Changer`, which raft-rs applies to a snapshot's configuration or dies.
+/// Checks the invariants of `confchange::Changer`. raft-rs panics if a snapshot's configuration violates them.
 fn possible_configuration(state: &ConfState) -> bool {
     let joint = !state.voters_outgoing.is_empty();
     let members = state.voters.len() + state.learners.len() + state.voters_outgoing.len() + state.learners_next.len();

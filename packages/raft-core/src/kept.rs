@@ -1,13 +1,15 @@
-//! Large data of entries stays with the caller, who has it anyway: here are its number and its length.
+//! Large entry payloads are kept by the host, which has them in memory anyway. Inside this module, the entry holds only
+//! a `Kept`: the payload's id and length.
 //!
-//! raft-rs copies an entry for each place where it notes it, and memory that was needed once is never given back. It
-//! looks into no data but that of membership changes, which are never kept outside.
+//! This saves memory, because raft-rs copies an entry several times and WebAssembly memory never shrinks. raft-rs reads
+//! only the payloads of membership changes, which are always stored inline.
 
 use std::collections::BTreeMap;
 
 use raft::eraftpb::Entry;
 
-/// Stands in an entry's context, which sherd uses for nothing else and takes from no peer.
+/// The `context` of an entry whose data is a `Kept`. sherd has no other use for that field, and rejects entries from
+/// peers that set it.
 const MARK: &[u8] = &[1];
 const BYTES: usize = 12;
 
@@ -36,20 +38,22 @@ impl Kept {
     }
 }
 
-/// Length of an entry's data, wherever it is.
+/// Returns the length of an entry's payload, whether it is inline or kept by the host.
 pub fn data_length(entry: &Entry) -> usize {
     Kept::of(entry).map_or(entry.data.len(), |kept| kept.length as usize)
 }
 
-/// Which data the logs of all groups still need.
+/// Reference counts of the payloads that the host keeps, across all groups.
 #[derive(Default)]
 pub struct Needs {
+    /// For each payload id, the number of entries in memory that refer to it.
     entries: BTreeMap<u64, u32>,
-    /// Came, or lost an entry, in this exec.
+    /// The ids that may be unreferenced, because they were added or lost their last reference during this `exec`.
     doubtful: Vec<u64>,
 }
 
 impl Needs {
+    /// Records that the host has added the payloads with the ids `from..to`.
     pub fn came(&mut self, from: u64, to: u64) {
         self.doubtful.extend(from..to);
     }
@@ -71,7 +75,8 @@ impl Needs {
         }
     }
 
-    /// At the end of an exec, when no entry is anywhere but in the logs and in the events.
+    /// Returns the ids of the payloads that the host can free. Call it only at the end of an `exec`, when every entry
+    /// is either in a group's storage, where it is counted, or in the events.
     pub fn take_needless(&mut self) -> Vec<u64> {
         let mut ids = std::mem::take(&mut self.doubtful);
         ids.sort_unstable();

@@ -1,10 +1,12 @@
-//! TiKV's raft-rs behind one call: `exec(commands) -> events`, flat little-endian bytes, for all groups of a node.
+//! Wraps TiKV's raft-rs in one WebAssembly export, `exec(commands) -> events`, which drives all Raft groups of a node.
+//! Commands and events are little-endian bytes, described in `docs/formats/raft-core.md`. The caller, called the host
+//! here, is `packages/server/src/core/raft`.
 //!
-//! Ticks, messages and completions are the only inputs, `random` and `log` the only imports: the same inputs give the
-//! same outputs. `docs/formats/raft-core.md` describes the bytes; `packages/server/src/core/raft` is the other side.
+//! The module is deterministic. Its only inputs are commands (such as ticks, messages and write completions), and its
+//! only imports are `random` and `log`.
 //!
-//! A panic is a trap, and a trap ends the node: what a *peer* sends must never get that far (`inbound.rs`), what the
-//! *node* itself gets wrong (a gap in the entries, an index that goes back) always does.
+//! A panic becomes a WebAssembly trap, which stops the node. A message from a peer must therefore never cause a panic
+//! (see `inbound.rs`). A bug in the host, such as a gap in the entries or an index that decreases, panics on purpose.
 
 mod catch_up;
 mod commands;
@@ -25,7 +27,7 @@ use std::cell::RefCell;
 use config::Settings;
 use node::Node;
 
-/// Buffers larger than this are given up after use: one huge pass must not cost memory for ever.
+/// The input and output buffers shrink to this size after use, so that one huge `exec` does not hold memory for ever.
 const BUFFER_KEPT_BYTES: usize = 1 << 20;
 
 struct Core {
@@ -42,7 +44,7 @@ fn with_core<T>(run: impl FnOnce(&mut Core) -> T) -> T {
     CORE.with(|core| run(core.borrow_mut().as_mut().expect("configure comes first")))
 }
 
-/// Once, before anything else.
+/// The host must call this once, before any other export.
 #[no_mangle]
 #[allow(clippy::too_many_arguments)]
 pub extern "C" fn configure(
@@ -68,7 +70,8 @@ pub extern "C" fn configure(
     CORE.with(|slot| *slot.borrow_mut() = Some(core));
 }
 
-/// Where `len` bytes of commands are to be written before `exec(len)`. May move the memory.
+/// Returns the address at which the host writes `len` bytes of commands before it calls `exec(len)`. The call may grow
+/// the memory, which invalidates the host's views of it.
 #[no_mangle]
 pub extern "C" fn input(len: u32) -> *mut u8 {
     with_core(|core| {
@@ -77,7 +80,7 @@ pub extern "C" fn input(len: u32) -> *mut u8 {
     })
 }
 
-/// Runs the commands that were written to `input`; returns how many bytes of events lie at `output()`.
+/// Runs the commands in the input buffer. Returns the length of the events, which the host reads at `output()`.
 #[no_mangle]
 pub extern "C" fn exec(len: u32) -> u32 {
     with_core(|core| {
@@ -92,7 +95,8 @@ pub extern "C" fn exec(len: u32) -> u32 {
     })
 }
 
-/// Writes the progress of a group's members to `output()`; returns its length. Empty unless this replica leads.
+/// Writes the replication progress of a group's members to `output()` and returns its length. The output is empty
+/// unless this replica is the leader.
 #[no_mangle]
 pub extern "C" fn progress(group: u32) -> u32 {
     with_core(|core| {
@@ -102,13 +106,13 @@ pub extern "C" fn progress(group: u32) -> u32 {
     })
 }
 
-/// Valid until the next call of any export.
+/// Returns the address of the output, which is valid until the next call of any export.
 #[no_mangle]
 pub extern "C" fn output() -> *const u8 {
     with_core(|core| core.output.as_ptr())
 }
 
-/// Bytes of the module's memory that were ever needed.
+/// Returns the peak memory use of the module in bytes.
 #[no_mangle]
 pub extern "C" fn used() -> u32 {
     memory::used_bytes() as u32

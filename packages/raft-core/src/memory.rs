@@ -1,7 +1,7 @@
-//! Where memory comes from: first from a reserve that the module has from its start, and only then by growing.
+//! The allocator: dlmalloc over a preallocated reserve. The WebAssembly memory grows only when the reserve is used up.
 //!
-//! Growing detaches the host's view of the memory, and after the first detached buffer V8 checks every access to every
-//! array of bytes in that thread. The reserve takes nothing of the machine until it is used.
+//! Growing detaches the host's ArrayBuffer. Once any buffer has been detached, V8 adds a check to every typed array
+//! access in that thread. The reserve uses no physical memory until it is touched.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::arch::wasm32;
@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use dlmalloc::{Allocator, Dlmalloc};
 
 const PAGE_BYTES: usize = 1 << 16;
-/// As much as a node lets its groups hold here.
+/// Equals the node's default limit on the entries that its groups hold in this module.
 const RESERVE_BYTES: usize = 128 << 20;
 
 static mut RESERVE: [u64; RESERVE_BYTES / 8] = [0; RESERVE_BYTES / 8];
 static RESERVE_TAKEN: AtomicUsize = AtomicUsize::new(0);
 
-/// All memory but the part of the reserve that was never needed.
+/// Returns the size of the memory without the part of the reserve that has never been allocated.
 pub fn used_bytes() -> usize {
     wasm32::memory_size(0) * PAGE_BYTES - (RESERVE_BYTES - RESERVE_TAKEN.load(Relaxed))
 }
@@ -39,7 +39,7 @@ unsafe impl Allocator for Pages {
         }
     }
 
-    // Memory of WebAssembly is neither moved nor given back.
+    // WebAssembly memory cannot be remapped or returned to the operating system.
     fn remap(&self, _: *mut u8, _: usize, _: usize, _: bool) -> *mut u8 {
         null_mut()
     }

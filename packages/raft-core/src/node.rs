@@ -1,4 +1,5 @@
-//! All groups of a node: runs the commands in order, then takes one Ready of each group that has something.
+//! Holds all groups of a node. `exec` runs the commands in order, and then takes one Ready from each group that has
+//! one.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -20,12 +21,12 @@ use crate::wire::{Fields, Reader};
 pub struct Node {
     settings: Settings,
     groups: BTreeMap<u32, Group>,
-    /// Groups whose Ready has to be looked at, in the order they were touched.
+    /// The groups that may have a Ready, in the order in which commands first touched them.
     touched: Vec<u32>,
-    /// Bytes of the entries that all groups hold in memory, ...
+    /// The bytes of the entries that all groups hold in memory.
     held_bytes: Rc<Cell<usize>>,
     needs: Rc<RefCell<Needs>>,
-    /// ... and of those that came with this exec and are not yet among them.
+    /// The bytes of the entries that arrived during this `exec` and are not yet counted in `held_bytes`.
     incoming_bytes: usize,
     messages_malformed: u32,
     messages_over_budget: u32,
@@ -45,7 +46,8 @@ impl Node {
         }
     }
 
-    /// Output: a header (more, counters, bytes held), then the events.
+    /// Writes a header and then the events to `out`. The header holds whether more Readies are waiting, the two
+    /// counters of dropped messages, and `held_bytes`.
     pub fn exec(&mut self, input: &[u8], out: &mut Vec<u8>) {
         out.resize(HEADER_BYTES, 0);
         let mut events = Events::new(out);
@@ -114,7 +116,7 @@ impl Node {
             }
             commands::APPLIED => {
                 let index = from.u64();
-                // Half of the memory for followers that lag, half for what is not applied yet.
+                // Entries for lagging followers may use half of the memory budget. The rest is for unapplied entries.
                 let scarce = self.held_bytes.get() > self.settings.node_bytes_max / 2;
                 self.run(id, events, |group, _| {
                     group.applied(index);
@@ -195,10 +197,15 @@ impl Node {
         }
     }
 
-    /// `staged`: position of the snapshot whose rows are there to be installed, if the message is to be its MsgSnapshot.
-    /// `kept`: the caller has taken data out of it; otherwise a context is the peer's.
+    /// Decodes a message from a peer and passes it to its group.
+    ///
+    /// `staged` is the index of the incoming snapshot whose rows the host has received. If it is set, the message must
+    /// be the MsgSnapshot with that index, and otherwise it must not be a MsgSnapshot.
+    ///
+    /// `kept` says that the host has replaced large payloads with their ids (see `kept.rs`). If it is false, an entry's
+    /// context can only have come from the peer, and makes the message malformed.
     fn step(&mut self, id: u32, staged: Option<u64>, kept: bool, bytes: &[u8], events: &mut Events) {
-        // A message for a group that is not (or no longer) here is normal while membership changes.
+        // Messages for a group that is not open are normal during membership changes.
         if !self.groups.contains_key(&id) {
             return;
         }
@@ -216,7 +223,8 @@ impl Node {
         };
         if message.msg_type == MessageType::MsgAppend as i32 && !message.entries.is_empty() {
             let bytes: usize = message.entries.iter().map(entry_bytes).sum();
-            // Heartbeats are answered all the same, so the leader stays and sends it again later.
+            // Drop the append if memory is full. Heartbeats are still acknowledged, so the leader stays in office and
+            // resends the entries later.
             if !self.has_room(bytes) {
                 self.messages_over_budget = self.messages_over_budget.wrapping_add(1);
                 return;
@@ -234,7 +242,8 @@ impl Node {
         self.held_bytes.get() + self.incoming_bytes + bytes <= self.settings.node_bytes_max
     }
 
-    /// Commands for a group that is not here are late, not wrong: the binding has closed it meanwhile.
+    /// Runs a command on a group. A command for a group that is not open is ignored, because the host may have closed
+    /// the group in the meantime.
     fn run(&mut self, id: u32, events: &mut Events, command: impl FnOnce(&mut Group, &mut Events)) {
         if let Some(group) = self.groups.get_mut(&id) {
             command(group, events);

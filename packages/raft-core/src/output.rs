@@ -1,4 +1,4 @@
-//! The events: one function each, so that the numbers and layouts of `docs/formats/raft-core.md` stand in one place.
+//! Encodes the events, with one function each. `docs/formats/raft-core.md` describes their numbers and fields.
 
 use prost::Message as _;
 use raft::eraftpb::{ConfState, Entry, HardState, Message, SnapshotMetadata};
@@ -18,14 +18,14 @@ const SNAPSHOT_WANTED: u8 = 10;
 const CONF_STATE: u8 = 11;
 const NEEDLESS: u8 = 12;
 
-/// Added to a message's type: data of its entries is kept outside, and has to be put in.
+/// A flag in a message's type: the host must insert the large payloads that it keeps before it sends the message.
 const TYPE_KEPT: u8 = 0x80;
 
 const READY_HARD_STATE: u8 = 1;
 const READY_SNAPSHOT: u8 = 2;
 const READY_MUST_SYNC: u8 = 4;
 
-/// Why something was not even tried. The numbers of `DropReason` in `types.ts`.
+/// Why a proposal or read was rejected. The numbers match `DropReason` in the host's `types.ts`.
 #[derive(Clone, Copy)]
 pub enum DropReason {
     NotLeader = 0,
@@ -36,7 +36,7 @@ pub enum DropReason {
     InvalidChange = 5,
 }
 
-/// One Ready as far as the node has to write it.
+/// The parts of a Ready that the host must persist, and the messages that it may send only afterwards.
 pub struct ReadyParts<'a> {
     pub number: u64,
     pub hard_state: Option<&'a HardState>,
@@ -153,7 +153,7 @@ impl<'a> Events<'a> {
         self.out.conf_state(state);
     }
 
-    /// Data kept outside that no entry needs any more.
+    /// Tells the host that no entry refers to these large payloads any more.
     pub fn needless(&mut self, ids: &[u64]) {
         self.begin(NEEDLESS, 0);
         self.out.u32(ids.len() as u32);
@@ -165,7 +165,7 @@ impl<'a> Events<'a> {
         let kept = message.entries.iter().any(|entry| !entry.context.is_empty());
         self.out.u8(message.msg_type as u8 | if kept { TYPE_KEPT } else { 0 });
         self.out.u32(message.encoded_len() as u32);
-        // Growing a Vec is the only way this could fail, and that aborts.
+        // Encoding can fail only if the Vec cannot grow, and a failed allocation aborts.
         message.encode(self.out).expect("a Vec takes any message");
     }
 }

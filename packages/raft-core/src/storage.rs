@@ -1,7 +1,9 @@
-//! raft-rs' view of one group's log: terms of everything the log retains, entries above applied.
+//! Implements raft-rs' `Storage` for one group. It holds the terms of all entries in the log, but of the entries
+//! themselves only the unapplied ones and a few recently applied ones. The host has the whole log on disk.
 //!
-//! `term()` always answers. `entries()` answers from memory; only for sending an append may it ask for older entries
-//! (`Wanted`), which come back as `fetched`. What the log has dropped is `Compacted`: raft-rs then wants a snapshot.
+//! `term()` never needs the host. If raft-rs needs older entries to send an append, `entries()` records them in
+//! `Wanted`, and the host later provides them in `fetched`. Entries that were truncated from the log are reported as
+//! `Compacted`, which makes raft-rs ask for a snapshot.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -19,23 +21,24 @@ struct Position {
     term: u64,
 }
 
-/// Entries from `first` on have this term, up to the next run.
+/// Run-length encoding of terms: the entries from `first` up to the start of the next run have this term.
 #[derive(Clone, Copy)]
 struct TermRun {
     first: u64,
     term: u64,
 }
 
-/// What a send could not get. Collected during the commands of an exec, reported at its end.
+/// The data that raft-rs could not send because it is not in memory. It is collected while the commands of an `exec`
+/// run, and requested from the host at its end.
 #[derive(Default)]
 pub struct Wanted {
-    /// First index of entries that are in the log alone.
+    /// The first index of each range of entries that must be read from the disk.
     pub entries: Vec<u64>,
-    /// (peer, at least this index).
+    /// The snapshots that are needed, as (peer, minimum index).
     pub snapshots: Vec<(u64, u64)>,
 }
 
-/// Everything a group starts from, after recovery.
+/// The recovered state from which a group is opened.
 pub struct Start {
     pub hard_state: HardState,
     pub conf_state: ConfState,
@@ -68,7 +71,8 @@ impl Start {
         let first_run = self.runs.front().map_or(self.last + 1, |run| run.first);
         assert_eq!(first_run, self.truncated.index + 1, "the term runs cover the retained log");
         let members = self.conf_state.voters.len() + self.conf_state.learners.len();
-        // A log from index 0 would let a new replica replay from an empty configuration; behind it, it needs a snapshot.
+        // If the log started at index 0, a new replica could replay it from an empty configuration. A later start
+        // forces the replica to get its configuration from a snapshot.
         assert!(members == 0 || self.truncated.index > 0, "a group with members begins behind index 0");
     }
 }
@@ -78,13 +82,13 @@ pub struct GroupStorage {
     truncated: Position,
     runs: VecDeque<TermRun>,
     last: u64,
-    /// The tail of the log up to `last`: at least everything above applied.
+    /// The tail of the log, up to `last`. It includes at least all unapplied entries.
     entries: VecDeque<Entry>,
     bytes: usize,
-    /// Bytes held by all groups of the node, and their data that is kept outside.
+    /// The bytes of the entries that all groups of the node hold in memory.
     node_bytes: Rc<Cell<usize>>,
     needs: Rc<RefCell<Needs>>,
-    /// Older entries that were fetched, for the one send they were fetched for.
+    /// Older entries that the host has read from the disk. They are here only during `provide_entries`.
     pub fetched: Vec<Entry>,
     /// Snapshots that wait to be sent, by peer.
     snapshots: RefCell<BTreeMap<u64, Snapshot>>,
@@ -118,12 +122,12 @@ impl GroupStorage {
         self.bytes
     }
 
-    /// The first index whose entry is in memory; `last + 1` when none is.
+    /// Returns the index of the first entry in memory, or `last + 1` if there is none.
     pub fn memory_first(&self) -> u64 {
         self.last + 1 - self.entries.len() as u64
     }
 
-    /// Replaces everything from the first entry's index on.
+    /// Appends the entries, replacing any existing ones from the first entry's index on.
     pub fn append(&mut self, entries: &[Entry]) {
         let first = match entries.first() {
             Some(entry) => entry.index,
@@ -147,7 +151,7 @@ impl GroupStorage {
         }
     }
 
-    /// Entries up to here are applied and need not stay in memory.
+    /// Frees the entries up to and including `up_to`.
     pub fn release(&mut self, up_to: u64) {
         while self.memory_first() <= up_to && !self.entries.is_empty() {
             let entry = self.entries.pop_front().expect("not empty");
@@ -155,7 +159,7 @@ impl GroupStorage {
         }
     }
 
-    /// The log dropped everything up to here. The caller has checked that it is applied.
+    /// The host has truncated the log up to and including `index`. The caller has checked that `index` is applied.
     pub fn truncate(&mut self, index: u64) {
         if index <= self.truncated.index {
             return;
@@ -185,7 +189,7 @@ impl GroupStorage {
         self.snapshots.get_mut().insert(peer, snapshot);
     }
 
-    /// What was fetched or offered for a leadership that is over.
+    /// Discards the snapshots that were waiting to be sent when this replica stopped being the leader.
     pub fn forget_offers(&mut self) {
         self.snapshots.get_mut().clear();
     }
@@ -210,7 +214,7 @@ impl GroupStorage {
         self.needs.borrow_mut().remove(entry);
     }
 
-    /// The index lies in (truncated, last].
+    /// Returns the term of the entry at `index`, which must be in (truncated, last].
     fn term_in_runs(&self, index: u64) -> u64 {
         match self.runs.back() {
             Some(run) if run.first <= index => run.term,
@@ -225,12 +229,12 @@ impl Drop for GroupStorage {
     }
 }
 
-/// An entry's data, and what its bookkeeping costs.
+/// Returns the bytes that an entry counts toward the limits: its payload and the `Entry` struct.
 pub fn entry_bytes(entry: &Entry) -> usize {
     data_length(entry) + std::mem::size_of::<Entry>()
 }
 
-/// Clones from the front until `bytes_max` is reached, one at least.
+/// Clones as many leading entries as fit in `bytes_max`, but at least one.
 fn take_limited<'a>(entries: impl Iterator<Item = &'a Entry>, bytes_max: Option<u64>) -> Vec<Entry> {
     let mut left = bytes_max.unwrap_or(u64::MAX);
     let mut taken = Vec::new();

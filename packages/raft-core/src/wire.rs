@@ -1,14 +1,15 @@
-//! Reading commands and writing fields: little-endian, lengths as u32, no padding.
+//! Decodes the fields of commands and encodes those of events. Integers are little-endian and unaligned, and lengths
+//! are u32.
 
 use raft::eraftpb::{ConfState, Entry};
 use raft::prelude::EntryType;
 
 use crate::kept::Kept;
 
-/// Added to an entry's kind: its data is kept outside.
+/// A flag in an entry's kind: the host keeps the entry's payload (see `kept.rs`).
 const KIND_KEPT: u8 = 0x80;
 
-/// The commands of the node. They come from our own binding, so a short input is a bug and panics.
+/// Reads the host's commands. The host is trusted, so truncated input is a bug and panics.
 pub struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -81,7 +82,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The events' fields, appended to the output.
+/// Appends the fields of events to the output.
 pub trait Fields {
     fn u8(&mut self, value: u8);
     fn u32(&mut self, value: u32);
@@ -111,7 +112,7 @@ impl Fields for Vec<u8> {
 
     fn conf_state(&mut self, value: &ConfState) {
         for ids in [&value.voters, &value.learners, &value.voters_outgoing, &value.learners_next] {
-            // raft-rs keeps them in hash sets: sorted, equal configurations are equal bytes.
+            // raft-rs keeps the ids in hash sets. Sorting gives equal configurations equal encodings.
             let mut sorted = ids.clone();
             sorted.sort_unstable();
             self.u32(sorted.len() as u32);
