@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Builds LevelDB for the host in src/ and puts it where the server package ships it from.
+# Compiles LevelDB and src/ to WebAssembly, and installs the module in the server package.
 #
 #   build.sh           build, replace packages/server/wasm/leveldb.wasm and its record
 #   build.sh --check   build in a temporary directory, compare with the committed bytes, change nothing
 #
-# The result depends on LevelDB's source, patches/, src/ and the compiler alone. README.md names the Debian packages that
-# give these bytes.
+# The output depends only on LevelDB's source, patches/, src/ and the compiler. README.md lists the Debian packages that
+# reproduce the committed bytes.
 set -euo pipefail
 
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"

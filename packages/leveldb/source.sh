@@ -1,7 +1,7 @@
-# Read by build.sh and test.sh: where LevelDB's source comes from, and which of its files are built.
+# Sourced by build.sh and test.sh. It fetches and patches LevelDB's source, and lists the files to compile.
 
-# unpack DIRECTORY: LevelDB 1.23 as released, with the patches of this folder. LEVELDB_SOURCE may name the archive; without
-# it the one of Debian's source package is fetched (needs `deb-src` among the machine's package sources).
+# unpack DIRECTORY: extracts LevelDB 1.23 and applies patches/. Set LEVELDB_SOURCE to the path of the source archive.
+# Otherwise it downloads Debian's source package, which requires `deb-src` in apt's sources.
 unpack() {
   local archive="${LEVELDB_SOURCE:-}" patch
   mkdir -p "$1"
@@ -12,7 +12,7 @@ unpack() {
   echo "9a37f8a6174f09bd622bc723b55881dc541cd50747cbd08831c2a82d620f6d76  $archive" | sha256sum --check --quiet
   tar --extract --gzip --file "$archive" --directory "$1" --strip-components=1
   for patch in "$here"/patches/*.patch; do patch --silent --directory "$1" -p1 <"$patch"; done
-  # The port to threads gives way to src/port.h.
+  # Replaces LevelDB's multi-threaded port with the single-threaded one.
   cp "$here/src/port.h" "$1/port/port.h"
 }
 

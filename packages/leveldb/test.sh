@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs LevelDB's own tests, and ours of the patches, on what the module is built from: compiled to WebAssembly, with one
-# thread, over files in memory, with LevelDB's assertions.
+# Runs LevelDB's own tests and our tests of the patches. They are compiled to WebAssembly from the module's sources,
+# with assertions enabled, and run on one thread with in-memory files.
 #
 #   test.sh            all of them
 #   test.sh NAME...    some: db_test, damage_test, ...
@@ -14,13 +14,13 @@ trap 'rm -rf "$scratch"' EXIT
 source "$here/source.sh"
 unpack "$scratch/leveldb"
 
-# All but those of what the module does not have: LevelDB's own Envs for POSIX and Windows, and its functions for C.
+# All of LevelDB's tests, except those of parts that the module lacks: the POSIX and Windows Envs, and the C API.
 PROGRAMS=(
   db/{autocompact,corruption,db,dbformat,fault_injection,filename,log,recovery,skiplist,version_edit,version_set,write_batch}_test
   helpers/memenv/memenv_test issues/issue{178,200,320}_test table/{filter_block,table}_test
   util/{arena,bloom,cache,coding,crc32c,env,hash,logging,no_destructor,status}_test
 )
-# Run once more with Options::survives_damage, prefix_bytes and wide_filters.
+# These run a second time with Options::survives_damage, prefix_bytes and wide_filters.
 PROGRAMS_OF_DATABASES=(corruption_test db_test fault_injection_test recovery_test)
 
 NOT_HERE=(
@@ -31,9 +31,9 @@ NOT_HERE=(
   # It expects . and .. among a directory's files.
   DBTest.DestroyEmptyDir
 )
-# These expect what the option changes. damage_test says what happens instead.
+# These expect behaviour that Options::survives_damage changes. damage_test covers the new behaviour.
 NOT_WITH_SURVIVES_DAMAGE=(
-  # Writes behind damage of a log, or behind a gap between logs, do not count.
+  # Recovery ignores the writes after a corrupt log record, or after a gap between logs.
   CorruptionTest.Recovery RecoveryTest.MultipleLogFiles
   # Writes go on when a compaction cannot read a table.
   CorruptionTest.CompactionInputErrorParanoid
@@ -41,7 +41,7 @@ NOT_WITH_SURVIVES_DAMAGE=(
   DBTest.MissingSSTFile
 )
 
-# Those of build.sh, with assertions and less optimization.
+# The flags of build.sh, but with assertions and less optimization.
 flags=(--target=wasm32-wasi -std=c++17 -O1 -fno-exceptions -fno-rtti -msign-ext -mnontrapping-fptoint
   -isystem /usr/include/wasm32-wasi/c++/v1 -I"$scratch/leveldb" -I"$scratch/leveldb/include" -I"$here/src" -I"$here/test"
   -isystem "$googletest/googletest/include" -isystem "$googletest/googlemock/include"
@@ -74,16 +74,16 @@ mkdir "$scratch/lib" "$scratch/tests"
   pair "$scratch/lib/gmock.o" "$googletest/googlemock/src/gmock-all.cc"
 } | compile
 
-# Most of the time would go into reading googletest's headers again and again.
+# Precompiles googletest's headers. Parsing them for each test would take most of the build time.
 echo '#include "gmock/gmock.h"' >"$scratch/headers.h"
 nice clang++-16 "@$scratch/flags" -x c++-header "$scratch/headers.h" -o "$scratch/headers.pch"
 for program in "${programs[@]}"; do pair "$scratch/tests/${program##*/}.o" "$program.cc"; done |
   compile -include-pch "$scratch/headers.pch"
 
 failed=()
-# run NAME TITLE FILTER: says only what fails.
+# run NAME TITLE FILTER: runs one test program, and prints its output only if it fails.
 run() {
-  # Node 20 crashes in programs that run for long when V8 takes its short way into node:wasi. The product has no WASI.
+  # Node 20 crashes in long-running programs when V8 uses fast API calls for node:wasi. The product does not use WASI.
   if node --no-warnings --no-turbo-fast-api-calls "$here/test/run.mjs" "$scratch/tests/$1.wasm" --gtest_brief=1 "--gtest_filter=-$3" >"$scratch/output" 2>&1; then
     echo "ok      $2"
   else
@@ -92,7 +92,7 @@ run() {
     failed+=("$2")
   fi
 }
-# joined WORD...: as googletest's filter takes them.
+# joined WORD...: joins the words with colons, as googletest's filter expects.
 joined() { local IFS=:; echo "$*"; }
 
 for program in "${programs[@]}"; do

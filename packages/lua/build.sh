@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Builds Redis's Lua with src/ and puts it where the server package ships it from.
+# Compiles Redis' Lua and src/ to WebAssembly, and installs the module in the server package.
 #
 #   build.sh           build, replace packages/server/wasm/lua.wasm and its record
 #   build.sh --check   build in a temporary directory, compare with the committed bytes, change nothing
 #
-# The result depends on Redis's source, patches/, src/ and the compiler alone. README.md names the Debian packages that give
-# these bytes. REDIS_SOURCE may name the archive; without it the one of Debian's source package is fetched (needs `deb-src`
-# among the machine's package sources).
+# The output depends only on Redis' source, patches/, src/ and the compiler. README.md lists the Debian packages that
+# reproduce the committed bytes. Set REDIS_SOURCE to the path of Redis' source archive. Otherwise the script downloads
+# Debian's source package, which requires `deb-src` in apt's sources.
 set -euo pipefail
 
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
@@ -24,14 +24,14 @@ mkdir "$scratch/lua"
 tar --extract --gzip --file "$archive" --directory "$scratch/lua" --strip-components=4 redis-7.0.15/deps/lua/src
 for patch in "$here"/patches/*.patch; do patch --silent --directory "$scratch/lua" -p1 <"$patch"; done
 
-# Every loop in C must be paid for, or a script could keep a replica busy for hours at no cost: these files are compiled with
-# a counter in each block, ...
+# Every loop in C must count toward the instruction budget, or a script could keep a replica busy for hours. These files
+# are compiled with a counter in each basic block.
 COUNTED=(lgc ltable lstring lobject lauxlib llex lparser lcode ldebug lzio ldump lundump lbaselib lstrlib ltablib
   strbuf fpconv lua_cjson lua_cmsgpack lua_struct lua_bit)
-# ... and these have no long loop, or count for themselves.
+# These files have no long loops, or charge the budget themselves.
 PLAIN=(lvm ldo lapi lfunc lmem ltm lopcodes lstate lmathlib)
 OURS=(runtime sha1 replies redis library exports)
-# libc's loops, which runtime.c counts.
+# These libc functions loop over their input. runtime.c wraps them to charge the budget.
 WRAPPED=(memchr memcmp strlen strcoll strpbrk strtod strtoul)
 
 flags=(--target=wasm32-wasi -O2 -DNDEBUG -DLUA_ANSI -DLUA_USELONGLONG -DENABLE_CJSON_GLOBAL -DREDIS_STATIC=

@@ -1,4 +1,8 @@
-// LevelDB's Env over functions of the host, which serves them with synchronous calls: of a real disk or of a simulated one.
+// Implements LevelDB's Env, its interface to the operating system, with synchronous calls to the host. The host is the
+// JavaScript code in packages/server/src/platform/leveldb, which uses either a real disk or a simulated one.
+//
+// There is no background thread. Env::Schedule() queues the work, and RunScheduled() runs it. File operations yield to
+// the host, so that it can serve other calls during a long compaction (see port.h).
 #include "leveldb/env.h"
 
 #include <cstdio>
@@ -12,18 +16,19 @@
 
 #define IMPORT(name) __attribute__((import_module("host"), import_name(name)))
 extern "C" {
-// Results below zero are one of Refusal; the host keeps the reason.
+// A negative result is an error (see Refusal). The host remembers the details.
 IMPORT("open") int host_open(const char* name, size_t n, int write);
 IMPORT("read") int host_read(int file, char* to, size_t n, double offset);
 IMPORT("write") int host_write(int file, const char* from, size_t n);
-// created: the file's name must be durable, too. serve: others may enter while the disk works.
+// If `created` is set, the file's directory entry must become durable too. If `serve` is set, the host may call into
+// the module while it waits for the disk.
 IMPORT("sync") int host_sync(int file, int created, int serve);
 IMPORT("close") int host_close(int file);
 IMPORT("size") double host_size(const char* name, size_t n);
 IMPORT("remove") int host_remove(const char* name, size_t n);
 IMPORT("rename") int host_rename(const char* from, size_t n, const char* to, size_t m);
 IMPORT("mkdir") int host_mkdir(const char* name, size_t n);
-// Calls reserve() for room for the names, each of which ends with \0, and returns their length.
+// Writes the directory's file names to `room`, each terminated by \0, and returns their total length.
 IMPORT("list") int host_list(const char* name, size_t n);
 IMPORT("micros") double host_micros();
 IMPORT("yield") void host_yield();
@@ -41,7 +46,7 @@ void port::Yield() {
 }
 
 void port::RunBackground() {
-  // Nobody else could end the wait.
+  // If no work is scheduled, the wait would never end, because there is no other thread.
   if (!RunScheduled()) __builtin_trap();
 }
 
@@ -97,7 +102,7 @@ class OutputFile : public WritableFile {
   }
 
   Status Append(const Slice& data) override {
-    // Somebody waits for a log; tables are background work.
+    // A write is waiting for each append to a log, so only background work, such as writing a table, yields here.
     if (!is_log_) port::Yield();
     Status status;
     if (buffer_.size() + data.size() > kBufferBytes) status = Drain();
@@ -105,7 +110,7 @@ class OutputFile : public WritableFile {
     buffer_.append(data.data(), data.size());
     return status;
   }
-  // What counts is synced.
+  // Does nothing, because all data that must survive a crash is followed by Sync().
   Status Flush() override { return Status::OK(); }
   Status Sync() override {
     Status status = Drain();
@@ -139,7 +144,7 @@ class OutputFile : public WritableFile {
 // The host locks the directory that holds the database.
 class NoLock : public FileLock {};
 
-// LevelDB's diary: what matters reaches the host as results.
+// Discards LevelDB's info log. The host learns of errors from return values.
 class NoLogger : public Logger {
   void Logv(const char*, std::va_list) override {}
 };
@@ -189,7 +194,7 @@ class HostEnv : public Env {
     return Status::OK();
   }
   uint64_t NowMicros() override { return static_cast<uint64_t>(host_micros()); }
-  // It sleeps so that background work gets on, which has no thread of its own here.
+  // LevelDB sleeps to let background work progress, which is pointless without a background thread.
   void SleepForMicroseconds(int) override {}
 
   struct Work {

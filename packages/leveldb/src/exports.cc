@@ -1,5 +1,7 @@
-// What the host calls: one database per instance of the module. Answers lie in `out` until the next call. All numbers in
-// them are 32 bits long and little-endian.
+// The functions that the host calls. Each instance of the module holds one database.
+//
+// The host writes variable-length input to the buffer `room`, after it has called reserve(). It reads variable-length
+// output from the buffer `out`, which is valid until the next call. Integers in both buffers are 32-bit little-endian.
 #include <cstring>
 #include <memory>
 
@@ -19,7 +21,7 @@ namespace {
 
 DBImpl* db = nullptr;
 std::string out;
-// The batch that the host is filling.
+// The write batch that the host is filling.
 std::unique_ptr<WriteBatch> batch;
 
 enum Code { kOk = 0, kDamaged = 1, kFailed = 2 };
@@ -30,7 +32,7 @@ int CodeOf(const Status& status) {
   return status.IsCorruption() || status.IsNotFound() ? kDamaged : kFailed;
 }
 
-// In the place of a value's length.
+// getMany() returns these instead of a value's length.
 constexpr uint32_t kAbsent = 0xffffffff, kUnreadable = 0xfffffffe, kNotRead = 0xfffffffd;
 
 uint32_t Number(const char* at) {
@@ -64,7 +66,7 @@ EXPORT("reserve") char* Reserve(size_t n) {
 EXPORT("out") const char* Out() { return out.data(); }
 EXPORT("outSize") size_t OutSize() { return out.size(); }
 
-// room: the path. out: an error, or what the logs had lost.
+// Input: the path. Output: an error message, or a description of the writes that recovery found missing from the logs.
 EXPORT("open")
 int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, size_t table_cache, int bloom_bits, int prefix) {
   Options options;
@@ -74,7 +76,8 @@ int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, si
   options.compression = kNoCompression;
   options.write_buffer_size = memtable;
   options.max_file_size = table;
-  // LevelDB reckons with a seek of the disk for each table that lacks the key. With filters it is a microsecond.
+  // LevelDB assumes that each table which lacks the key costs a disk seek, and compacts such tables early. With filters
+  // the cost is about a microsecond, so only one read in 256 is counted.
   options.gets_per_seek = 256;
   options.wide_filters = true;
   options.max_open_files = files;
@@ -95,13 +98,13 @@ EXPORT("close") void Close() {
 }
 
 EXPORT("scheduled") int Scheduled() { return IsScheduled(); }
-// Fails if this or earlier background work could not be done, which ends all writes.
+// Runs one scheduled background task. Fails if this or an earlier task has failed, after which all writes fail too.
 EXPORT("background") int Background() {
   RunScheduled();
   return CodeOf(db->BackgroundError());
 }
 
-// One step of giving back disk space. out: the Reclaimer::Step. Fails like background().
+// Runs one step of reclaiming disk space (see reclaim.h). Output: the Reclaimer::Step. Fails like background().
 EXPORT("reclaim") int Reclaim(double free_bytes) {
   const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes)).Run();
   out.clear();
@@ -111,13 +114,13 @@ EXPORT("reclaim") int Reclaim(double free_bytes) {
 
 EXPORT("writeWouldWait") int WriteWouldWait(int rotate) { return db->WriteWouldWait(rotate); }
 
-// Returns the memory in which the host puts the next batch, in LevelDB's own format.
+// Allocates a write batch of `n` bytes, and returns the address at which the host fills it in LevelDB's own format.
 EXPORT("newBatch") char* NewBatch(size_t n) {
   batch = std::make_unique<WriteBatch>();
   return WriteBatchInternal::ResizeContents(batch.get(), n);
 }
 
-// Writes and frees the batch of newBatch().
+// Writes and frees the write batch of newBatch().
 EXPORT("write") int Write(int as_table) {
   const std::unique_ptr<WriteBatch> updates = std::move(batch);
   WriteOptions options;
@@ -131,8 +134,9 @@ EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }
 
-// room: {length, key}... out: a length for each, then the values, then the place of the first damage. Behind the value by which
-// there are `bytes_max`, keys are not read.
+// Reads several keys. Once the values total `bytes_max`, the remaining keys are reported as kNotRead.
+// Input: {length, key} for each key.
+// Output: the length of each value, then the values, then the location of the first corruption, if any.
 EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   static std::string value;
   reading = true;
@@ -160,8 +164,10 @@ EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   return kOk;
 }
 
-// room: both keys. out: how many rows, whether there are more, the length of the place of a damage, {key's length, value's
-// length, key, value}..., that place.
+// Reads the rows in [from, to), until it reaches `rows_max` or `bytes_max`.
+// Input: both keys.
+// Output: the number of rows, whether more rows follow, the length of a corruption's location (0 if there is none),
+// then {key length, value length, key, value} for each row, then that location.
 EXPORT("range")
 int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes_max, int values, const Snapshot* snapshot) {
   reading = true;
@@ -188,7 +194,7 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
   delete rows;
   reading = false;
   if (!status.ok() && damages.list.empty()) return CodeOf(status);
-  // The search for the first and the last row may read blocks that hold neither.
+  // The iterator may have read corrupt blocks outside the range. Only a corruption that overlaps it is reported.
   db->FindKeys(&damages.list);
   std::string where;
   for (const Damage& damage : damages.list)
@@ -200,7 +206,7 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
   return kOk;
 }
 
-// room: {length, first key, length, end key}... out: the estimated bytes in each range, as doubles.
+// Input: {length, first key, length, end key} for each range. Output: the estimated bytes of each range, as doubles.
 EXPORT("rangeSizes") void RangeSizes(uint32_t count) {
   reading = true;
   Damages damages;
@@ -220,7 +226,8 @@ EXPORT("rangeSizes") void RangeSizes(uint32_t count) {
 EXPORT("snapshot") const Snapshot* GetSnapshot() { return db->GetSnapshot(); }
 EXPORT("release") void Release(const Snapshot* snapshot) { db->ReleaseSnapshot(snapshot); }
 
-// out: {from, to, place}... of what the compactions cannot read, each with its length. They are paused until resume().
+// Returns the number of corruptions that have paused compactions until resume().
+// Output: {from, to, location} for each, with a length before each field.
 EXPORT("unreadable") int Unreadable() {
   std::vector<Damage> damages = db->Unreadable();
   db->FindKeys(&damages);

@@ -1,4 +1,5 @@
-// What the C library lacks here.
+// Replaces functions of wasi-libc that are too slow for LevelDB, and stubs the WASI imports that it would otherwise
+// need.
 #include <cstddef>
 #include <cstdint>
 
@@ -18,7 +19,8 @@ static inline void Store(char* at, Word word) {
   __builtin_memcpy(at, &word, sizeof word);
 }
 
-// Of one to two words, without a loop whose end the processor would have to guess. Both are read before either is written.
+// Copies between one and two words with two possibly overlapping moves, which avoids a loop and its branch
+// mispredictions. Both words are read before either is written.
 template <class Word>
 static inline void CopyEnds(char* to, const char* from, size_t n) {
   const Word first = Load<Word>(from), last = Load<Word>(from + n - sizeof(Word));
@@ -26,7 +28,7 @@ static inline void CopyEnds(char* to, const char* from, size_t n) {
   Store(to + n - sizeof(Word), last);
 }
 
-// Of more than 16 bytes, to a place that does not begin within them.
+// Copies more than 16 bytes, front to back. `to` must not point into the source.
 __attribute__((no_builtin)) static inline void CopyForward(char* to, const char* from, size_t n) {
   const uint64_t before_last = Load<uint64_t>(from + n - 16), last = Load<uint64_t>(from + n - 8);
   for (size_t at = 0; at < n - 16; at += 16) CopyEnds<uint64_t>(to + at, from + at, 16);
@@ -58,12 +60,12 @@ void* sbrk(intptr_t increment) {
 // The most memory that the module has used at any time. WebAssembly cannot give memory back.
 __attribute__((export_name("usedBytes"))) double UsedBytes() { return static_cast<double>(heap_end); }
 
-// printf to files is linked, and never called.
+// libc's file output is linked in but never called. 8 is WASI's EBADF.
 int __imported_wasi_snapshot_preview1_fd_close(int) { return 8; }
 int __imported_wasi_snapshot_preview1_fd_seek(int, long long, int, int) { return 8; }
 int __imported_wasi_snapshot_preview1_fd_write(int, int, int, int) { return 8; }
 
-// Its own one compares byte by byte, and comparing keys is most of LevelDB's work.
+// libc's memcmp() compares byte by byte, and comparing keys is most of LevelDB's work. This one compares words.
 __attribute__((no_builtin)) int memcmp(const void* a, const void* b, size_t n) {
   auto p = static_cast<const unsigned char*>(a), q = static_cast<const unsigned char*>(b);
   for (; n >= 8; p += 8, q += 8, n -= 8) {
@@ -79,7 +81,8 @@ __attribute__((no_builtin)) int memcmp(const void* a, const void* b, size_t n) {
   return 0;
 }
 
-// Its own ones shift words that are not aligned. The instruction for copies leaves WebAssembly, which pays for long ones only.
+// libc's memmove() and memcpy() are slow for unaligned data. The memory.copy instruction calls out of WebAssembly,
+// which is worth it only for long copies.
 __attribute__((no_builtin)) void* memmove(void* to, const void* from, size_t n) {
   auto p = static_cast<char*>(to);
   auto q = static_cast<const char*>(from);

@@ -1,14 +1,14 @@
-// What env.cc offers to the module's exports.
+// The parts of env.cc that exports.cc uses.
 #pragma once
 #include <cstddef>
 #include <string>
 
-// Where the host puts what it hands over.
+// The input buffer, to which the host writes keys, paths and file names.
 extern std::string room;
 
-// A read is one step: nobody enters while it is true.
+// True during a read. Reads are atomic, so the module does not yield to the host while this is set.
 extern bool reading;
 
-// Runs one piece of background work. False: there was none.
+// Runs one scheduled background task. Returns false if there was none.
 bool RunScheduled();
 bool IsScheduled();

@@ -1,6 +1,8 @@
-// LevelDB's port to a host with one thread. Whoever calls the module while it is inside of another call (see Yield) plays
-// the part of a second thread, so the rules of threads hold: nobody enters while a mutex is held, and who waits runs what it
-// waits for. What would break them is a trap.
+// LevelDB's mutexes and condition variables, for a single thread.
+//
+// During long operations, the module calls Yield(), and the host may then call into the module again. To LevelDB, that
+// nested call looks like a second thread. Two rules keep its locking correct: the module never yields while a mutex is
+// held, and waiting on a condition variable runs the background work that is being waited for. A violation traps.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -11,9 +13,9 @@
 namespace leveldb {
 namespace port {
 
-extern int held;      // mutexes that are locked right now
-void Yield();       // lets the host serve others, if no mutex is held
-void RunBackground();  // runs the background work that somebody waits for
+extern int held;       // The number of locked mutexes.
+void Yield();          // Lets the host make nested calls, unless a mutex is held or a read is running.
+void RunBackground();  // Runs one background task for a caller that is waiting for it.
 
 class LOCKABLE Mutex {
  public:
@@ -50,7 +52,7 @@ class CondVar {
   Mutex* const mutex_;
 };
 
-// Tables are not compressed: a flipped bit would lose all rows of a block, and reading them costs more.
+// Tables are not compressed, because a flipped bit would destroy all rows of a block, and reads would be slower.
 inline bool Snappy_Compress(const char*, size_t, std::string*) { return false; }
 inline bool Snappy_GetUncompressedLength(const char*, size_t, size_t*) { return false; }
 inline bool Snappy_Uncompress(const char*, size_t, char*) { return false; }

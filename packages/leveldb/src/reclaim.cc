@@ -16,11 +16,11 @@
 namespace leveldb {
 namespace {
 
-// A table is rewritten from this share of garbage on, so about three bytes at most are written for each one that is freed.
+// A table is rewritten once this fraction of it is garbage, so at most about three bytes are written per byte freed.
 constexpr double kGarbageShareMin = 0.25;
-// At that share, the estimate has a standard deviation of 5 % of the table or less.
+// At that fraction, this many samples give a standard deviation of at most 5% of the table's size.
 constexpr int kSamples = 64;
-// A table that could not be read is tried again after so many written entries.
+// A corrupt table is sampled again after this many entries have been written.
 constexpr uint64_t kWritesAfterCorruption = 100000;
 
 std::unique_ptr<Iterator> OpenTable(TableCache* cache, const FileMetaData& file, Table** table = nullptr) {
@@ -30,12 +30,13 @@ std::unique_ptr<Iterator> OpenTable(TableCache* cache, const FileMetaData& file,
   return std::unique_ptr<Iterator>(cache->NewIterator(options, file.number, file.file_size, table));
 }
 
-// Tables in key order that do not overlap. It is asked for keys in ascending order, and so reads no block twice.
+// Looks up keys in a sorted list of non-overlapping tables. The keys must be passed in ascending order, so that no
+// block is read twice.
 class SortedRun {
  public:
   SortedRun(TableCache* cache, std::vector<FileMetaData*> files) : cache_(cache), files_(std::move(files)) {}
 
-  // Sets `status` if a table cannot be read. The result means nothing then.
+  // Sets `status` if a table cannot be read. The result is meaningless in that case.
   bool Has(const LookupKey& lookup, Status* status) {
     const Slice key = lookup.user_key();
     for (; at_ < files_.size() && files_[at_]->largest.user_key().compare(key) < 0; ++at_) entries_.reset();
@@ -43,7 +44,7 @@ class SortedRun {
     if (entries_ == nullptr) entries_ = OpenTable(cache_, *files_[at_], &table_);
     if (IsBefore(key)) {
       if (table_ != nullptr && table_->RulesOut(lookup.internal_key())) return false;
-      // Where all keys were deleted, the next entry is the one.
+      // Try the next entry before seeking. If a whole range was deleted, it is usually the match.
       if (entries_->Valid()) entries_->Next();
       if (IsBefore(key)) entries_->Seek(lookup.internal_key());
       if (status->ok()) *status = entries_->status();
@@ -78,7 +79,8 @@ class Reclaimer::Overlapping {
 
 Reclaimer::Step Reclaimer::Run() {
   MutexLock lock(&db_->mutex_);
-  // An open snapshot may need old versions. One that is opened during the step sees the newest in all tables, which stay.
+  // An open snapshot may need old versions. A snapshot that is opened during the step needs only the newest version of
+  // each key in the tables, which is kept.
   const bool may_run = db_->bg_error_.ok() && db_->unreadable_.empty() && db_->snapshots_.empty();
   version_ = db_->versions_->current();
   sequence_ = db_->versions_->LastSequence();
@@ -86,13 +88,14 @@ Reclaimer::Step Reclaimer::Run() {
   version_->Ref();
   const Step step = Handle();
   version_->Unref();
-  // The input, or an output that was abandoned.
+  // Removes the rewritten table, or an abandoned output.
   if (has_rewritten_) db_->RemoveObsoleteFiles();
   db_->MaybeScheduleCompaction();
   return step;
 }
 
-// Oldest first: tombstones become garbage when the tables below them have been rewritten.
+// Picks the oldest table that is due for sampling, because tombstones become garbage only after the older tables have
+// been rewritten.
 bool Reclaimer::PickTable() {
   for (level_ = config::kNumLevels - 1; level_ >= 0; --level_) {
     for (FileMetaData* file : version_->files_[level_]) {
@@ -104,13 +107,14 @@ bool Reclaimer::PickTable() {
 }
 
 Reclaimer::Step Reclaimer::Handle() {
-  // Collects what this step cannot read, and skips what compactions have been told to skip.
+  // Collects the corruptions that this step encounters, and skips those that compactions have been told to skip.
   Damages damages(&db_->given_up_);
   Estimate estimate;
   Status status = EstimateGarbage(&estimate);
   const double garbage = estimate.garbage + estimate.hidden_by_memtable;
   if (status.ok() && garbage < kGarbageShareMin) {
-    // Each written entry hides one of this table at most.
+    // Each new write turns at most one entry of this table into garbage, which bounds how soon it can reach the
+    // threshold.
     const double missing_bytes = (kGarbageShareMin - garbage) * table_->file_size;
     Postpone(missing_bytes / estimate.largest_entry_bytes, garbage + estimate.needed_tombstones >= kGarbageShareMin);
     return kSampled;
@@ -181,8 +185,9 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
   return status;
 }
 
-// In level 0 the higher number wins a read. The output may have one above all tables of today, because it shares no key with
-// those that were newer than its input. It takes its number first, so that tables which are flushed meanwhile stay newer.
+// In level 0, reads prefer the table with the higher file number. The output may get a higher number than all existing
+// tables, because it shares no key with those that are newer than its input. The number is allocated first, so that
+// tables which are written from memtables in the meantime still count as newer.
 Status Reclaimer::Rewrite(bool* fits) {
   has_rewritten_ = true;
   FileMetaData output;
@@ -197,7 +202,8 @@ Status Reclaimer::Rewrite(bool* fits) {
     edit.RemoveFile(level_, table_->number);
     if (output.file_size > 0) edit.AddFile(level_, output.number, output.file_size, output.smallest, output.largest);
     status = db_->versions_->LogAndApply(&edit, &db_->mutex_);
-    // Before the output loses its protection: the manifest may name it although the write failed.
+    // Record the error before the output leaves `pending_outputs_`, so that it is not deleted. The manifest may refer
+    // to it even though the write failed.
     if (!status.ok()) db_->RecordBackgroundError(status);
     for (const std::vector<FileMetaData*>& files : version_->files_) {
       for (FileMetaData* file : files) {
@@ -253,13 +259,13 @@ Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
   if (status.ok()) status = file->Sync();
   if (status.ok()) status = file->Close();
   if (!status.ok()) return status;
-  // As after a compaction: a new table that cannot be opened is a failed write.
+  // As in a compaction, a new table that cannot be opened counts as a failed write, not as corruption.
   Damages of_output;
   status = OpenTable(db_->table_cache_, *output)->status();
   return status.IsCorruption() ? Status::IOError("a new table cannot be read", status.ToString()) : status;
 }
 
-// A write that came in meanwhile may wait for its memtable to become a table.
+// A write that arrived during the rewrite may be waiting for the immutable memtable to be written to a table.
 void Reclaimer::FlushIfWaiting() {
   if (!db_->has_imm_.load(std::memory_order_relaxed)) return;
   MutexLock lock(&db_->mutex_);

@@ -11,7 +11,8 @@
 namespace leveldb {
 namespace {
 
-// A block ends with the entry that takes it beyond 4 KiB, so all of its keys lie in this much, unless the last one is very long.
+// A block ends with the entry that takes it past 4 KiB. This many bytes therefore hold all of its keys, unless the last
+// key is very long.
 constexpr uint64_t kBlockHeadBytes = 8 << 10;
 
 BlockHandle HandleAt(const Iterator& index) {
@@ -24,8 +25,9 @@ BlockHandle HandleAt(const Iterator& index) {
   return handle;
 }
 
-// Finds the entry that holds byte `offset` of a block, of which `head` is the beginning. `previous` is the index key of the
-// block before, whose user key equals this block's first only if the versions of that key span both.
+// Finds the entry that contains byte `offset` of a block. `head` holds the first bytes of the block. `previous` is the
+// index key of the preceding block. Its user key equals this block's first one only if the versions of that key span
+// both blocks.
 bool FindEntry(const Slice& head, uint64_t offset, std::string previous, Sample* sample) {
   const char* const limit = head.data() + head.size();
   std::string key;
@@ -39,7 +41,8 @@ bool FindEntry(const Slice& head, uint64_t offset, std::string previous, Sample*
     key.resize(shared);
     key.append(next, unshared);
     ParsedInternalKey parsed;
-    // The restart points after the last entry begin with four zeros, which read as an empty key. They count for that entry.
+    // The restart array after the last entry starts with four zero bytes, which parse as an empty key. An offset in
+    // that array selects the last entry.
     if (!ParseInternalKey(key, &parsed)) break;
     const uint64_t end = static_cast<uint64_t>(next - head.data()) + unshared + value_bytes;
     const bool superseded = previous.size() >= 8 && ExtractUserKey(previous) == parsed.user_key;
@@ -75,7 +78,7 @@ Status SampleTable(const Table& table, int count, uint32_t seed, std::vector<Sam
   std::string previous;
   index->SeekToFirst();
   for (int part = 0; part < count; ++part) {
-    // At a random place in each part, so that no regular pattern of deleted keys hides between the samples.
+    // Sample a random offset in each part, so that a regular pattern of deleted keys cannot fall between the samples.
     const double within = Hash(reinterpret_cast<const char*>(&part), sizeof part, seed) / 4294967296.0;
     const uint64_t offset = static_cast<uint64_t>((part + within) / count * data_bytes);
     BlockHandle block;

@@ -1,4 +1,4 @@
-// What the patches promise of damaged databases (Options::survives_damage, Options::prefix_bytes).
+// Tests how the patches handle corrupt databases (Options::survives_damage, Options::prefix_bytes).
 #include <algorithm>
 #include <functional>
 
@@ -104,7 +104,7 @@ class DamageTest : public testing::Test {
     Write(file, content);
   }
 
-  // Tables whose keys lie around all others, so that merges have to take everything in.
+  // Writes tables that span the whole key range, so that a compaction has to include all other tables.
   void MakeTablesAround(int count) {
     for (int i = 0; i < count; ++i) {
       ASSERT_FALSE(db_->WriteWouldWait(false));
@@ -128,7 +128,7 @@ class DamageTest : public testing::Test {
     return std::any_of(damages.begin(), damages.end(), [&](const Damage& damage) { return damage.from <= key && key < damage.to; });
   }
 
-  // Two logs: a table of the older one's rows was not written before the process ended.
+  // Leaves two logs, as if the process had stopped before the older log's rows were written to a table.
   void MakeTwoLogs() {
     Put("a", "old");
     ASSERT_LEVELDB_OK(db_->Rotate());
@@ -144,8 +144,8 @@ class DamageTest : public testing::Test {
     EXPECT_EQ("1", Get("later"));
   }
 
-  // Closes the database with a manifest whose last record is about a table of the row a. Returns the log from which the
-  // table was made, which is there as long as that record is not durable.
+  // Closes the database so that the manifest's last record adds a table with the row "a". Returns the contents of the
+  // log from which that table was made. The log would still exist if that record had not become durable.
   std::string MakeTableAndKeepLog(std::string* log) {
     Put("a", "1");
     *log = NewestLog();
@@ -155,8 +155,8 @@ class DamageTest : public testing::Test {
     return content;
   }
 
-  // Merges rest when they meet what `harm` does to the newest table with rows of all spaces. `whole`: all of its keys are
-  // concerned.
+  // Applies `harm` to the newest table, which has rows of all key prefixes, and checks that compactions pause. `whole`
+  // says that all of the table's keys become unreadable.
   void TestMerge(bool whole, const std::function<void(const std::string&)>& harm);
 
   Env* const env_;
@@ -181,7 +181,7 @@ TEST_F(DamageTest, LogDamagedInTheMiddle) {
   Harm(log, [](std::string* content) { Flip(content, content->size() / 2); });
   Open();
   EXPECT_NE(std::string::npos, db_->LostAtOpen().find(log)) << db_->LostAtOpen();
-  // All before the damage, nothing behind it.
+  // The writes before the corruption are recovered, and the later ones are not.
   int kept = 0;
   while (Get(Key("", kept)) == value) ++kept;
   EXPECT_GE(kept, 6);
@@ -275,7 +275,7 @@ TEST_F(DamageTest, ManifestHasLostMoreThanATornWrite) {
     const Status status = TryOpen();
     EXPECT_TRUE(status.IsCorruption()) << status.ToString();
     EXPECT_NE(std::string::npos, status.ToString().find(manifest)) << status.ToString();
-    // Nothing was changed by the attempt.
+    // The failed attempt changed nothing.
     Write(manifest, whole);
     Open();
     EXPECT_EQ("1", Get("a"));
@@ -308,7 +308,7 @@ TEST_F(DamageTest, CurrentMissing) {
 }
 
 void DamageTest::TestMerge(bool whole, const std::function<void(const std::string&)>& harm) {
-  // The same rows in several tables, so that a row that is left out too early would show an older version.
+  // Several tables hold the same rows, so that dropping a corrupt row too early would expose an older version.
   const auto write = [&](const std::string& value) {
     for (const std::string& space : spaces_)
       for (int i = 0; i < kRows; ++i) Put(Key(space, i), value);
@@ -324,7 +324,7 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   harm(table);
   Open();
 
-  // Reads say which keys are concerned.
+  // Reads report which keys are affected.
   std::vector<std::string> damaged;
   std::string damaged_spaces;
   for (const std::string& space : spaces_) {
@@ -340,13 +340,13 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   if (whole) ASSERT_EQ(spaces_.size() * kRows, damaged.size());
   else ASSERT_LT(damaged.size(), kRows);
 
-  // A merge meets the damage and rests. Writes go on for longer than they would if level 0 only waited for its turn.
+  // A compaction encounters the corruption and pauses. Writes continue past the usual limit on level-0 tables.
   const int tables = config::kL0_StopWritesTrigger + 3;
   MakeTablesAround(tables);
   EXPECT_EQ(1 + tables, TablesAtLevel0());
   ASSERT_LEVELDB_OK(db_->BackgroundError());
 
-  // It names the keys, and no others than those of the blocks that cannot be read.
+  // The compaction reports the keys of the unreadable blocks, and no others.
   const std::vector<Damage> damages = Unreadable();
   ASSERT_FALSE(damages.empty());
   for (const Damage& damage : damages) {
@@ -363,12 +363,12 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   // An index key may be the last key of the block before.
   EXPECT_LE(named, damaged.size() + damages.size());
 
-  // Opening again finds the same.
+  // After reopening, it finds the same corruptions.
   Open();
   Work();
   EXPECT_EQ(damages.size(), Unreadable().size());
 
-  // Who asks for a merge meanwhile does not wait for it.
+  // A manual compaction returns immediately while compactions are paused.
   db_->CompactRange(nullptr, nullptr);
   EXPECT_EQ(damages.size(), Unreadable().size());
 
@@ -378,7 +378,7 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   EXPECT_LT(TablesAtLevel0(), config::kL0_CompactionTrigger);
   EXPECT_FALSE(env_->FileExists(table));
   ASSERT_LEVELDB_OK(db_->BackgroundError());
-  // Nobody reads the damaged keys any more until they are written again.
+  // The caller must not read the affected keys until it has written them again.
   for (const std::string& key : damaged) Put(key, newer);
   for (const std::string& space : spaces_)
     for (int i = 0; i < kRows; ++i) EXPECT_EQ(newer, Get(Key(space, i)));
@@ -402,7 +402,7 @@ TEST_F(DamageTest, MergeMeetsMissingTable) {
   TestMerge(true, [&](const std::string& table) { ASSERT_LEVELDB_OK(env_->RemoveFile(table)); });
 }
 
-// Its index says nothing about prefixes, and a block of its table holds rows of aaaa and bbbb.
+// The index of this database has no key prefixes, and one of its blocks holds rows of both aaaa and bbbb.
 TEST_F(DamageTest, DatabaseOfLevelDB120) {
   const std::string old = "/leveldb-1.20", value(20, 'o');
   std::vector<std::string> keys{"cccc0000"};  // still in the log
@@ -442,7 +442,7 @@ TEST_F(DamageTest, DatabaseOfLevelDB120) {
   }
 }
 
-// Where the block begins in which each key lies.
+// Returns the offset of the block that contains each key.
 std::vector<uint64_t> BlocksOf(const Options& options, const std::vector<std::string>& keys) {
   Env* const env = Env::Default();
   const std::string name = "/test/blocks.ldb";

@@ -1,5 +1,4 @@
-// What LevelDB's tests need of the Env beyond what the product does. The linker's --wrap puts these functions in the place
-// of the ones that they are named after.
+// The parts of Env that only LevelDB's tests need. The linker's --wrap option substitutes each __wrap_X function for X.
 #include "leveldb/env.h"
 
 #include <cstdlib>
@@ -15,7 +14,7 @@ IMPORT("wasi_snapshot_preview1", "fd_write") int wasi_fd_write(int file, int par
 leveldb::Env* __real__ZN7leveldb3Env7DefaultEv();
 leveldb::Options* __real__ZN7leveldb7OptionsC1Ev(leveldb::Options* options);
 
-// The product prints nothing (src/libc.cc); gtest does.
+// src/libc.cc stubs out printing, but googletest needs it.
 int __wrap___imported_wasi_snapshot_preview1_fd_write(int file, int parts, int count, int written) {
   return wasi_fd_write(file, parts, count, written);
 }
@@ -40,7 +39,7 @@ class TestEnv : public EnvWrapper {
   Status RemoveDir(const std::string& name) override {
     return host_remove_directory(name.data(), name.size()) == 0 ? Status::OK() : Status::IOError(name, "not removed");
   }
-  // A test sleeps until background work is done, which has no thread of its own here.
+  // Tests sleep to wait for background work. There is no background thread, so this runs the work instead.
   void SleepForMicroseconds(int) override {
     while (RunScheduled()) continue;
   }
@@ -56,7 +55,7 @@ leveldb::Env* __wrap__ZN7leveldb3Env7DefaultEv() {
   return env;
 }
 
-// Runs the same tests with what the patches add.
+// Enables the options that the patches add if SURVIVES_DAMAGE is set.
 leveldb::Options* __wrap__ZN7leveldb7OptionsC1Ev(leveldb::Options* options) {
   __real__ZN7leveldb7OptionsC1Ev(options);
   options->survives_damage = std::getenv("SURVIVES_DAMAGE") != nullptr;

@@ -1,11 +1,11 @@
-// What src/libc.cc puts in the place of the C library's functions.
+// Tests the replacements for libc's functions in src/libc.cc.
 #include <cstring>
 #include <vector>
 
 #include "gtest/gtest.h"
 
 TEST(Libc, MovesAnyLengthOverItselfInBothDirections) {
-  // Through a pointer, or the compiler would use its own.
+  // The call goes through a pointer, because the compiler would otherwise use its built-in version.
   void* (*volatile move)(void*, const void*, size_t) = memmove;
   constexpr int kFrom = 310;
   std::vector<char> before(3 * kFrom);

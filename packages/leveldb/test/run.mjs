@@ -1,5 +1,5 @@
-// node run.mjs PROGRAM.wasm [ARGUMENT...]: runs a program of LevelDB's tests over a file tree in memory. Its exit code is
-// the program's.
+// node run.mjs PROGRAM.wasm [ARGUMENT...] runs one of LevelDB's test programs on an in-memory file system, and exits
+// with the program's exit code.
 import { readdirSync, readFileSync } from "node:fs";
 import { normalize } from "node:path/posix";
 import { WASI } from "node:wasi";

@@ -1,4 +1,5 @@
-/* Bytes between Lua and the host. */
+/* The buffers through which Lua and the host exchange bytes, and the conversions between RESP and Lua values. The
+   host is the JavaScript code in packages/server/src/core/execution/scripting. */
 #ifndef SHERD_EXCHANGE_H
 #define SHERD_EXCHANGE_H
 #include "runtime.h"
@@ -8,28 +9,31 @@
 #define IMPORT(name) __attribute__((import_module("host"), import_name(#name)))
 
 typedef struct { char *at; size_t length, capacity; } Buffer;
-/* What goes to the host: count, then length and bytes of each argument. */
+/* A command for the host: the number of arguments, then the length and bytes of each. redis.log() uses it for its
+   text. */
 extern Buffer request;
-/* The run's reply. */
+/* The script's reply. */
 extern Buffer output;
 
 void buffer_room(Buffer *buffer, size_t bytes);
 void buffer_put(Buffer *buffer, const void *bytes, size_t length);
 void buffer_put32(Buffer *buffer, uint32_t value);
 
-/* Where the host writes `bytes` bytes for Lua. */
+/* Grows the input buffer, `io.in`, to at least `bytes` bytes and returns its address. The host writes its data
+   there. */
 int reserve(int bytes);
 
 /* Appends a reply of one line to `output`. */
 void put_line(char type, const char *text, size_t length);
-/* Appends the value on top of the stack to `output`, as RESP3 whatever the client speaks, and takes it off. */
+/* Pops the value on top of the stack and appends it to `output`. It always writes RESP3, whichever protocol the
+   client uses. */
 void put_value(lua_State *L);
-/* Pushes the RESP at `at`; returns what lies behind it. */
+/* Pushes the RESP value at `at` as a Lua value, and returns the address after it. */
 const char *push_value(lua_State *L, const char *at);
 /* Pushes an error table {err = "CODE text"}; returns 1. */
 int push_error(lua_State *L, const char *text, size_t length);
 
-/* Of the running script's calls: redis.setresp. */
+/* The RESP version of the replies to the running script's commands, which redis.setresp() changes. */
 extern int script_resp;
 
 void sha1(const unsigned char *text, size_t length, char hex[41]);

@@ -1,5 +1,6 @@
-/* What the host calls: `init` once, then for each script `load`, and `run` on the memory that `load` left.
-   For a function library these two are `load_library` and `run_function`. */
+/* The functions that the host calls. It calls `init` once, and `load` to compile each script. It saves an image of
+   the memory after `load`, and restores it before each `run`. For a function library, it calls `load_library` and
+   `run_function` instead. */
 #include "exchange.h"
 #include "library.h"
 #include "redis.h"
@@ -12,7 +13,7 @@ int luaopen_cjson(lua_State *), luaopen_struct(lua_State *), luaopen_cmsgpack(lu
 static lua_State *state;
 static char name[41];
 
-/* Makes a table of an error, with the place where it happened. */
+/* The error handler of a run. It converts the error to a table, and adds the source and line at which it was raised. */
 static int on_error(lua_State *L) {
   lua_Debug at;
   int known = lua_getstack(L, 1, &at) && lua_getinfo(L, "nSl", &at);
@@ -34,7 +35,8 @@ static int no_global(lua_State *L) {
   return luaL_error(L, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(L, 2));
 }
 
-static void protect(lua_State *L) { /* The table on top, all that it reaches, and their metatables. */
+/* Makes the table on top of the stack read-only, recursively and including metatables. */
+static void protect(lua_State *L) {
   if (lua_isreadonlytable(L, -1)) return;
   lua_enablereadonlytable(L, -1, 1);
   luaL_checkstack(L, 3, "protect");
@@ -63,7 +65,7 @@ static void open_libraries(lua_State *L) {
   lua_settop(L, 0);
 }
 
-/* The first garbage collection of a run comes only when the heap is 10 times the present one. */
+/* Delays the first garbage collection of a run until the heap has grown to 10 times its present size. */
 static void postpone_collection(lua_State *L) {
   lua_gc(L, LUA_GCSETPAUSE, 1000);
   lua_gc(L, LUA_GCCOLLECT, 0);
@@ -75,7 +77,7 @@ EXPORT(init) void init(void) {
   __wasm_call_ctors();
   lua_State *L = state = lua_newstate(lua_alloc, 0);
   open_libraries(L);
-  lua_pushcfunction(L, on_error);  /* Stays at 1; the script, or the array of functions, is at 2. */
+  lua_pushcfunction(L, on_error);  /* Stays at stack index 1. The script or the array of functions is at 2. */
   postpone_collection(L);
   reserve(4096);
   buffer_room(&request, 1024);
@@ -84,14 +86,15 @@ EXPORT(init) void init(void) {
 
 static void finish(void) { io.out = (int32_t)output.at; io.out_length = (int32_t)output.length; }
 
-/* Leaves the SHA-1 of the text in the exchange buffer as `io.out`: 40 digits. */
+/* Computes the SHA-1 of the text in the input buffer, and points `io.out` at its 40 hex digits. */
 EXPORT(digest) void digest(int length) {
   sha1((const unsigned char *)io.in, (size_t)length, name);
   io.out = (int32_t)name;
   io.out_length = 40;
 }
 
-/* The script lies in the exchange buffer, without its first `skipped` bytes; 0: it is compiled, else the reply is an error. */
+/* Compiles the script in the input buffer, ignoring its first `skipped` bytes. Returns 0 on success. Otherwise the
+   reply holds the error. */
 EXPORT(load) int load(int length, int skipped) {
   const char *text = (const char *)io.in;
   sha1((const unsigned char *)text, (size_t)length, name);
@@ -131,7 +134,7 @@ EXPORT(load_library) int load_library(int length, int skipped) {
   return 0;
 }
 
-/* Pushes the list of strings at `at` as an array, and returns what lies behind it. */
+/* Pushes the list of strings at `at` as an array, and returns the address after the list. */
 static const char *push_list(const char *at) {
   uint32_t count, length;
   memcpy(&count, at, 4);
@@ -161,7 +164,7 @@ static void put_error(lua_State *L, const char *name) {
   put_line('-', text, strlen(text));
 }
 
-/* KEYS and ARGV lie in the exchange buffer. */
+/* Runs the loaded script. The input buffer holds KEYS and ARGV. */
 EXPORT(run) void run(uint32_t seed) {
   lua_State *L = state;
   script_resp = 2;
@@ -176,10 +179,10 @@ EXPORT(run) void run(uint32_t seed) {
   finish();
 }
 
-/* Calls the function that was registered at `index`, counted from 0. Its keys and arguments lie in the exchange buffer. */
+/* Calls the registered function at `index`, counted from 0. The input buffer holds its keys and arguments. */
 EXPORT(run_function) void run_function(uint32_t seed, int index) {
   lua_State *L = state;
-  io.checkpoint = INT32_MAX; /* The image has the checkpoint of the smaller budget for loading. */
+  io.checkpoint = INT32_MAX; /* The image's checkpoint belongs to the smaller budget for loading. */
   script_resp = 2;
   random_seed(seed);
   lua_rawgeti(L, 2, index + 1);

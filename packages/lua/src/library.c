@@ -107,8 +107,8 @@ static void push_loading_globals(lua_State *L, int functions) {
   lua_getmetatable(L, LUA_GLOBALSINDEX); lua_setmetatable(L, -2);
 }
 
-/* The library's environment is an empty, read-only table. Its metatable leads first to the globals for loading, and
-   afterwards to the real ones, so the functions that the top level has defined see those. */
+/* The library's environment is an empty, read-only table. While the top level runs, its __index is the reduced set
+   of globals. Afterwards it is the real globals, which the library's functions therefore see when they are called. */
 int run_library(lua_State *L) {
   int chunk = lua_gettop(L), functions = chunk + 1, metatable = chunk + 2;
   lua_newtable(L);

@@ -1,4 +1,4 @@
-/* The library `redis`, and what Redis changes of Lua's own. */
+/* The `redis` library, and Redis' replacements for pcall, math.random and math.randomseed. */
 #include "exchange.h"
 #include "redis.h"
 #include "lauxlib.h"
@@ -6,15 +6,16 @@
 #include <stdio.h>
 #include <string.h>
 
-/* All answer RESP through reserve(), or throw: then the run is over, and nothing in Lua sees it. */
+/* Runs a command, writes its RESP reply to the input buffer and returns the reply's length. Any of these imports may
+   throw a JavaScript exception, which aborts the run and cannot be caught in Lua. */
 IMPORT(call) extern int host_call(const char *request, int length, int resp);
-/* 1: the user may; 0: may not; -1: there is no such command. */
+/* Returns 1 if the user may run the command, 0 if not, and -1 if the command is unknown. */
 IMPORT(allowed) extern int host_allowed(const char *request, int length);
 IMPORT(log) extern void host_log(int level, const char *text, int length);
 
 int raise_error(lua_State *L, const char *text) { push_error(L, text, strlen(text)); return lua_error(L); }
 
-/* Writes the arguments as `request`; 0: an error is on the stack instead. */
+/* Encodes the arguments into `request` and returns 1. If they are invalid, it pushes an error and returns 0. */
 static int put_arguments(lua_State *L) {
   static const char none[] = "Please specify at least one argument for this redis lib call";
   static const char wrong[] = "Lua redis lib command arguments must be strings or integers";
@@ -97,7 +98,7 @@ static int redis_setresp(lua_State *L) {
   script_resp = version;
   return 0;
 }
-static int redis_set_repl(lua_State *L) { /* Replicas run the script themselves: nothing can be left out there. */
+static int redis_set_repl(lua_State *L) { /* Has no effect, because every replica runs the whole script. */
   if (lua_gettop(L) != 1) return raise_error(L, "redis.set_repl() requires two arguments.");
   if ((int)lua_tonumber(L, 1) & ~3)
     return raise_error(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
@@ -125,7 +126,7 @@ static int answers_true(lua_State *L) { lua_pushboolean(L, 1); return 1; }
 static int answers_false(lua_State *L) { lua_pushboolean(L, 0); return 1; }
 static int answers_nothing(lua_State *L) { (void)L; return 0; }
 
-/* drand48's generator, as Redis has it. */
+/* The drand48 generator, which Redis also uses. */
 static uint64_t random_state;
 void random_seed(uint32_t seed) { random_state = (uint64_t)seed << 16 | 0x330E; }
 static int math_random(lua_State *L) {
@@ -144,9 +145,9 @@ static int math_random(lua_State *L) {
 }
 static int math_randomseed(lua_State *L) { random_seed((uint32_t)luaL_checkint(L, 1)); return 0; }
 
-/* Lua's pcall, but an error table gives its text, as scripts written for older Redis expect. */
+/* Like Lua's pcall, but it returns the text of an error table, which scripts for older Redis versions expect. */
 static int lua_pcall_with_text(lua_State *L) {
-  if (!lua_gettop(L)) { /* What Redis makes of it. */
+  if (!lua_gettop(L)) { /* Redis returns this for pcall() without arguments. */
     lua_pushboolean(L, 0);
     lua_pushliteral(L, "attempt to call a boolean value");
     return 2;

@@ -1,4 +1,4 @@
-/* Replies of commands as Lua's values, and Lua's values as replies: as Redis converts them. */
+/* Converts command replies to Lua values, and Lua values to replies, by the same rules as Redis. */
 #include "exchange.h"
 #include "lauxlib.h"
 #include <stdio.h>
@@ -10,7 +10,7 @@ int script_resp = 2;
 
 void buffer_room(Buffer *buffer, size_t bytes) {
   if (buffer->length + bytes <= buffer->capacity) return;
-  /* Twice the size of a large value would waste much of the heap. */
+  /* Large buffers grow by an eighth, because doubling would waste much of the heap. */
   size_t needed = buffer->length + bytes, capacity = needed + (needed > 1 << 20 ? needed / 8 : needed) + 64;
   buffer->at = lua_alloc(0, buffer->at, buffer->capacity, capacity);
   buffer->capacity = capacity;
@@ -55,7 +55,7 @@ static void push_field(lua_State *L, const char *name, const char *text, size_t 
   lua_setfield(L, -2, name);
 }
 
-/* A map's values, or true for a set's members, in a table that is the only field of another. */
+/* Pushes {map = {key = value, ...}} for a RESP3 map, or {set = {member = true, ...}} for a set. */
 static const char *push_members(lua_State *L, char type, const char *next, long long count) {
   lua_createtable(L, 0, 1);
   lua_newtable(L);
@@ -124,7 +124,7 @@ static void put_bulk(const char *bytes, size_t length) {
   buffer_put(&output, bytes, length);
   buffer_put(&output, "\r\n", 2);
 }
-void put_line(char type, const char *text, size_t length) { /* One line has no CR or LF inside. */
+void put_line(char type, const char *text, size_t length) { /* Replaces CR and LF with spaces. */
   if (type == '-') while (length && is_line_end(text[length - 1])) length--;
   buffer_put(&output, &type, 1);
   size_t at = output.length;
@@ -142,7 +142,7 @@ static int raw_field(lua_State *L, const char *name, int type) {
   return 0;
 }
 
-static void put_number(double n) { /* C leaves the cast open out of range; x86-64, and so Redis, gives the smallest. */
+static void put_number(double n) { /* An out-of-range cast is undefined in C. Redis on x86-64 gets INT64_MIN. */
   put_head(':', n >= -9223372036854775808.0 && n < 9223372036854775808.0 ? (long long)n : INT64_MIN);
 }
 
@@ -169,7 +169,7 @@ static void put_members(lua_State *L, char type) {
   }
 }
 
-static void put_array(lua_State *L) { /* It ends at the first nil. */
+static void put_array(lua_State *L) { /* The array ends at the first nil. */
   int length = 0;
   while (lua_rawgeti(L, -1, length + 1), !lua_isnil(L, -1)) { length++; lua_pop(L, 1); }
   lua_pop(L, 1);
@@ -193,7 +193,7 @@ static void put_table(lua_State *L) {
   else put_array(L);
 }
 
-/* Of arrays within arrays. Whoever handles the reply later calls itself for each. */
+/* The maximum nesting depth of a reply. It is limited because the code that later handles the reply is recursive. */
 #define REPLY_DEPTH_MAX 128
 
 void put_value(lua_State *L) {

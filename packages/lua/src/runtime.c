@@ -1,4 +1,5 @@
-/* What real Lua needs below it on bare wasm32: memory, setjmp/longjmp, no files. */
+/* The runtime that Lua needs on wasm32 without an operating system: the instruction budget, an allocator, setjmp and
+   longjmp, number formatting, and stubs for file access. */
 #include "exchange.h"
 #include <setjmp.h>
 #include <stdio.h>
@@ -8,7 +9,7 @@
 Io io = { .limit = 32 << 20, .budget = INT32_MAX, .checkpoint = INT32_MAX };
 extern unsigned char __heap_base;
 
-_Noreturn void stop(int why) { io.stopped = why; __builtin_trap(); } /* no wasm code can catch a trap */
+_Noreturn void stop(int why) { io.stopped = why; __builtin_trap(); } /* WebAssembly code cannot catch a trap. */
 _Noreturn void abort(void) { __builtin_trap(); }
 _Noreturn void exit(int c) { (void)c; __builtin_trap(); }
 
@@ -21,11 +22,11 @@ void checkpoint(void) {
   host_progress();
 }
 
-/* clang -fsanitize-coverage=trace-pc puts a call to this into every block of the C libraries,
-   so that a pattern that backtracks for ever, or a huge concat, is paid for too. */
+/* clang's -fsanitize-coverage=trace-pc inserts a call to this function into every basic block of Lua's C libraries.
+   Work in C, such as a backtracking pattern or a huge concat, therefore counts toward the budget too. */
 void __sanitizer_cov_trace_pc(void) { NOTE_STACK(); CHARGE(1); }
 
-/* libc comes without those counters: its loops over long strings are charged here, 16 bytes a unit */
+/* libc is not instrumented, so these wrappers charge for its string functions: one instruction per 16 bytes. */
 #define COUNTED(type, name, params, args, bytes) \
   extern type __real_##name params; \
   type __wrap_##name params { type r = __real_##name args; CHARGE((size_t)(bytes) >> 4); return r; }
@@ -36,14 +37,15 @@ COUNTED(char *, strpbrk, (const char *s, const char *set), (s, set), r ? r - s :
 COUNTED(double, strtod, (const char *s, char **end), (s, end), end ? *end - s : 0)
 COUNTED(unsigned long, strtoul, (const char *s, char **end, int base), (s, end, base), end ? *end - s : 0)
 
-int __wrap_strcoll(const char *a, const char *b) { /* byte order; redis-server asks the locale */
+int __wrap_strcoll(const char *a, const char *b) { /* Compares bytes, whereas redis-server uses the locale. */
   size_t i = 0;
   while (a[i] && a[i] == b[i]) i++;
   CHARGE(i >> 4);
   return (unsigned char)a[i] - (unsigned char)b[i];
 }
 
-/* ---- memory: size classes over a bump pointer. Deterministic, compact, starts afresh with each image. */
+/* ---- The allocator: a free list per size class, on top of a bump pointer. It is deterministic, and its state is
+   part of the memory image that is restored before each run. */
 static void *free_list[128];
 static unsigned size_class(size_t n, size_t *size) {
   if (n <= 512) { *size = (n + 15) & ~15u; return (unsigned)(*size >> 4); }       /* 1..32 */
@@ -87,7 +89,7 @@ void *lua_alloc(void *ud, void *p, size_t old_size, size_t size) {
   put(p, old_size);
   return q;
 }
-/* cjson's strbuf and the setjmp tables use plain malloc: the same, with the size kept in front. */
+/* cjson's strbuf and the setjmp tables use malloc. It uses the same allocator, and stores the size in a header. */
 void *malloc(size_t n) { size_t *p = get(n + 16); p[0] = n + 16; return p + 4; }
 void free(void *p) { if (p) put((size_t *)p - 4, ((size_t *)p)[-4]); }
 void *calloc(size_t a, size_t b) { return memset(malloc(a * b), 0, a * b); }
@@ -125,7 +127,8 @@ _Noreturn void __wasm_longjmp(void *env, int val) {
   __builtin_wasm_throw(1, &jump); /* tag 1: C's longjmp, see longjmp-tag.s */
 }
 
-/* ---- numbers: %.14g, with the common whole numbers done fast, and one NaN (wasm leaves its sign open) */
+/* ---- Formats numbers as %.14g, with a fast path for integers. All NaNs print alike, because WebAssembly does not
+   specify their sign. */
 int number_to_text(char *s, double n) {
   if (n != n) return strcpy(s, "-nan"), 4; /* what Redis on x86-64 prints for 0/0 */
   if (n > -1e14 && n < 1e14 && n == (double)(int64_t)n && (n != 0 || !__builtin_signbit(n))) {
@@ -141,12 +144,12 @@ int number_to_text(char *s, double n) {
   return sprintf(s, "%.14g", n);
 }
 
-/* ---- no files: Lua's loadfile, dofile and print name these; the sandbox removes all three */
+/* ---- Stubs for file access. Lua's loadfile, dofile and print refer to them, but the sandbox removes all three. */
 #undef stdin
 #undef stdout
 #undef stderr
 FILE *const stdin = 0, *const stdout = 0, *const stderr = 0;
-long __stderr_FILE[64]; /* libc's printf names it, for "no long double" */
+long __stderr_FILE[64]; /* libc's printf refers to this to report that it lacks long double. */
 FILE *fopen(const char *a, const char *b) { (void)a; (void)b; return NULL; }
 FILE *freopen(const char *a, const char *b, FILE *f) { (void)a; (void)b; (void)f; return NULL; }
 int fclose(FILE *f) { (void)f; return 0; }

@@ -1,4 +1,4 @@
-/* wasi-libc has none. clang's -wasm-enable-sjlj lowers these two calls; runtime.c has what they become. */
+/* wasi-libc has no setjmp.h. clang's -wasm-enable-sjlj rewrites these two calls to use the helpers in runtime.c. */
 #ifndef SHERD_SETJMP_H
 #define SHERD_SETJMP_H
 typedef unsigned long jmp_buf[1];
