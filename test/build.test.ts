@@ -34,7 +34,7 @@ test("in a checkout, freshly compiled code runs until the build has bundled it",
   expect(build.folder()).toBe("dist");
   write(build.RECORD, build.sources() as string);
   expect(build.folder()).toBe("program");
-  // Whatever the clock says meanwhile.
+  // A changed modification time is detected even if it is older.
   utimesSync(compiled, 1, 1);
   expect(build.folder()).toBe("dist");
   write(build.RECORD, build.sources() as string);

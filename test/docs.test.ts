@@ -30,7 +30,7 @@ const headingsOf = (path: string): string[] =>
       .matchAll(/^#+ (.+)$/gm),
   ].map(([, title]) => `${title}`);
 
-/** As GitHub makes it. */
+/** Returns the anchor that GitHub generates for a heading. */
 const anchorOf = (title: string): string =>
   title
     .toLowerCase()

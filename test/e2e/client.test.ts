@@ -1,4 +1,4 @@
-/** `connect` of @sherd/client against real nodes: what depends on the server's own ways. */
+/** Tests the behaviour of @sherd/client's `connect` that depends on real nodes. */
 import { bytesCodec, type Client, connect } from "@sherd/client";
 import { beforeAll, expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

@@ -44,7 +44,7 @@ async function compare(redis: Asker, node: Asker, commands: readonly Command[]):
   const theirs = Promise.all(all.map((command) => redis.ask(command)));
   const ours = await Promise.all(all.map((command) => node.ask(command)));
   const expected = await theirs;
-  // What was there before is not compared: a key may have ended for one of them, and been deleted here.
+  // Skip the reply to the first DEL, because a key from an earlier run may have expired on only one of the servers.
   for (let i = 1; i < all.length; i += 1) {
     expect(inRedisWords(ours[i] as string), `${i}: ${JSON.stringify(all[i])}`).toBe(expected[i]);
   }

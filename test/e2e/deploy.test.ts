@@ -167,7 +167,7 @@ test.for(["sherd.service", "sherd-machine.service"])("systemd knows every word o
   const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, name);
-  // Verified is also that the program is there.
+  // systemd-analyze also checks that the program exists.
   writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
   const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
   if (verified.error !== undefined) skip("not run: systemd-analyze is not here");

@@ -41,13 +41,13 @@ test("a leader paused by SIGSTOP is replaced, and serves no stale read when it r
   expect(await toFrozen.call(["SET", key, "old"])).toBe("OK");
 
   process.kill(cluster.process(frozen).pid, "SIGSTOP");
-  // Sent to a node that forwards: it holds the write until there is a leader that answers.
+  // The forwarding node holds the write until a leader replies.
   const wroteAt = performance.now();
   expect(await at(other).call(["SET", key, "new"])).toBe("OK");
   console.log(
     `a write through another node after SIGSTOP of the leader: ${Math.round(performance.now() - wroteAt)} ms`,
   );
-  // Waits in the socket of the frozen leader, which still believes to lead when it goes on.
+  // This read waits in the stopped leader's socket. When that node resumes, it still believes that it is the leader.
   const read = toFrozen.call(["GET", key]);
   process.kill(cluster.process(frozen).pid, "SIGCONT");
   expect(await read).toEqual(new TextEncoder().encode("new"));

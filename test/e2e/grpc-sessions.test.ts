@@ -7,9 +7,9 @@ import { keysOfShards } from "../harness/load.ts";
 /** Elections take as long as the machine lets them. */
 const DEADLINE_MS = 60_000;
 const INCREMENTS = 200;
-/** Writes at once. */
+/** The number of concurrent writes. */
 const WIDTH = 16;
-/** What does not say how a numbered write ended: it is sent again. */
+/** These statuses leave the outcome of a write unknown, so it is retried with the same sequence number. */
 const UNSETTLED: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.UNKNOWN, status.DEADLINE_EXCEEDED]);
 
 /** Numbers its writes, and sends each to one node after the other until it is answered. */

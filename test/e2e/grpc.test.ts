@@ -39,7 +39,7 @@ test("a call made while the leader of its shard is gone is answered by the next 
   const done = keys.map(() => ({ Success: true, Error: "" }));
   expect(await put("before")).toEqual(done);
 
-  // Sent in the same moment: some of them are under way at the leader that dies.
+  // These writes are sent just before the kill, so some are in flight at the leader that dies.
   const during = put("during");
   await cluster.kill(victim);
   const reads = Promise.all(keys.map((Data) => call("Get", { Data })));

@@ -39,7 +39,7 @@ test("a second signal stops the node at once, even if its disk hangs", async () 
   const { process, hang } = await startNode();
   hang();
   await eventually("the node to notice", 60_000, () => process.output.includes("a log write is slow") || undefined);
-  // What follows the first one closely counts as the same.
+  // Signals that closely follow the first count as the same one, so keep sending them.
   const signals = setInterval(() => void process.signal("SIGTERM"), 100);
   expect(await process.exited).toEqual({ code: null, signal: "SIGKILL" });
   clearInterval(signals);

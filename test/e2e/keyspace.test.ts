@@ -20,7 +20,7 @@ async function connect(port: "respPort" | "clusterPort", cluster: TestCluster): 
   return askers;
 }
 
-/** A whole SCAN; each call at the next of the given connections, which are of one cluster. */
+/** Runs a full SCAN, and sends each call through the next of the given connections to one cluster. */
 async function scan(through: readonly Asker[], ...options: string[]): Promise<string[]> {
   const found = new Set<string>();
   let cursor = "0";
@@ -68,7 +68,7 @@ test.skipIf(version === undefined)("the keys of a cluster are those of a Redis t
     .array(fc.constantFrom(..."abc*?[]^\\-{}".split("")), { maxLength: 6 })
     .map((letters) => letters.join(""));
   const [keys] = fc.sample(fc.uniqueArray(words, { minLength: 400, maxLength: 400, size: "max" }), 1) as [string[]];
-  // One slot with more keys than come together, so that cursors have to remember a place in it.
+  // One slot has more keys than one SCAN call returns, so the cursor must hold a position within that slot.
   for (let n = 0; n < 400; n += 1) keys.push(`{tag}${n}`);
   const all = [redis.asker, ...nodes];
   await Promise.all(

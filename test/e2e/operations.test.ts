@@ -7,7 +7,7 @@ import { TestCluster } from "../harness/cluster.ts";
 function client(cluster: TestCluster, name: string): Redis {
   const { host, respPort: port } = cluster.node(name);
   const redis = new Redis({ host, port, maxRetriesPerRequest: 0 });
-  // A node that ends closes it.
+  // The connection is closed when its node stops.
   redis.on("error", () => {});
   onTestFinished(() => redis.disconnect());
   return redis;
@@ -18,7 +18,7 @@ test("WAIT counts the replicas that have the write on disk: all, and one fewer w
   const redis = client(cluster, "node-1");
   for (let n = 0; n < 20; n += 1) await redis.set(`key-${n}`, "value");
   expect(await redis.wait(2, 10_000)).toBe(2);
-  // In Redis' words: the local disk, and the others'.
+  // WAITAOF counts the local disk first, and then the replicas' disks.
   expect(await redis.call("WAITAOF", "1", "2", "10000")).toEqual([1, 2]);
   await cluster.kill("node-3");
   for (let n = 0; n < 20; n += 1) await redis.set(`key-${n}`, "again").catch(() => redis.set(`key-${n}`, "again"));

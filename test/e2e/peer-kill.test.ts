@@ -32,7 +32,7 @@ function info(id: NodeId, peerPort: number): NodeInfo {
   return { id, name: id.slice(0, 1), addresses, bootCounter: bootCounter(0), directory: undefined };
 }
 
-/** What this node was told about the child, each event with its time. */
+/** Records the events that this node receives about the child process, with their times. */
 class Watched {
   readonly events: { what: "up" | "down" | "gone"; atMs: number }[] = [];
   #wake: (() => void) | undefined;
@@ -98,7 +98,7 @@ test("after kill -9 of a process, the network alone tells its peer that it is do
   for (let kill = 1; kill <= KILLS; kill += 1) {
     const ticks = setInterval(() => peers.tick(1), TICK_MS);
     await watched.next(3 * kill - 2);
-    // From here on this node's time stands still: what follows comes from the network, not from a retry.
+    // This node's clock is stopped from here on, so later events come from the network, not from a retry.
     clearInterval(ticks);
     const killedMs = performance.now();
     child.kill("SIGKILL");
@@ -112,7 +112,7 @@ test("after kill -9 of a process, the network alone tells its peer that it is do
   await network.close();
   const list = (delays: readonly number[]): string => delays.map((ms) => ms.toFixed(1)).join(", ");
   process.stdout.write(`kill -9: down after ${list(downMs)} ms, gone after ${list(goneMs)} ms\n`);
-  // A few ms; the bound leaves room for other processes on the same cores, and is below an election by far.
+  // It takes a few ms. The limit allows for a busy host, and is still far below an election timeout.
   const typicalMs = goneMs.toSorted((left, right) => left - right)[KILLS >> 1] as number;
   expect(typicalMs).toBeLessThan(100);
 });

@@ -21,7 +21,7 @@ function plain(at: number, port: "respPort" | "clusterPort" = "respPort"): Redis
   return client;
 }
 
-/** Messages as they come, and a way to wait until there are so many. */
+/** Collects messages, and can wait until a given number have arrived. */
 class Heard {
   readonly messages: string[] = [];
   #wake: () => void = () => {};
@@ -104,7 +104,7 @@ test("a message published at any node reaches clients of all kinds at all nodes 
     for (const text of texts) pipeline.publish("news", text);
     await pipeline.exec();
     expected.push(...texts);
-    // One publisher's messages come in its order; the next begins when these are there.
+    // Only one publisher's messages are ordered, so the next publisher starts after these have arrived.
     await Promise.all(listeners.map((heard) => heard.until(expected.length)));
   }
   for (const heard of listeners) expect(heard.messages).toEqual(expected);
@@ -147,7 +147,7 @@ test("a subscriber that does not read is closed and logged; another on the same 
   await once(lazy, "data");
   lazy.pause();
   const closed = new Promise((resolve) => {
-    // While it does not read, its end of the stream is not seen; an error of the reset is.
+    // A socket that does not read misses the end of the stream, but does get the error from the reset.
     lazy.on("error", () => {});
     lazy.on("close", resolve);
   });

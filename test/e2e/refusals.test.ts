@@ -30,7 +30,7 @@ const REFUSED = 3;
 const CLI = fileURLToPath(new URL("../../packages/server/bin/sherd.cjs", import.meta.url));
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** What a node says that refuses to start. One that starts after all is not waited for. */
+/** Returns the output of a node that refuses to start. It fails immediately if the node does start. */
 async function refusalOf(node: SherdProcess): Promise<string> {
   const end = await Promise.race([node.exited, node.ready.then(() => "it started")]);
   expect(end).toEqual({ code: REFUSED, signal: null });
@@ -94,7 +94,7 @@ test("files of another user are refused by the names of both users", (context) =
   ] as const) {
     chmodSync(path, mode);
   }
-  // Root may do everything, so it starts the node as nobody.
+  // Root bypasses file permissions, so in that case the node runs as the user `nobody`.
   const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
   const reads = spawnSync("test", ["-r", CLI], { ...nobody, cwd: "/" });
   if (reads.status === 1) context.skip(`the user nobody may not read ${CLI}`);

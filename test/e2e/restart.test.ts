@@ -3,9 +3,9 @@ import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
 import { eventually } from "../harness/wait.ts";
 
-/** The one way in which all nodes can be lost at once and nothing may be. */
+/** Kills all nodes at once while they are under load. No acknowledged write may be lost. */
 async function killAllUnderLoad(cluster: TestCluster): Promise<Load> {
-  // What an earlier load has written is no answer to this one.
+  // Values from an earlier load would confuse the checks of this one.
   expect(await cluster.forwarders().call(["FLUSHALL"])).toBe("OK");
   const load = new Load(cluster);
   load.start();
@@ -50,7 +50,7 @@ test("a single node keeps what it acknowledged", async () => {
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);
 
-  // Nobody is there to take over, so nothing is waited for.
+  // No other node could take over, so the node does not wait for a leadership transfer.
   expect(await cluster.terminate("node-1")).toEqual({ code: 0, signal: null });
   expect(cluster.log("node-1")).toContain("node-1 has stopped");
   expect(cluster.log("node-1")).not.toContain("leadership transfer did not finish");

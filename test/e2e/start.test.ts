@@ -64,7 +64,7 @@ test("a new user's first minutes: start, three clients, check, status, Ctrl-C, a
 });
 
 async function grpcSmoke(port: number): Promise<void> {
-  // Made from the proto at run time, as a foreign client would.
+  // The client is generated from the .proto file at run time, as a third-party client would be.
   const { KVStore } = loadPackageDefinition(loadSync(PROTO, { keepCase: true }));
   const client = new (KVStore as ServiceClientConstructor)(`127.0.0.1:${port}`, credentials.createInsecure());
   const call = (name: string, request: object): Promise<unknown> =>

@@ -38,7 +38,7 @@ test("three nodes serve load while all their certificates are replaced, and reje
       (await fingerprintOf(cluster, name, tls)) === before[at] ? undefined : true,
     );
   }
-  // A node that starts again shows the new one to the others, and they to it.
+  // A restart forces new peer connections, on which both sides present their new certificates.
   await cluster.terminate("node-2");
   await cluster.start("node-2");
   await load.everyShardWrites([1, 2, 3]);
@@ -83,7 +83,7 @@ async function plainText(cluster: TestCluster): Promise<void> {
     socket.write("*1\r\n$4\r\nPING\r\n");
     await closed;
   }
-  // The connection ends before its line is on the disk.
+  // The connection closes before the log line is written.
   await eventually("the reason in the log", 60_000, () =>
     cluster.log("node-1").includes("peer port: a client spoke plain text, and this port speaks TLS") ? true : undefined,
   );

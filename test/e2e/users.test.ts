@@ -10,7 +10,7 @@ import { eventually } from "../harness/wait.ts";
 
 const BOB = { username: "bob", password: "pw" } as const;
 
-/** What all client libraries have. */
+/** The methods that all client libraries have in common. */
 interface Store {
   set(key: string, value: string): Promise<unknown>;
   get(key: string): Promise<string | null>;
@@ -24,7 +24,7 @@ test("a password that was set while a node was down is required there too, even 
   expect(await ask(admin, "ACL", "SETUSER", "default", ">secret")).toBe('"OK"');
   await cluster.killAll();
 
-  // Alone, as it was before there was a password.
+  // node-3 starts alone, with its state from before the password was set.
   cluster.spawn("node-3");
   const stranger = await eventually("node-3 to listen", 60_000, () => dial(cluster, "node-3").catch(() => undefined));
   for (const command of [
@@ -47,7 +47,7 @@ test("a password that was set while a node was down is required there too, even 
   });
   expect(code).toBe(status.UNAVAILABLE);
 
-  // With another one it hears of the password.
+  // Once it reaches the other nodes, it learns of the password.
   await Promise.all(["node-1", "node-2"].map((name) => cluster.start(name)));
   await eventually("node-3 to want the password", 60_000, async () => {
     expect(await ask(stranger, "GET", "a")).toBe("-NOAUTH Authentication required.");

@@ -11,7 +11,7 @@ interface Place {
   /** Each node's certificate files. The node uses them for both client and peer connections. */
   readonly files: Map<string, IssuedFiles>;
   readonly client: IssuedFiles;
-  /** What clients present and trust. */
+  /** The certificate that clients present, and the CA that they trust. */
   readonly tls: SecureContextOptions;
 }
 

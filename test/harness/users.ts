@@ -9,7 +9,7 @@ import { eventually } from "./wait.ts";
 export const ADMIN = { username: "admin", password: "secret" } as const;
 export const ALICE = { username: "alice", password: "pw" } as const;
 
-/** The administrator's. */
+/** The HTTP Authorization header of the user `admin`. */
 export const AUTHORIZATION = `Basic ${Buffer.from("admin:secret").toString("base64")}`;
 
 interface Person {
@@ -17,7 +17,7 @@ interface Person {
   readonly password: string;
 }
 
-/** Nobody gets in but an administrator. Of four nodes one does not hold the cluster map itself. */
+/** Starts a cluster that only `admin` can log in to. With four nodes, one has no replica of the cluster map. */
 export async function startWithUsers(nodes: 3 | 4): Promise<TestCluster> {
   const directory = mkdtempSync(join(tmpdir(), "sherd-users-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -46,7 +46,7 @@ export async function ask(connection: RespConnection, ...command: string[]): Pro
   return shown(await connection.call(command));
 }
 
-/** Which nodes let the person in. */
+/** Returns the names of the nodes that accept the user's login. */
 export async function admitting(cluster: TestCluster, who: Person, names = cluster.names): Promise<string[]> {
   const admitted: string[] = [];
   for (const name of names) {

@@ -14,7 +14,7 @@ test("three machines started by hand, each with its own copy of a file that `she
   expect(file).toMatchObject({ shards: 5, replicas: 3 });
 
   const cluster = await TestCluster.create({ hosts });
-  // The ports of this test instead of the default ones; on each machine another order of the nodes.
+  // Use this test's ports instead of the defaults, and list the nodes in a different order on each machine.
   cluster.writeFile({ ...file, nodes: file.nodes.map((node) => ({ ...node, ...cluster.node(node.name) })) });
   for (const [at, name] of cluster.names.entries()) {
     const nodes = [...cluster.file.nodes.slice(at), ...cluster.file.nodes.slice(0, at)];
@@ -53,7 +53,7 @@ test("a node whose cluster file gives a different placement is rejected; bootstr
   for (const name of ["node-1", "node-2"]) {
     await eventually(`${name} to listen`, 60_000, () => cluster.log(name).includes(`${name} listens`) || undefined);
   }
-  // Nothing begins before all three have met.
+  // The cluster does not form until all three nodes have connected.
   expect((await cluster.status()).ok).toBe(false);
   await cluster.start("node-3");
   await Promise.all(begun.map((process) => process.ready));

@@ -14,7 +14,7 @@ test("a corrupt row is never served: its replica stops, and the node's other rep
   const value = randomBytes(2_048);
   for (const key of [first, ...others]) expect(await connections.call(bytes(key), ["SET", key, value])).toBe("OK");
   await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
-  // A start turns what the store had in its log into a table.
+  // A restart converts the engine's WAL into an SSTable.
   await cluster.startAll();
   await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
   const store = join(cluster.dataOf("node-2"), "store");

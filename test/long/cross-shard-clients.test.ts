@@ -1,4 +1,4 @@
-/** What each kind of client sees of requests over several shards, on real nodes. */
+/** Tests cross-shard requests with each kind of client, on real nodes. */
 import { connect } from "@sherd/client";
 import fc from "fast-check";
 import { Cluster, Redis } from "ioredis";

@@ -187,7 +187,7 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
     output: expect.stringMatching(/ADMITTED/),
   });
 
-  // This is what a command leaves behind that is killed after it has frozen one node.
+  // Recreates the state left by a recovery command that was killed after it had frozen one node.
   const freeze = JSON.stringify({
     number: 1,
     lost: nodes.filter(({ name }) => lost.includes(name)).map(({ id }) => id),

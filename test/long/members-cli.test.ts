@@ -1,4 +1,4 @@
-/** What the command line tells an operator who changes the members of a cluster. */
+/** Tests the output of the commands that change a cluster's members. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The README's first commands, run as they stand there, one after the other. */
+/** Runs the README's first commands verbatim, in order. */
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,11 +11,11 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const START_MS_MAX = 120_000;
 const SCRIPT_MS_MAX = 600_000;
 
-/** What stands between ```sh and ```. */
+/** Returns the contents of the `sh` code blocks. */
 const commandsIn = (text: string): string[] =>
   [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => `${block}`);
 
-/** What the comments say that commands print, in this order. */
+/** Returns the outputs that the script's `# prints` comments promise, in order. */
 const promisedBy = (script: string): string[] =>
   [...script.matchAll(/# prints (.+)$/gm)].map(([, words]) => `${words}`);
 
@@ -45,7 +45,7 @@ test("the README's five minutes, as printed", { timeout: START_MS_MAX + SCRIPT_M
       resolve();
     });
   });
-  // As Ctrl-C in a terminal: npm, its shell and the launcher are one group, and all of them hold the output open.
+  // Signals the process group, as Ctrl-C does, because npm, its shell and the launcher all hold the output open.
   const interrupt = async (): Promise<void> => {
     if (running) process.kill(-Number(launcher.pid), "SIGINT");
     await ended;

@@ -55,7 +55,7 @@ test(
     expect(await admitting(cluster, ALICE)).toEqual(names);
     expect(await admitting(cluster, { username: "default", password: "" })).toEqual([]);
 
-    // Alone, a node still knows whom to let in, also one that does not hold the map.
+    // A node that starts alone still knows the users, even if it has no replica of the cluster map.
     const holders = await holdersOfMap(cluster);
     const other = names.find((name) => !holders.includes(name)) as string;
     await cluster.killAll();

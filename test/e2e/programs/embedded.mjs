@@ -14,7 +14,7 @@ const codeOf = (promise) =>
     (error) => error.code ?? error.message,
   );
 
-/** Of one more node. */
+/** Returns the ports for the next node. */
 function nextPorts() {
   const [respPort, clusterPort, grpcPort, peerPort, httpPort] = free.splice(0, 5).map(Number);
   return { respPort, clusterPort, grpcPort, peerPort, httpPort };

@@ -25,7 +25,7 @@ const data = join(argv[2], "one");
 const named = await startNode({ data, cluster: join(data, "cluster.json"), name: "node-1", respPort: 0 });
 console.log("in a cluster file:", await writeAndClose(named));
 
-// Takes the first port that is picked, as soon as the probe has let go of it.
+// Steals the first port that the system picks, as soon as the node's probing socket has released it.
 const { close } = Server.prototype;
 const thief = createServer().unref();
 Server.prototype.close = function (...args) {

@@ -5,8 +5,8 @@ import { MemoryFiles } from "./testing/memory-files.ts";
 import { PATH, Rows } from "./testing/rows.ts";
 
 const SMALL = { memtableBytes: 64 << 10 };
-/** As the store's: the first four bytes are the space. */
-const SPACES = ["aaaa", "bbbb", "cccc"];
+/** As in the store, the first four bytes of a key are its key prefix. */
+const PREFIXES = ["aaaa", "bbbb", "cccc"];
 const NUMBERS = Array.from({ length: 300 }, (_, n) => `${n}`.padStart(4, "0"));
 const LENGTH = 100;
 
@@ -18,26 +18,26 @@ beforeEach(() => {
 const valueOf = (version: string): string => version.padEnd(LENGTH, ".");
 
 function writeAll(rows: Rows, version: string): void {
-  for (const space of SPACES) {
-    rows.write(Object.fromEntries(NUMBERS.map((number) => [`${space}${number}`, valueOf(version)])));
+  for (const prefix of PREFIXES) {
+    rows.write(Object.fromEntries(NUMBERS.map((number) => [`${prefix}${number}`, valueOf(version)])));
   }
 }
 
-/** Of each space: how many rows can be read and are of this version, and how many cannot be read. */
+/** Counts, for each key prefix, the rows that have this version and the rows that are unreadable. */
 function survey(rows: Rows, version: string): Record<string, string> {
   const counts: Record<string, string> = {};
-  for (const space of SPACES) {
-    const { values } = rows.get(...NUMBERS.map((number) => `${space}${number}`));
+  for (const prefix of PREFIXES) {
+    const { values } = rows.get(...NUMBERS.map((number) => `${prefix}${number}`));
     const whole = values.filter((value) => value && Buffer.from(value).toString() === valueOf(version)).length;
     const unreadable = values.filter((value) => value === null).length;
-    counts[space] = `${whole} whole, ${unreadable} unreadable`;
+    counts[prefix] = `${whole} whole, ${unreadable} unreadable`;
   }
   return counts;
 }
 
 const names = (end: string): string[] => [...files.contents.keys()].filter((name) => name.endsWith(end)).sort();
 
-/** Old rows at the bottom, newer ones in tables above them, so that lost newer rows would show the old ones. */
+/** Writes each row twice, so that losing a newer table would expose the old rows. Returns the newer tables. */
 function twoVersions(): string[] {
   const rows = new Rows(files, SMALL);
   writeAll(rows, "old");
@@ -67,7 +67,7 @@ const harms: Record<string, (table: string) => void> = {
 };
 
 describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
-  test("its rows are unreadable, never old, and the place is named", () => {
+  test("its rows are unreadable instead of stale, and the location is reported", () => {
     const table = twoVersions()[0] as string;
     harm(table);
     const rows = new Rows(files, SMALL);
@@ -91,7 +91,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     expect(corruptions.length).toBeGreaterThan(0);
     for (const { from, to, where } of corruptions) {
       expect(where).toContain(table);
-      // All that was harmed lies among the first rows.
+      // The reported ranges are within the keys that were written.
       expect(Buffer.from(from).toString() >= "aaaa").toBe(true);
       expect(Buffer.from(to).toString() < "cccc9999").toBe(true);
     }
@@ -101,7 +101,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     expect(rows.database.unreadable()).toEqual([]);
     expect(files.contents.has(table)).toBe(false);
     expect(survey(rows, "newer")).toEqual(
-      Object.fromEntries(SPACES.map((space) => [space, "300 whole, 0 unreadable"])),
+      Object.fromEntries(PREFIXES.map((prefix) => [prefix, "300 whole, 0 unreadable"])),
     );
   });
 });
@@ -128,16 +128,16 @@ test("if compactions stay paused, writes stop before reads need too much memory,
   expect(survey(rows, "newer")["cccc"]).toBe("300 whole, 0 unreadable");
 });
 
-test("a corrupt block affects only one keyspace", () => {
+test("a corrupt block affects only one key prefix", () => {
   const table = twoVersions()[0] as string;
   const content = files.contents.get(table) as Uint8Array;
   const harmed = new Set<string>();
   for (let at = 0; at < 36_000; at += 1_500) {
     content[at] = (content[at] as number) ^ 1;
     const counts = survey(new Rows(files, SMALL), "new");
-    const spaces = SPACES.filter((space) => counts[space] !== "300 whole, 0 unreadable");
-    expect(spaces).toHaveLength(1);
-    harmed.add(spaces[0] as string);
+    const prefixes = PREFIXES.filter((prefix) => counts[prefix] !== "300 whole, 0 unreadable");
+    expect(prefixes).toHaveLength(1);
+    harmed.add(prefixes[0] as string);
     content[at] = (content[at] as number) ^ 1;
   }
   expect(harmed.size).toBeGreaterThan(0);
@@ -145,18 +145,18 @@ test("a corrupt block affects only one keyspace", () => {
 
 describe("the log", () => {
   const batches = 50;
-  /** LevelDB finds the next whole batch behind a corruption only in the next 32 KiB. */
+  /** The values are large because, after a corruption, LevelDB skips to the next 32 KiB block of its log. */
   const value = (n: number): string => `${n}`.padEnd(2_000, ".");
 
-  /** Batch n writes row n, and row `last`. */
-  function written(): string {
+  /** Write batch n sets the rows `row n` and `last`. Returns the name of the log. */
+  function writeBatches(): string {
     const rows = new Rows(files);
     for (let n = 0; n < batches; n += 1) rows.write({ [`row ${n}`]: value(n), last: value(n) });
     return names(".log").at(-1) as string;
   }
 
-  /** How many batches are there: all up to some place, and nothing behind it. */
-  function found(): { readonly count: number; readonly lost: string } {
+  /** Reopens the database, checks that the recovered write batches have no gap, and returns their number. */
+  function recover(): { readonly count: number; readonly lost: string } {
     const rows = new Rows(files);
     const { values } = rows.get(...Array.from({ length: batches }, (_, n) => `row ${n}`));
     const count = values.findIndex((row) => row === undefined);
@@ -168,26 +168,26 @@ describe("the log", () => {
   }
 
   test("records before a corruption are recovered, later ones are not, and its position is reported", () => {
-    const log = written();
+    const log = writeBatches();
     const content = files.contents.get(log) as Uint8Array;
     content[content.length >> 1] = 0xff;
-    const { count, lost } = found();
+    const { count, lost } = recover();
     expect(count).toBeGreaterThan(batches / 2 - 3);
     expect(count).toBeLessThan(batches / 2 + 3);
     expect(lost).toContain(log);
   });
 
   test("a tail that a power failure truncated is not corruption", () => {
-    const log = written();
+    const log = writeBatches();
     const content = files.contents.get(log) as Uint8Array;
     files.contents.set(log, content.slice(0, content.length - 10));
-    expect(found()).toEqual({ count: batches - 1, lost: "" });
+    expect(recover()).toEqual({ count: batches - 1, lost: "" });
   });
 
   test("zeroed pages in the middle are corruption", () => {
-    const log = written();
+    const log = writeBatches();
     (files.contents.get(log) as Uint8Array).fill(0, 65_536, 69_632);
-    const { count, lost } = found();
+    const { count, lost } = recover();
     expect(count).toBeLessThan(batches / 2);
     expect(lost).toContain(log);
   });
@@ -235,7 +235,7 @@ test("if a compaction of the maximum backlog meets corruption, the flushes that 
   };
   const before = new Rows(files);
   before.database.setCompactionPolicy({ ...LAZY, tables: 1_000, tablesMax: 1_000 });
-  // The first two go to deeper levels at once.
+  // LevelDB puts the first two tables directly into deeper LSM levels.
   addTables(before, 2 + LAZY.tablesMax);
   before.database.close();
   (files.contents.get(names(".ldb").at(-1) as string) as Uint8Array).fill(0, 30, 40);
