@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
 import type { LoadPlan } from "./bench/index.ts";
 import { PRESETS, type PresetName, type Workload } from "./bench/workload.ts";
 import { credentialsOf } from "./credentials.ts";
@@ -78,7 +78,7 @@ export function register(program: Command): void {
       integerIn(0, LOADED_KEYS_MAX),
     )
     .addOption(rangeOption("--key-bytes <range>", "key length", KEY_BYTES_MIN, KEY_BYTES_MAX, { min: 30, max: 50 }))
-    .addOption(rangeOption("--value-bytes <range>", "value length", 0, VALUE_BYTES_MAX, { min: 60, max: 100 }))
+    .addOption(rangeOption("--value-bytes <range>", "value length", 0, LEVEL_2_VALUE_BYTES_MAX, { min: 60, max: 100 }))
     .option("--pipeline <number>", "number of operations that a worker sends at once", integerIn(1, PIPELINE_MAX), 1)
     .option(
       "--warmup <number>",

@@ -16,7 +16,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
 import { expect, test } from "vitest";
-import { VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../core/service/connection/requests/reply-queue.ts";
 import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
 import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX, type TlsFiles } from "../platform/tls/index.ts";
@@ -47,7 +47,7 @@ function ended(socket: Socket): Promise<void> {
 test("a value of the maximum size round-trips over TLS in a pipeline; only TLS 1.2 and 1.3 are accepted", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
-  const value = Buffer.alloc(VALUE_BYTES_MAX, "0123456789abcdef");
+  const value = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, "0123456789abcdef");
   for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
     const client = new Client(port, { ca: ports.ca, minVersion: version, maxVersion: version });
     const [ok, got, pong] = await client.call(["SET", "k", value], ["GET", "k"], ["PING"]);
@@ -113,11 +113,11 @@ test("replies that pile up while a client does not read all arrive once it does,
   client.socket.resume();
   expect(await client.replies(count)).toHaveLength(count);
   // As much as is buffered for a client, after a small reply that may not have been sent yet.
-  await client.call(["SET", "k", Buffer.alloc(VALUE_BYTES_MAX)]);
+  await client.call(["SET", "k", Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX)]);
   const [pong, values] = await client.call(["PING"], ["MGET", "k", "k"]);
   expect([pong, (values as Uint8Array[]).map((value) => value.length)]).toEqual([
     "PONG",
-    [VALUE_BYTES_MAX, VALUE_BYTES_MAX],
+    [LEVEL_2_VALUE_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX],
   ]);
 });
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { checkBytes, decodeBytes } from "./json-bytes.ts";
 import { headerLine, type KeyLine, LINE_BYTES_MAX, parseLine, scriptLine } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
@@ -79,11 +79,13 @@ test.each([
 
 test("the longest key with the longest string fits into a line", () => {
   const key = Buffer.alloc(KEY_BYTES_MAX, "\\");
-  const line = lineOf(key, Buffer.alloc(VALUE_BYTES_MAX, '"'), Number.MAX_SAFE_INTEGER);
+  const line = lineOf(key, Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, '"'), Number.MAX_SAFE_INTEGER);
   expect(line.length).toBeLessThan(LINE_BYTES_MAX);
   expect(parseLine(line).kind).toBe("key");
-  const longer = lineOf(key, Buffer.alloc(VALUE_BYTES_MAX + 1));
-  expect(() => parseLine(longer)).toThrow(`"value" has ${VALUE_BYTES_MAX + 1} bytes; ${VALUE_BYTES_MAX} are allowed`);
+  const longer = lineOf(key, Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX + 1));
+  expect(() => parseLine(longer)).toThrow(
+    `"value" has ${LEVEL_2_VALUE_BYTES_MAX + 1} bytes; ${LEVEL_2_VALUE_BYTES_MAX} are allowed`,
+  );
 });
 
 test("headers and scripts are read as they were written", () => {

@@ -1,4 +1,4 @@
-import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import type { Extras } from "./extras.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
@@ -23,7 +23,7 @@ export const VERSION = {
 } as const;
 
 /** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
-export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + VALUE_BYTES_MAX);
+export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + LEVEL_2_VALUE_BYTES_MAX);
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -103,9 +103,10 @@ export function parseLine(text: string, decode: Decode = decodeBytes): Line {
   if ("chunk" in fields)
     return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields, decode) };
   if ("leftOutKey" in fields) return parseLeftOut(fields);
-  if ("script" in fields) return { kind: "script", text: decodeBytes(fields["script"], VALUE_BYTES_MAX, '"script"') };
+  if ("script" in fields)
+    return { kind: "script", text: decodeBytes(fields["script"], LEVEL_2_VALUE_BYTES_MAX, '"script"') };
   if ("function" in fields)
-    return { kind: "function", text: decodeBytes(fields["function"], VALUE_BYTES_MAX, '"function"') };
+    return { kind: "function", text: decodeBytes(fields["function"], LEVEL_2_VALUE_BYTES_MAX, '"function"') };
   if ("user" in fields) return parseUser(fields);
   if ("keys" in fields) return parseFooter(fields);
   throw new InvalidLine(
@@ -131,7 +132,7 @@ function parseHeader({ format, version, database = 0, cluster }: Fields): Line {
 }
 
 function parseUser({ user }: Fields): Line {
-  const text = decodeBytes(user, VALUE_BYTES_MAX, '"user"').toString("latin1");
+  const text = decodeBytes(user, LEVEL_2_VALUE_BYTES_MAX, '"user"').toString("latin1");
   if (!/^user [^ ]+ /.test(text))
     throw new InvalidLine('"user" must be a line of ACL LIST, such as "user NAME on ..."');
   return { kind: "user", text };
@@ -175,7 +176,7 @@ const decodeParts = (parts: readonly unknown[], decode: Decode): Uint8Array[] =>
   parts.map((part) => decode(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
 
 function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decode: Decode): Chunk {
-  if (type === "string") return [[decode(value, VALUE_BYTES_MAX, '"value"')]];
+  if (type === "string") return [[decode(value, LEVEL_2_VALUE_BYTES_MAX, '"value"')]];
   if (!Array.isArray(value) || value.length === 0 || value.length % partsPerItem(type) !== 0) {
     const contents = partsPerItem(type) === 2 ? "an even number of elements" : "elements";
     throw new InvalidLine(`"value" of a ${type} must be a non-empty array with ${contents}`);

@@ -1,4 +1,4 @@
-import { type Slot, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX, type Slot } from "../../core/base/index.ts";
 import { stored } from "../../core/execution/commands/index.ts";
 import { type Element, pagedStringLength } from "../../core/storage/btree/index.ts";
 import { NEVER_MS, RowKind } from "../../core/storage/store/index.ts";
@@ -130,7 +130,7 @@ async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Pro
   }
   if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, value));
   if (kind !== RowKind.pagedString) throw new UnreadableKey(`its row has the unknown kind ${kind}`);
-  if (pagedStringLength(walk.head) > VALUE_BYTES_MAX) {
+  if (pagedStringLength(walk.head) > LEVEL_2_VALUE_BYTES_MAX) {
     return filled("string", async (value) => {
       for await (const piece of walk.stringPieces()) value.add([piece]);
     });

@@ -1,5 +1,10 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { LEVEL_2_REQUEST_LIMITS, SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import {
+  LEVEL_2_REQUEST_LIMITS,
+  LEVEL_2_VALUE_BYTES_MAX,
+  SherdError,
+  STRING_BYTES_MAX,
+} from "../../core/base/index.ts";
 import { compare } from "./compare.ts";
 import { restoreCommand, setCommand } from "./create-command.ts";
 import {
@@ -247,11 +252,11 @@ async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | un
 async function whyTooLarge(key: Uint8Array, value: ChunkedValue, store: Store): Promise<string | undefined> {
   const isString = value.type === "string";
   const bytes = isString ? value.bytes : value.largestItemBytes - (value.type === "stream" ? STEP_OVERHEAD_BYTES : 0);
-  if (store.topology.kind !== "sherd" || bytes <= VALUE_BYTES_MAX) return undefined;
+  if (store.topology.kind !== "sherd" || bytes <= LEVEL_2_VALUE_BYTES_MAX) return undefined;
   if (bytes > STRING_BYTES_MAX) return `sherd stores strings of up to ${STRING_BYTES_MAX} bytes`;
   const reply = await store.call(key, ["EVAL", LEVEL_PROBE, "1", key]);
   if (!(reply instanceof RespError) || !/bit offset|unknown command/.test(reply.message)) return undefined;
-  return `the target stores ${isString ? "strings" : "members"} of up to ${VALUE_BYTES_MAX} bytes until it is upgraded`;
+  return `the target stores ${isString ? "strings" : "members"} of up to ${LEVEL_2_VALUE_BYTES_MAX} bytes until it is upgraded`;
 }
 
 function whyUnstorable(value: ChunkedValue, { hasFieldExpiry }: Source): string | undefined {

@@ -119,7 +119,7 @@ export class ReplayedShard {
 
   async #readKeys(): Promise<void> {
     const { node, keyspace } = this.replica;
-    const database = this.machine.missingKeyList;
+    const database = this.machine.databaseToList;
     if (database === undefined) return;
     const wanted = { database, withExpiries: this.machine.keyspace.expiringKeys > 0, isOver: () => false };
     const keys = await this.#await<readonly ScannedKey[]>((done) => readAllKeys(node.store, keyspace, wanted, done));

@@ -18,12 +18,12 @@ export const KEY_BYTES_MAX: number = 16 * KIB;
  * The maximum length of a value below format level 3, where a value must fit into one log entry, one WAL frame and one
  * row. From level 3 on, longer values are split into pages, and the limits are in `string-limits.ts`.
  */
-export const VALUE_BYTES_MAX: number = 8 * MIB;
+export const LEVEL_2_VALUE_BYTES_MAX: number = 8 * MIB;
 /**
  * The maximum size of a reply below format level 3. Such a reply is forwarded between nodes in one frame
  * (PEER_FRAME_BYTES_MAX is twice this size).
  */
-export const REPLY_BYTES_MAX: number = 16 * MIB;
+export const LEVEL_2_REPLY_BYTES_MAX: number = 16 * MIB;
 /**
  * The maximum size of a reply from format level 3 on. Each element of a reply counts as its length plus 32 bytes, so
  * this allows 512 MiB of data in two million elements.
@@ -37,31 +37,31 @@ export const REPLY_OBJECTS_MAX: number = 2_500_000;
 /** The heap memory of one such object, beyond the 32 bytes that its element adds to the size of the reply. */
 export const REPLY_OBJECT_BYTES = 112;
 /** The maximum total size of the sources of one BITOP, which blocks the event loop of every replica while it runs. */
-export const BITOP_BYTES_MAX: number = 4 * VALUE_BYTES_MAX;
+export const LEVEL_2_BITOP_BYTES_MAX: number = 4 * LEVEL_2_VALUE_BYTES_MAX;
 /**
  * The maximum total size of the values that one command or EXEC needs in memory at once. This limit is part of the log
  * format.
  */
-export const COMMAND_VALUES_BYTES_MAX: number = 64 * MIB;
+export const LEVEL_2_COMMAND_VALUES_BYTES_MAX: number = 64 * MIB;
 /**
  * The maximum number of row lookups by one command or EXEC, from format level 2 on. Repeated lookups count, and each
  * takes about 1 µs. The limit admits every EXEC of level 1, which has at most 73,728 arguments and two lookups per
  * argument. It is part of the log format.
  */
-export const COMMAND_ROWS_MAX: number = 160 * KIB;
+export const LEVEL_2_COMMAND_ROWS_MAX: number = 160 * KIB;
 /**
  * The maximum number of bytes that one command or EXEC scans or writes, from format level 2 on. Repeats count, and each
- * byte takes 0.3 to 1.4 ns. This limit is part of the log format; TRANSACTION_WORK_MAX explains the value.
+ * byte takes 0.3 to 1.4 ns. This limit is part of the log format; LEVEL_1_TRANSACTION_WORK_MAX explains the value.
  */
-export const COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
+export const LEVEL_2_COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
 /** The maximum size of a command that is logged in one entry. A larger one is logged in parts. */
-export const COMMAND_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
+export const UNSPLIT_COMMAND_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
 /**
  * The maximum size of the values that are buffered for a client that reads its replies slowly. Further values are
- * dropped, and are read from the store again when the buffer has drained. Two values of VALUE_BYTES_MAX fit, so that
+ * dropped, and are read from the store again when the buffer has drained. Two values of LEVEL_2_VALUE_BYTES_MAX fit, so that
  * one can be fetched while the client reads the other.
  */
-export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (VALUE_BYTES_MAX + KIB);
+export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (LEVEL_2_VALUE_BYTES_MAX + KIB);
 /**
  * The number of bytes read from all clients of a port in one event-loop iteration, which takes 2 to 10 ms. Above it,
  * sockets are paused and then resumed in round-robin order.
@@ -94,11 +94,11 @@ export const AUTH_FAILURES_MAX = 10;
  * The maximum number of bytes by which a transaction may grow values beyond the data that it sent, for example with
  * SETRANGE at a large offset. All changes of a transaction are held in memory until it commits.
  */
-export const TRANSACTION_GROWTH_BYTES_MAX: number = 8 * VALUE_BYTES_MAX;
+export const LEVEL_1_TRANSACTION_GROWTH_BYTES_MAX: number = 8 * LEVEL_2_VALUE_BYTES_MAX;
 /** The maximum total size of the values that a transaction writes. A short COPY command can write a large value. */
-export const TRANSACTION_WRITES_BYTES_MAX: number = 2 * COMMAND_VALUES_BYTES_MAX;
+export const LEVEL_1_TRANSACTION_WRITES_BYTES_MAX: number = 2 * LEVEL_2_COMMAND_VALUES_BYTES_MAX;
 /** The maximum total size of the replies of one EXEC. A session stores them in one row, like the reply to any write. */
-export const TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
+export const LEVEL_1_TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 
 // --- Pub/sub, whose messages exist only in the output buffers of subscribers
 /** The maximum length of a channel name. Longer names would make every pattern match more expensive. */
@@ -183,7 +183,7 @@ export const SMALL_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
  * The maximum size of the rows that are in memory beyond the cache's limit, because they are in use or cannot be
  * evicted yet. Above it, only the fetch with the highest priority proceeds (see `Fetches`). That fetch adds at most
- * COMMAND_VALUES_BYTES_MAX for a command, or ENTRY_COST_MAX for an entry.
+ * LEVEL_2_COMMAND_VALUES_BYTES_MAX for a command, or ENTRY_COST_MAX for an entry.
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
 /**

@@ -1,5 +1,5 @@
 import { LEVEL_3, type Level } from "./level.ts";
-import { COMMAND_BYTES_MAX, KEY_BYTES_MAX, PATTERN_BYTES_MAX, VALUE_BYTES_MAX } from "./limits.ts";
+import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, PATTERN_BYTES_MAX, UNSPLIT_COMMAND_BYTES_MAX } from "./limits.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -30,14 +30,14 @@ export interface RequestLimits {
 /** The limits of format levels 1 and 2, at which a command has to fit into one entry. They must never change. */
 export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
   argumentsMax: 16_384,
-  argumentBytesMax: VALUE_BYTES_MAX,
-  commandBytesMax: COMMAND_BYTES_MAX,
+  argumentBytesMax: LEVEL_2_VALUE_BYTES_MAX,
+  commandBytesMax: UNSPLIT_COMMAND_BYTES_MAX,
   keyBytesMax: 1 * KIB,
   patternBytesMax: PATTERN_BYTES_MAX,
   transactionCommandsMax: 16_384,
-  transactionBytesMax: COMMAND_BYTES_MAX - 1 * KIB,
+  transactionBytesMax: UNSPLIT_COMMAND_BYTES_MAX - 1 * KIB,
   // The limit on bytes is reached first.
-  transactionKeysMax: COMMAND_BYTES_MAX,
+  transactionKeysMax: UNSPLIT_COMMAND_BYTES_MAX,
   watchedKeysMax: 1_024,
 };
 

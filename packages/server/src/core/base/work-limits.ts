@@ -17,7 +17,7 @@ const MIB = 1024 * KIB;
  * Every replica checks this limit when it applies a write, so it is part of the log format and can only change with a
  * new format level.
  */
-export const TRANSACTION_WORK_MAX: number = 144 * MIB;
+export const LEVEL_1_TRANSACTION_WORK_MAX: number = 144 * MIB;
 /** The fixed cost of an argument, in addition to its length. A key lookup takes 0.9 µs, and parsing a number 2 µs. */
 export const WORK_PER_ARGUMENT_BYTES: number = 2 * KIB;
 /** The cost of one cell of the LCS table. A cell takes less than a nanosecond, but format level 1 fixes this value. */

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { groupId, latin1, slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
+import { groupId, LEVEL_2_VALUE_BYTES_MAX, latin1, slot, utf8Bytes } from "../base/index.ts";
 import { ADMISSION_LIMITS, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
 import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../execution/commands/index.ts";
 import type { Request } from "../replication/replica/index.ts";
@@ -16,7 +16,7 @@ beforeEach(() => {
   lengths = new Map([
     ["small", 10],
     ["two", 2 * MIB],
-    ["large", VALUE_BYTES_MAX],
+    ["large", LEVEL_2_VALUE_BYTES_MAX],
   ]);
   costs = new WriteCostEstimator({
     env: { monotonicMs: () => nowMs },
@@ -58,7 +58,7 @@ test("a write is charged for work beyond its arguments, which is none for most w
   expect(cost("append two x")).toBe(2 * MIB);
   expect(cost(`setrange small ${3 * MIB} x`)).toBe(3 * MIB);
   // Copying and flushing a large value delays other clients.
-  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * VALUE_BYTES_MAX);
+  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * LEVEL_2_VALUE_BYTES_MAX);
 });
 
 test("writing a bit costs as much as the whole bitmap, whatever the offset", () => {

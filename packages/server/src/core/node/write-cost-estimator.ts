@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_NEWEST, type Level, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import { type GroupId, LEVEL_2_VALUE_BYTES_MAX, LEVEL_NEWEST, type Level, latin1, type Slot } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type AdmissionLimits, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
 import {
@@ -127,6 +127,6 @@ export class WriteCostEstimator implements FutureLengths {
     // Deleting the key first moves it to the end of the map.
     this.#enlarged.delete(key);
     const untilMs = this.#deps.env.monotonicMs() + ENLARGED_VALUE_MS;
-    this.#enlarged.set(key, { bytes: Math.min(bytes, VALUE_BYTES_MAX), untilMs });
+    this.#enlarged.set(key, { bytes: Math.min(bytes, LEVEL_2_VALUE_BYTES_MAX), untilMs });
   }
 }

@@ -34,7 +34,7 @@ const Command = {
   provideEntries: 17,
   provideSnapshot: 18,
   stepSnapshot: 19,
-  abstain: 20,
+  setVoteOnly: 20,
   proposeExternal: 21,
   stepExternal: 22,
   payloadsAdded: 23,
@@ -188,7 +188,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   setVoteOnly(group: GroupId, isVoteOnly: boolean): void {
-    this.#command(Command.abstain, group).u8(isVoteOnly ? 1 : 0);
+    this.#command(Command.setVoteOnly, group).u8(isVoteOnly ? 1 : 0);
   }
 
   reportUnreachable(group: GroupId, peer: ReplicaId): void {

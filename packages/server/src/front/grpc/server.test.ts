@@ -9,7 +9,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { afterEach, expect, test, vi } from "vitest";
-import { KEY_BYTES_MAX, REQUEST_LIMITS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, REQUEST_LIMITS } from "../../core/base/index.ts";
 import { errorReply } from "../../core/execution/commands/index.ts";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import type { Row } from "../../core/storage/store/index.ts";
@@ -35,7 +35,7 @@ class KvClient {
     const service = loadPackageDefinition(loadSync(PROTO, { keepCase: true, defaults: true }))["KVStore"];
     const Service = service as unknown as new (...args: unknown[]) => Client & Record<string, unknown>;
     const client = new Service(`${HOST}:${port}`, credentials.createInsecure(), {
-      "grpc.max_receive_message_length": VALUE_BYTES_MAX + 1024,
+      "grpc.max_receive_message_length": LEVEL_2_VALUE_BYTES_MAX + 1024,
     });
     const call =
       (method: string): Call =>
@@ -92,14 +92,14 @@ test("put, get, delete; a missing key is no failure; an empty value exists", asy
 test("the largest value is returned intact; a larger value and an overlong key get clear errors", async () => {
   const node = new FakeNode();
   const client = await serve(node);
-  const largest = "x".repeat(VALUE_BYTES_MAX);
+  const largest = "x".repeat(LEVEL_2_VALUE_BYTES_MAX);
   expect(await client.put({ Key: "big", Value: largest })).toEqual(DONE);
-  expect((await client.get({ Data: "big" }))["Data"]).toHaveLength(VALUE_BYTES_MAX);
+  expect((await client.get({ Data: "big" }))["Data"]).toHaveLength(LEVEL_2_VALUE_BYTES_MAX);
   expect(await client.put({ Key: "big", Value: `${largest}${largest}` })).toEqual(DONE);
-  node.requestLimits = { ...REQUEST_LIMITS, argumentBytesMax: VALUE_BYTES_MAX };
+  node.requestLimits = { ...REQUEST_LIMITS, argumentBytesMax: LEVEL_2_VALUE_BYTES_MAX };
   expect(await client.put({ Key: "big", Value: `${largest}x` })).toEqual({
     Success: false,
-    Error: `ERROR: an argument is ${VALUE_BYTES_MAX + 1} bytes long; at most ${VALUE_BYTES_MAX} are allowed`,
+    Error: `ERROR: an argument is ${LEVEL_2_VALUE_BYTES_MAX + 1} bytes long; at most ${LEVEL_2_VALUE_BYTES_MAX} are allowed`,
   });
   const text = `ERROR: key is ${KEY_BYTES_MAX + 1} bytes long; at most ${KEY_BYTES_MAX} are allowed`;
   const long = "k".repeat(KEY_BYTES_MAX + 1);

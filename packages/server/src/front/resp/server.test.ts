@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { afterEach, expect, test } from "vitest";
-import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { CONNECTIONS_MAX } from "../../core/service/admin/settings/settings.ts";
 import { Connections } from "../../core/service/connection/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../../core/service/connection/requests/reply-queue.ts";
@@ -76,7 +76,7 @@ async function serve(options: FakeNodeOptions = {}): Promise<Served> {
 test("a value of the maximum size round-trips in a pipeline with other commands", async () => {
   const { connect: open } = await serve();
   const client = open();
-  const value = Buffer.alloc(VALUE_BYTES_MAX, "0123456789abcdef");
+  const value = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, "0123456789abcdef");
   client.send("SET", "k", value);
   client.send("GET", "k");
   client.send("PING");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { EAGER, LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
@@ -65,7 +65,7 @@ test("as many tables as may wait are compacted, each with values of the largest 
   const files = new MemoryFiles();
   const rows = new Rows(files);
   rows.database.setCompactionPolicy({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
-  const value = new Uint8Array(VALUE_BYTES_MAX);
+  const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
   // The first two go to deeper levels at once.
   const last = 2 + LAZY.tablesMax;
   for (let n = 1; n <= last; n += 1) {

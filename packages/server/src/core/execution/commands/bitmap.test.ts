@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { BITOP_BYTES_MAX, LEVEL_2, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2, LEVEL_2_BITOP_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, STRING_BYTES_MAX } from "../../base/index.ts";
 import { fit, readField, writeField } from "./bitfield-value.ts";
 import { countOnes, findBit } from "./bitmap-count.ts";
 import { ABORTED } from "./index.ts";
@@ -107,8 +107,8 @@ test("BITFIELD: several operations run atomically, each with its own reply", () 
 test("below level 3, BITOP rejects sources so large that they would stall every replica", () => {
   const rows = new Rows();
   rows.level = LEVEL_2;
-  rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
-  const keys = Array.from({ length: BITOP_BYTES_MAX / VALUE_BYTES_MAX + 1 }, () => "k");
+  rows.run("set", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX));
+  const keys = Array.from({ length: LEVEL_2_BITOP_BYTES_MAX / LEVEL_2_VALUE_BYTES_MAX + 1 }, () => "k");
   expect(rows.run("bitop", "or", "d", ...keys)).toMatchObject({
     type: "error",
     text: expect.stringMatching(/^the sources/),

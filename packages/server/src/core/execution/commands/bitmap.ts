@@ -1,8 +1,8 @@
 import {
-  BITOP_BYTES_MAX,
   EMPTY_BYTES,
   LEVEL_1,
   LEVEL_2,
+  LEVEL_2_BITOP_BYTES_MAX,
   LEVEL_3,
   type Slot,
   STRING_BYTES_MAX,
@@ -32,7 +32,7 @@ import {
 export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
 const NOT_OF_ONE = err("BITOP NOT must be called with a single source key.");
-const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${BITOP_BYTES_MAX} bytes together`);
+const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${LEVEL_2_BITOP_BYTES_MAX} bytes together`);
 
 /**
  * Parses a bit offset that starts at index `begin` of the text. Bit 0 is the most significant bit of the first byte.
@@ -285,7 +285,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (!isString(row)) return WRONG_TYPE;
     rows.push(row);
     sum += stringLength(row);
-    if (sum > BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
+    if (sum > LEVEL_2_BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
   if (!isCached || !context.charge(sum * combination.costPerByte)) return ABORTED;

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   KEY_BYTES_MAX,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_NEWEST,
   latin1,
   latin1Bytes,
-  REPLY_BYTES_MAX,
   STRING_BYTES_MAX,
   slot,
 } from "../../base/index.ts";
@@ -66,7 +66,7 @@ class Rows implements CommandContext {
   readonly lastSwapOf = (): number => 0;
   readonly latin1 = latin1;
   readonly workLeft = 0;
-  readonly replyBytesMax: number = REPLY_BYTES_MAX;
+  readonly replyBytesMax: number = LEVEL_2_REPLY_BYTES_MAX;
   readonly scripts = testScripts().scripts;
   readonly rows: Map<string, Row> = new Map();
   readonly absent: Set<string> = new Set();

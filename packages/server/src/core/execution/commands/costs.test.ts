@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import {
   LCS_CELL_WORK_BYTES,
   LEVEL_2,
+  LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   latin1,
   latin1Bytes,
   PAGING,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import {
   type CommandSpec,
@@ -59,7 +59,7 @@ test("the estimate of a transaction counts the values that its commands scan, bu
     return workAtMost(costs, new Array<number>(costs.values.length).fill(length));
   };
   const views = ["get k", "getrange k 0 5", "mget a b"];
-  expect(work(VALUE_BYTES_MAX, ...views)).toBe(work(0, ...views));
-  expect(work(VALUE_BYTES_MAX, "bitcount k", "bitcount k")).toBeGreaterThan(2 * VALUE_BYTES_MAX);
+  expect(work(LEVEL_2_VALUE_BYTES_MAX, ...views)).toBe(work(0, ...views));
+  expect(work(LEVEL_2_VALUE_BYTES_MAX, "bitcount k", "bitcount k")).toBeGreaterThan(2 * LEVEL_2_VALUE_BYTES_MAX);
   expect(work(1_000, "lcs a b")).toBeGreaterThan(1_000 * 1_000 * LCS_CELL_WORK_BYTES);
 });

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { LEVEL_2, NO_PAGING, PAGING, type Paging, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2, LEVEL_2_VALUE_BYTES_MAX, NO_PAGING, PAGING, type Paging } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { ABORTED } from "./index.ts";
 import {
@@ -130,7 +130,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
   const commandsOf = (lines: readonly string[]): Command[] => lines.map((line) => line.split(" "));
 
   test("edge cases that random commands would miss, with the limits of format level 2", async () => {
-    await theirs("config", "set", "proto-max-bulk-len", String(VALUE_BYTES_MAX));
+    await theirs("config", "set", "proto-max-bulk-len", String(LEVEL_2_VALUE_BYTES_MAX));
     await compare(commandsOf(PICKED), NO_PAGING);
     await theirs("config", "set", "proto-max-bulk-len", "512mb");
   });

@@ -1,10 +1,10 @@
 import {
-  COMMAND_VALUES_BYTES_MAX,
   type GroupId,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
   latin1,
   SherdError,
   type Slot,
-  TRANSACTION_WORK_MAX,
   utf8,
 } from "../../base/index.ts";
 import type { Reply } from "./types.ts";
@@ -102,13 +102,13 @@ export const INDETERMINATE: ErrorReply = errorReply(
 export const TOO_MUCH_WORK: Reply = err(
   new SherdError(
     "SHERD_TRANSACTION_TOO_COSTLY",
-    `This transaction's commands look at or copy more than ${TRANSACTION_WORK_MAX} bytes together, repeats counted.`,
+    `This transaction's commands look at or copy more than ${LEVEL_1_TRANSACTION_WORK_MAX} bytes together, repeats counted.`,
   ).message,
 );
 
 export const VALUES_TOO_LARGE: Reply = err(
   new SherdError(
     "SHERD_VALUES_TOO_LARGE",
-    `The values of this command's keys are more than ${COMMAND_VALUES_BYTES_MAX} bytes together.`,
+    `The values of this command's keys are more than ${LEVEL_2_COMMAND_VALUES_BYTES_MAX} bytes together.`,
   ).message,
 );

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, type Slot, utf8Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, LEVEL_2_VALUE_BYTES_MAX, type Slot, utf8Bytes } from "../../base/index.ts";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -14,12 +14,12 @@ const NO_STRINGS = err("The specified keys must contain string values");
 const CELL_BYTES = 4;
 /** The limit follows Redis, which allocates a table cell for every pair of bytes. */
 const TABLE_TOO_LARGE = err(
-  `Insufficient memory, transient memory for LCS exceeds ${VALUE_BYTES_MAX} bytes; ` +
-    `the product of both lengths may be ${VALUE_BYTES_MAX / CELL_BYTES}`,
+  `Insufficient memory, transient memory for LCS exceeds ${LEVEL_2_VALUE_BYTES_MAX} bytes; ` +
+    `the product of both lengths may be ${LEVEL_2_VALUE_BYTES_MAX / CELL_BYTES}`,
 );
 
 const cellsOf = (left: number, right: number): number => (left + 1) * (right + 1);
-const isTooLarge = (cells: number): boolean => cells * CELL_BYTES > VALUE_BYTES_MAX;
+const isTooLarge = (cells: number): boolean => cells * CELL_BYTES > LEVEL_2_VALUE_BYTES_MAX;
 
 interface Options {
   len: boolean;
@@ -110,7 +110,7 @@ export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
     replies: ["bulk", "integer", "map"],
     cost: {
       workAtMost: ([left = 0, right = 0]) =>
-        Math.min(cellsOf(left, right), VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
+        Math.min(cellsOf(left, right), LEVEL_2_VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
     },
     check(args) {
       const options = optionsOf(args);

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import {
   LEVEL_2,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_2_REQUEST_LIMITS,
+  LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   latin1Bytes,
-  REPLY_BYTES_MAX,
   REQUEST_LIMITS,
   STRING_BYTES_MAX,
   slot,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
 import { ABORTED, type CommandSpec, commandByName, levelOf, type Reply, validateCommand } from "./index.ts";
@@ -154,46 +154,48 @@ test("invalid arguments are rejected before replication, with Redis' error texts
 });
 
 test.each([
-  [`setrange k ${VALUE_BYTES_MAX - 1} v`, 1],
-  [`setrange k ${VALUE_BYTES_MAX} v`, LEVEL_3],
-  [`setbit k ${VALUE_BYTES_MAX * 8 - 1} 1`, 1],
-  [`setbit k ${VALUE_BYTES_MAX * 8} 1`, LEVEL_3],
-  [`bitfield k get u8 ${VALUE_BYTES_MAX * 8}`, LEVEL_3],
+  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} v`, 1],
+  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX} v`, LEVEL_3],
+  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8 - 1} 1`, 1],
+  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8} 1`, LEVEL_3],
+  [`bitfield k get u8 ${LEVEL_2_VALUE_BYTES_MAX * 8}`, LEVEL_3],
 ])("%s needs format level %i", (line, level) => {
   const [name, ...args] = line.split(" ").map(latin1Bytes);
   expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(level);
 });
 
 test("until the cluster is at level 3, a client gets the errors of level 2", () => {
-  const [name, ...args] = ["setrange", "k", String(VALUE_BYTES_MAX), "v"].map(latin1Bytes);
+  const [name, ...args] = ["setrange", "k", String(LEVEL_2_VALUE_BYTES_MAX), "v"].map(latin1Bytes);
   const spec = commandByName(name as Uint8Array) as CommandSpec;
   expect(validateCommand(spec, args, undefined, LEVEL_3, REQUEST_LIMITS)).toBeTypeOf("number");
   expect(validateCommand(spec, args, undefined, LEVEL_3, LEVEL_2_REQUEST_LIMITS)).toMatchObject({
-    text: `string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`,
+    text: `string exceeds maximum allowed size (${LEVEL_2_VALUE_BYTES_MAX} bytes)`,
   });
 });
 
 test("below level 3, a value grows to its limit and not beyond; a rejected command changes nothing", () => {
   const rows = rowsAt(NOW_MS);
   rows.level = LEVEL_2;
-  expect(rows.run("append", "k", new Uint8Array(VALUE_BYTES_MAX - 1))).toEqual({
+  expect(rows.run("append", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX - 1))).toEqual({
     type: "integer",
-    value: VALUE_BYTES_MAX - 1,
+    value: LEVEL_2_VALUE_BYTES_MAX - 1,
   });
-  expect(rows.ask("append k xx")).toBe(`(error) ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
-  expect(rows.ask("append k x")).toBe(String(VALUE_BYTES_MAX));
+  expect(rows.ask("append k xx")).toBe(
+    `(error) ERR string exceeds maximum allowed size (${LEVEL_2_VALUE_BYTES_MAX} bytes)`,
+  );
+  expect(rows.ask("append k x")).toBe(String(LEVEL_2_VALUE_BYTES_MAX));
   expect(rows.ask("append k x")).toMatch(/^\(error\) ERR string exceeds/);
-  expect(rows.ask(`setrange k ${VALUE_BYTES_MAX - 1} y`)).toBe(String(VALUE_BYTES_MAX));
+  expect(rows.ask(`setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} y`)).toBe(String(LEVEL_2_VALUE_BYTES_MAX));
   expect(rows.ask("getrange k -2 -1")).toBe('"\0y"');
-  expect((rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX + 1)) as { text: string }).text).toMatch(
+  expect((rows.run("set", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1)) as { text: string }).text).toMatch(
     /^value is 8388609/,
   );
 });
 
 test("the reply of MGET must fit into one frame between nodes", () => {
   const rows = rowsAt(NOW_MS);
-  const keys = Array.from({ length: REPLY_BYTES_MAX / VALUE_BYTES_MAX }, (_, i) => `k${i}`);
-  for (const key of keys) rows.run("set", key, new Uint8Array(VALUE_BYTES_MAX));
+  const keys = Array.from({ length: LEVEL_2_REPLY_BYTES_MAX / LEVEL_2_VALUE_BYTES_MAX }, (_, i) => `k${i}`);
+  for (const key of keys) rows.run("set", key, new Uint8Array(LEVEL_2_VALUE_BYTES_MAX));
   expect((rows.run("mget", ...keys) as Reply).type).toBe("array");
   rows.ask("set one x");
   expect(rows.run("mget", ...keys, "one")).toMatchObject({ type: "error", text: expect.stringMatching(/fewer keys/) });

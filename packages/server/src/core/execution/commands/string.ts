@@ -5,7 +5,7 @@
  * is not in memory. In the second case the handler returns `ABORTED`, and runs again when the row has been fetched.
  */
 
-import { assert, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { assert, LEVEL_2_VALUE_BYTES_MAX, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
@@ -174,7 +174,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     events: SET,
     cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
     check: (args) => checkSet(args, STRING_BYTES_MAX, true),
-    checkBelowLevel3: (args) => checkSet(args, VALUE_BYTES_MAX, false),
+    checkBelowLevel3: (args) => checkSet(args, LEVEL_2_VALUE_BYTES_MAX, false),
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;

@@ -1,4 +1,11 @@
-import { bytesEqual, LEVEL_3, type Level, PAGING, VALUE_BYTES_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import {
+  bytesEqual,
+  LEVEL_2_VALUE_BYTES_MAX,
+  LEVEL_3,
+  type Level,
+  PAGING,
+  WORK_PER_ARGUMENT_BYTES,
+} from "../../base/index.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "./types.ts";
 import { lastKeyIndex } from "./validate.ts";
@@ -10,7 +17,7 @@ import { lastKeyIndex } from "./validate.ts";
 export function growthOf(spec: CommandSpec, args: readonly Uint8Array[], level: Level): number {
   if (spec.commandsIn !== undefined) return costsIn(spec.commandsIn(args), level).growth;
   const growth = spec.cost.growth?.(args) ?? 0;
-  return level >= LEVEL_3 ? growthInPages(growth) : Math.min(growth, VALUE_BYTES_MAX);
+  return level >= LEVEL_3 ? growthInPages(growth) : Math.min(growth, LEVEL_2_VALUE_BYTES_MAX);
 }
 
 /** From level 3 on, a write at a large offset adds at most one page, because holes are not stored. */
@@ -57,7 +64,7 @@ export class CostAccumulator implements TransactionCosts {
   }
 
   add(spec: CommandSpec, args: readonly Uint8Array[]): void {
-    const growth = Math.min(spec.cost.growth?.(args) ?? 0, VALUE_BYTES_MAX);
+    const growth = Math.min(spec.cost.growth?.(args) ?? 0, LEVEL_2_VALUE_BYTES_MAX);
     let bytes = 0;
     for (const arg of args) bytes += arg.length;
     this.growth += growth;

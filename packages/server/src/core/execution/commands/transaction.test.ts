@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32, LEVEL_2_REQUEST_LIMITS, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { crc32, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, slot } from "../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
@@ -165,9 +165,9 @@ test("the size of a transaction is limited", () => {
   for (let n = 0; n < LEVEL_2_REQUEST_LIMITS.transactionCommandsMax; n += 1)
     expect(encoder.add(1, [bytes("k")])).toBe(true);
   expect(encoder.add(1, [bytes("k")])).toBe(false);
-  expect(new TransactionEncoder(LEVEL_2_REQUEST_LIMITS).add(2, [bytes("k"), new Uint8Array(VALUE_BYTES_MAX)])).toBe(
-    true,
-  );
+  expect(
+    new TransactionEncoder(LEVEL_2_REQUEST_LIMITS).add(2, [bytes("k"), new Uint8Array(LEVEL_2_VALUE_BYTES_MAX)]),
+  ).toBe(true);
   expect(
     new TransactionEncoder(LEVEL_2_REQUEST_LIMITS).add(2, [new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax)]),
   ).toBe(false);

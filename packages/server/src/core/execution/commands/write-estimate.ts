@@ -1,9 +1,9 @@
 import {
-  COMMAND_VALUES_BYTES_MAX,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+  LEVEL_2_VALUE_BYTES_MAX,
   type Level,
   type Slot,
-  TRANSACTION_WORK_MAX,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { valueKeyPositions } from "./costs.ts";
 import { estimatedRestoredBytes, RESTORE_OPCODE } from "./serialization/limits.ts";
@@ -42,7 +42,7 @@ export function estimatedCostOf(
   for (let at = values.first - 1, last = lastKeyIndex(values, args.length); at <= last; at += values.step)
     readBytes += lengths.longest(slot, args[at] as Uint8Array);
   if (movesValues(spec, args)) lengths.moves();
-  return Math.min(COMMAND_VALUES_BYTES_MAX, readBytes);
+  return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes);
 }
 
 function costOfTransaction(
@@ -65,9 +65,9 @@ function costOfTransaction(
   const work = (least: number): number =>
     workAtMost(
       costs,
-      longest.map((length) => Math.min(VALUE_BYTES_MAX, Math.max(length, least) + growth)),
+      longest.map((length) => Math.min(LEVEL_2_VALUE_BYTES_MAX, Math.max(length, least) + growth)),
     );
   const most = work(costs.moves ? readBytes : 0);
   if (costs.moves) lengths.moves();
-  return Math.min(COMMAND_VALUES_BYTES_MAX, readBytes) + Math.min(TRANSACTION_WORK_MAX, most);
+  return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes) + Math.min(LEVEL_1_TRANSACTION_WORK_MAX, most);
 }

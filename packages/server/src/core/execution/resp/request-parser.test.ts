@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, LEVEL_2_REQUEST_LIMITS, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { bytesEqual, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX, latin1, latin1Bytes } from "../../base/index.ts";
 import { INLINE_BYTES_MAX, INPUT_BYTES_EXEMPT, type InputBudget, SKIPPED_BYTES_MAX } from "./input-limits.ts";
 import { Parsed, RequestParser } from "./request-parser.ts";
 
@@ -138,10 +138,16 @@ test("the commands do not depend on chunk boundaries, and views of earlier comma
 
 test("byte by byte, an oversized argument costs one error and nothing else", () => {
   const small = encodeCommand(["GET", "k"]);
-  const wire = Buffer.concat([small, encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX + 1), "x"]), small]);
+  const wire = Buffer.concat([
+    small,
+    encodeCommand(["SET", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1), "x"]),
+    small,
+  ]);
   const expected: Found[] = [
     ["GET", "k"],
-    { refused: `an argument is ${VALUE_BYTES_MAX + 1} bytes long; at most ${VALUE_BYTES_MAX} are allowed` },
+    {
+      refused: `an argument is ${LEVEL_2_VALUE_BYTES_MAX + 1} bytes long; at most ${LEVEL_2_VALUE_BYTES_MAX} are allowed`,
+    },
     ["GET", "k"],
   ];
   const whole = parserOf(new Budget());
@@ -149,7 +155,7 @@ test("byte by byte, an oversized argument costs one error and nothing else", () 
   expect(drain(whole)).toEqual(expected);
 
   // Around every boundary between header, text and line end.
-  const text = wire.indexOf(`$${VALUE_BYTES_MAX + 1}`);
+  const text = wire.indexOf(`$${LEVEL_2_VALUE_BYTES_MAX + 1}`);
   const starts = [...Array(24).keys()].map((n) => text + n);
   const ends = [...Array(32).keys()].map((n) => wire.length - 1 - n);
   for (const at of [...starts, ...ends]) {
@@ -166,7 +172,7 @@ test("byte by byte, an oversized argument costs one error and nothing else", () 
 test("the refusal comes before the value does, and the value is never kept", () => {
   const budget = new Budget();
   const parser = parserOf(budget);
-  const bytes = VALUE_BYTES_MAX * 4;
+  const bytes = LEVEL_2_VALUE_BYTES_MAX * 4;
   parser.push(latin1Bytes(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${bytes}\r\n`));
   expect(drain(parser)).toHaveLength(1);
   const chunk = new Uint8Array(64 * 1024);
@@ -190,7 +196,9 @@ test("commands with too many arguments or too many bytes are skipped", () => {
     },
     ["PING"],
   ]);
-  parser.push(encodeCommand(["X", new Uint8Array(VALUE_BYTES_MAX), new Uint8Array(VALUE_BYTES_MAX), "y"]));
+  parser.push(
+    encodeCommand(["X", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX), new Uint8Array(LEVEL_2_VALUE_BYTES_MAX), "y"]),
+  );
   parser.push(latin1Bytes("PING\r\n"));
   const [refusal, next] = drain(parser);
   expect(refusal).toEqual({ refused: expect.stringMatching(/^the command is longer than/) });
@@ -227,7 +235,7 @@ test("when the input budget is exhausted, the growing command is rejected and it
 test("the unused capacity of a partial command's buffer counts against the budget", () => {
   const budget = new Budget();
   const parser = parserOf(budget);
-  const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
+  const wire = encodeCommand(["SET", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX)]);
   for (let at = 0; at < wire.length; at += 64 * 1024) {
     parser.push(wire.slice(at, at + 64 * 1024));
     parser.next();
@@ -239,18 +247,18 @@ test("the unused capacity of a partial command's buffer counts against the budge
 test("a large command that was parsed holds no memory while its client is idle", () => {
   const budget = new Budget();
   const parser = parserOf(budget);
-  const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
+  const wire = encodeCommand(["SET", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX)]);
   let highest = 0;
   for (let at = 0; at < wire.length; at += 64 * 1024) {
     parser.push(wire.slice(at, at + 64 * 1024));
     highest = Math.max(highest, budget.taken);
     expect(parser.next()).toBe(at + 64 * 1024 < wire.length ? Parsed.needsInput : Parsed.command);
   }
-  expect(highest).toBeGreaterThan(VALUE_BYTES_MAX / 2);
+  expect(highest).toBeGreaterThan(LEVEL_2_VALUE_BYTES_MAX / 2);
   const value = parser.arg(2);
   expect(parser.next()).toBe(Parsed.needsInput);
   expect([budget.taken, parser.spareBytes, parser.isEmpty]).toEqual([0, 0, true]);
-  expect(value).toHaveLength(VALUE_BYTES_MAX);
+  expect(value).toHaveLength(LEVEL_2_VALUE_BYTES_MAX);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([["PING"]]);
 });
@@ -258,7 +266,7 @@ test("a large command that was parsed holds no memory while its client is idle",
 test("a large value in small chunks takes linear time", () => {
   const budget = new Budget();
   const parser = parserOf(budget);
-  const value = new Uint8Array(VALUE_BYTES_MAX).fill(7);
+  const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX).fill(7);
   const wire = encodeCommand(["SET", "k", value]);
   const step = 1_000;
   for (let at = 0; at < wire.length; at += step) {

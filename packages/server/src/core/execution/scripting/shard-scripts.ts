@@ -1,9 +1,9 @@
 import {
   assert,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_3,
   type Level,
   latin1,
-  REPLY_BYTES_MAX,
   REPLY_OBJECTS_MAX,
   type Slot,
   utf8Bytes,
@@ -52,7 +52,7 @@ const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const REPLY_TOO_LARGE = err(
-  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
+  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${LEVEL_2_REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one reply of `list`. The reply ends with the script that reaches the limit. */
@@ -287,7 +287,7 @@ export class ShardScripts implements Scripts {
         return stopErrors[result];
       }
       calls.charge(result.length);
-      if (overlay.replyBytesMax > REPLY_BYTES_MAX && !isParsable(result)) return REPLY_TOO_LARGE;
+      if (overlay.replyBytesMax > LEVEL_2_REPLY_BYTES_MAX && !isParsable(result)) return REPLY_TOO_LARGE;
       const reply = parseScriptReply(result);
       overlay.commit();
       for (const effect of calls.effects) this.#effects.push(effect);

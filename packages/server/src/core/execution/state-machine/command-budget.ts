@@ -2,11 +2,11 @@ import {
   assert,
   coverageProbe,
   LEVEL_1,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_3,
   type Level,
   mapKeyOf,
   REPLY_BYTES_LEVEL_3_MAX,
-  REPLY_BYTES_MAX,
   SMALL_VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../admission/index.ts";
@@ -64,7 +64,7 @@ export class CommandBudget {
     this.rowsLeft = rowsMax;
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
-    this.replyBytesMax = level < LEVEL_3 ? REPLY_BYTES_MAX : REPLY_BYTES_LEVEL_3_MAX;
+    this.replyBytesMax = level < LEVEL_3 ? LEVEL_2_REPLY_BYTES_MAX : REPLY_BYTES_LEVEL_3_MAX;
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();

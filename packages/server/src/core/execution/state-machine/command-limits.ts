@@ -4,9 +4,9 @@
  */
 
 import {
-  COMMAND_ROWS_MAX,
-  COMMAND_VALUES_BYTES_MAX,
-  COMMAND_WORK_BYTES_MAX,
+  LEVEL_2_COMMAND_ROWS_MAX,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+  LEVEL_2_COMMAND_WORK_BYTES_MAX,
   LEVEL_3,
   type Level,
   SherdError,
@@ -37,9 +37,9 @@ export const COMMAND_LIMITS: CommandLimits = {
   valuesBytesMax: 1 * GIB,
   workBytesMax: 8 * GIB,
   belowLevel3: {
-    rowsMax: COMMAND_ROWS_MAX,
-    valuesBytesMax: COMMAND_VALUES_BYTES_MAX,
-    workBytesMax: COMMAND_WORK_BYTES_MAX,
+    rowsMax: LEVEL_2_COMMAND_ROWS_MAX,
+    valuesBytesMax: LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+    workBytesMax: LEVEL_2_COMMAND_WORK_BYTES_MAX,
   },
 };
 

@@ -27,7 +27,7 @@ export abstract class KeylessStateMachine implements StateMachine {
   abstract readonly level: Level;
   readonly keyspace: KeyspaceView = NO_KEYS;
   readonly hasRows = false;
-  readonly missingKeyList = undefined;
+  readonly databaseToList = undefined;
   readonly reads: StateReader = {
     run: (spec) => this.read(spec),
     missingRows: [],

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import {
-  COMMAND_VALUES_BYTES_MAX,
   groupId,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+  LEVEL_2_VALUE_BYTES_MAX,
   latin1Bytes,
   replicaId,
   type Slot,
   slot,
-  TRANSACTION_WORK_MAX,
-  VALUE_BYTES_MAX,
   WORK_PER_ARGUMENT_BYTES,
 } from "../../base/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
@@ -31,7 +31,7 @@ const MIB = 1 << 20;
 const GROUP = groupId(1);
 const SLOT: Slot = slot(3);
 /** This is one value more than the limit allows. */
-const COUNT = COMMAND_VALUES_BYTES_MAX / MIB + 1;
+const COUNT = LEVEL_2_COMMAND_VALUES_BYTES_MAX / MIB + 1;
 const KEYS = Array.from({ length: COUNT }, (_, i) => `k${i}`);
 
 interface Command {
@@ -211,7 +211,7 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
       SLOT,
       args,
       {
-        longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? VALUE_BYTES_MAX,
+        longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? LEVEL_2_VALUE_BYTES_MAX,
         moves: () => undefined,
       },
       machine.level,
@@ -219,7 +219,7 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
   expect(pair.warm.machine.keyspace.lengthOf(SLOT, latin1Bytes("none"))).toBe(0);
   expect(pair.cold.machine.keyspace.lengthOf(SLOT, latin1Bytes("large"))).toBeUndefined();
   expect(bytes(command("append", "large", "x"))).toBe(MIB);
-  expect(bytes(command("append", "large", "x"), pair.cold)).toBe(VALUE_BYTES_MAX);
+  expect(bytes(command("append", "large", "x"), pair.cold)).toBe(LEVEL_2_VALUE_BYTES_MAX);
   expect(bytes(command("incr", "small"))).toBe(1);
   expect(bytes(command("getdel", "large"))).toBe(MIB);
   expect(bytes(command("copy", "large", "small"))).toBe(MIB);
@@ -233,5 +233,5 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
   expect(short).toBeGreaterThan(4 * WORK_PER_ARGUMENT_BYTES);
   expect(short).toBeLessThan(5 * WORK_PER_ARGUMENT_BYTES);
   const grow = exec(transactions.grow, ...Array.from({ length: 200 }, (_, i) => command("copy", "large", `to${i}`)));
-  expect(bytes(grow)).toBe(COMMAND_VALUES_BYTES_MAX + TRANSACTION_WORK_MAX);
+  expect(bytes(grow)).toBe(LEVEL_2_COMMAND_VALUES_BYTES_MAX + LEVEL_1_TRANSACTION_WORK_MAX);
 });

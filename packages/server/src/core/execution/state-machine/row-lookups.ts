@@ -1,11 +1,11 @@
 import {
-  COMMAND_VALUES_BYTES_MAX,
   databaseOf,
   LEVEL_1,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+  LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   type Level,
   type Slot,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
@@ -29,7 +29,7 @@ import type { LockCheck } from "./two-phase/locking-batch.ts";
  * A command fetches at most this many rows of unknown size in full, because more could exceed its memory limit. For
  * further rows it first fetches only the metadata, which includes the length of the value.
  */
-const FULL_ROW_FETCHES_MAX: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
+const FULL_ROW_FETCHES_MAX: number = LEVEL_2_COMMAND_VALUES_BYTES_MAX / LEVEL_2_VALUE_BYTES_MAX;
 
 const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
@@ -76,7 +76,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
    */
   readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
   /** The physical database whose key list the command needs and `keyLists` lacks. */
-  missingKeyList: number | undefined;
+  databaseToList: number | undefined;
 
   /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
   keyHits = 0;
@@ -114,7 +114,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     this.hasSeenExpiry = false;
     this.awaitsLogTime = false;
     if (this.missingRows.length > 0) this.missingRows = [];
-    this.missingKeyList = undefined;
+    this.databaseToList = undefined;
     this.keyHits = 0;
     this.keyMisses = 0;
     this.#lastKey = undefined;
@@ -220,7 +220,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
     const database = databaseOf(slot);
     const keys = this.counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
-    if (keys === undefined) this.missingKeyList = database;
+    if (keys === undefined) this.databaseToList = database;
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     return keys?.filter(
       (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
@@ -293,7 +293,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
    * has continued without its rows, and only a run with all rows gives the same result on every replica.
    */
   get hasCacheMiss(): boolean {
-    return this.missingRows.length > 0 || this.missingKeyList !== undefined;
+    return this.missingRows.length > 0 || this.databaseToList !== undefined;
   }
 
   protected recordMissingMetadata(slot: Slot, key: Uint8Array): void {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
-  COMMAND_WORK_BYTES_MAX,
   groupId,
   index,
+  LEVEL_2_COMMAND_WORK_BYTES_MAX,
   latin1,
   latin1Bytes,
   replicaId,
@@ -120,7 +120,8 @@ test("a read-only script publishes once, with its reply, however often it was re
   const { machine, effects } = new Replica();
   const spec = specOf("eval_ro");
   const args = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
-  for (let tries = 0; tries < 2; tries += 1) machine.reads.run(spec, slot(7), args, 0, COMMAND_WORK_BYTES_MAX, 1);
+  for (let tries = 0; tries < 2; tries += 1)
+    machine.reads.run(spec, slot(7), args, 0, LEVEL_2_COMMAND_WORK_BYTES_MAX, 1);
   expect(effects).toEqual([]);
   machine.reads.completeRead();
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
@@ -178,7 +179,7 @@ test("a read that runs between the time slices of a writing EXEC logs once", () 
     machine.apply(entry, { reply: (_position, reply) => replies.push(shown(reply)) }, () => true);
   expect(apply()).toEqual([]);
   const logs = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
-  machine.reads.run(specOf("eval_ro"), slot(7), logs, 0, COMMAND_WORK_BYTES_MAX, 1);
+  machine.reads.run(specOf("eval_ro"), slot(7), logs, 0, LEVEL_2_COMMAND_WORK_BYTES_MAX, 1);
   machine.reads.completeRead();
   while (apply() !== undefined);
   expect(replies).toEqual(['[OK OK "1"]']);

@@ -3,7 +3,7 @@ import {
   ByteReader,
   ByteWriter,
   bytesEqual,
-  COMMAND_ROWS_MAX,
+  LEVEL_2_COMMAND_ROWS_MAX,
   LEVEL_3,
   type Level,
   NO_PAGING,
@@ -160,7 +160,7 @@ export class ShardPages implements CollectionPages {
     const budget = this.#budget;
     // Reading ahead is only for a run that will restart anyway. In any other run, it could change the result.
     if (budget.missingRows.length === 0) return undefined;
-    if (budget.missingRows.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
+    if (budget.missingRows.length >= LEVEL_2_COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
     const cached = this.#find(slot, this.#pageName(valueId, page), false);
     if (cached === undefined) budget.valuesLeft -= bytes;
     return cached ?? undefined;

@@ -47,7 +47,7 @@ export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
-  missingKeyList: number | undefined;
+  databaseToList: number | undefined;
   readonly #state: CommandState;
   readonly #commandOf: CommandOf;
   readonly #features: Features;
@@ -143,7 +143,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   provideKeyList(database: number, keys: readonly ScannedKey[]): void {
-    this.missingKeyList = undefined;
+    this.databaseToList = undefined;
     this.#state.context.keyLists.set(database, keys);
   }
 
@@ -204,7 +204,7 @@ export class ShardStateMachine implements StateMachine {
       if (reply === ABORTED) {
         // Either a long transaction has used up its time slice, or the command has had a cache miss.
         if (runner.transactions.isSuspended) return NO_ROWS;
-        this.missingKeyList = context.missingKeyList;
+        this.databaseToList = context.databaseToList;
         return prefetcher.addFollowing(decoder, context.missingRows);
       }
 

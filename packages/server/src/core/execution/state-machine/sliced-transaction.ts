@@ -24,7 +24,7 @@ export interface RunState {
   keyHits: number;
   keyMisses: number;
   missingRows: RowToFetch[];
-  missingKeyList: number | undefined;
+  databaseToList: number | undefined;
   rowsLeft: number;
   valuesLeft: number;
   workLeft: number;
@@ -73,7 +73,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
       keyHits: context.keyHits,
       keyMisses: context.keyMisses,
       missingRows: context.missingRows,
-      missingKeyList: context.missingKeyList,
+      databaseToList: context.databaseToList,
       rowsLeft: context.rowsLeft,
       valuesLeft: context.valuesLeft,
       workLeft: context.workLeft,

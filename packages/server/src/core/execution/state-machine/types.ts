@@ -153,7 +153,7 @@ export interface StateMachine {
    * - A list of rows: the next command needs them. The caller must fetch them, keep them pinned until that command is
    *   done, and call again.
    * - An empty list: `shouldYield`, which is called from time to time, has returned true. The caller must call again
-   *   later. The list may also be empty if `missingKeyList` is set.
+   *   later. The list may also be empty if `databaseToList` is set.
    *
    * `applied` tells how far an incomplete entry has got. Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded,
    * and the caller must then stop the replica.
@@ -163,7 +163,7 @@ export interface StateMachine {
    * Set if the next command needs all keys of this physical database, as KEYS in a transaction does. The caller must
    * read the keys and pass them to `provideKeyList`.
    */
-  readonly missingKeyList: number | undefined;
+  readonly databaseToList: number | undefined;
   /**
    * The keys must be those of the current state. They are dropped when the command is done. The caller may stop reading
    * once the long keys exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.

@@ -89,8 +89,8 @@ class Run {
       for (let i = 0; i < Number(count ?? 1); i += 1) replica.core.tick(GROUP);
     }),
     campaign: this.#with((replica) => replica.core.campaign(GROUP)),
-    // abstain 1 [off]
-    abstain: this.#with((replica, [off]) => replica.core.setVoteOnly(GROUP, off === undefined)),
+    // vote-only 1 [off]
+    "vote-only": this.#with((replica, [off]) => replica.core.setVoteOnly(GROUP, off === undefined)),
     forget: this.#with((replica) => replica.core.forgetLeader(GROUP)),
     transfer: this.#with((replica, [to]) => replica.core.transferLeader(GROUP, replicaId(Number(to)))),
 

@@ -7,6 +7,7 @@ import {
   groupId,
   type Index,
   isHexId,
+  LEVEL_2_VALUE_BYTES_MAX,
   type Level,
   type NodeId,
   nodeId,
@@ -18,7 +19,6 @@ import {
   term as toTerm,
   utf8,
   utf8Bytes,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
@@ -30,7 +30,7 @@ import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } fr
 import { MessageTag } from "./tags.ts";
 
 /** The maximum size of a Pub/Sub message, which is sent to other nodes in one frame. */
-const PUBLISHED_BYTES_MAX = VALUE_BYTES_MAX;
+const PUBLISHED_BYTES_MAX = LEVEL_2_VALUE_BYTES_MAX;
 
 /**
  * A message about membership changes. Leaders send `reports` to the controller, which runs on the meta group's leader.

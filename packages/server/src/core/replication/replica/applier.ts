@@ -175,10 +175,10 @@ export class Applier {
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
       if (applied.commandsApplied > commandsApplied) this.#queue.progressed();
-      const { missingKeyList } = this.#stateMachine;
-      if (missingKeyList !== undefined) this.#queue.waitForKeys(missingKeyList);
+      const { databaseToList } = this.#stateMachine;
+      if (databaseToList !== undefined) this.#queue.waitForKeys(databaseToList);
       if (missing.length > 0) this.#queue.wait(missing);
-      else if (missingKeyList === undefined) coverageProbe("replica: applying yields within an entry");
+      else if (databaseToList === undefined) coverageProbe("replica: applying yields within an entry");
       return false;
     } finally {
       // This also runs if the next command cannot be decoded, because the earlier ones have been applied.

@@ -6,15 +6,15 @@ import {
   INFLIGHT_COST_MAX,
   index,
   LCS_CELL_WORK_BYTES,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_2_REPLY_BYTES_MAX,
+  LEVEL_2_VALUE_BYTES_MAX,
   type Level,
   latin1,
   latin1Bytes,
-  REPLY_BYTES_MAX,
   replicaId,
   type Slot,
   slot,
-  TRANSACTION_WORK_MAX,
-  VALUE_BYTES_MAX,
   WORK_PER_ARGUMENT_BYTES,
 } from "../../base/index.ts";
 import {
@@ -82,7 +82,7 @@ class Counting implements CommandContext {
   readonly version: number;
   readonly level: Level;
   readonly workLeft: number;
-  readonly replyBytesMax: number = REPLY_BYTES_MAX;
+  readonly replyBytesMax: number = LEVEL_2_REPLY_BYTES_MAX;
   readonly scripts: CommandContext["scripts"];
   readonly #under: CommandContext;
   readonly #cost: Cost;
@@ -130,7 +130,7 @@ function workDone(context: CommandContext, at: Slot, commands: Iterable<QueuedCo
   let work = 0;
   for (const { spec, args } of commands) {
     const next = level1.workOf(overlay, at, spec, args) as number;
-    if (work + next > TRANSACTION_WORK_MAX) break;
+    if (work + next > LEVEL_1_TRANSACTION_WORK_MAX) break;
     work += next;
     spec.run?.(overlay, at, args);
   }
@@ -379,7 +379,7 @@ describe("commands on values that grow through writes in flight", () => {
 
   test("an entry has at most as many values of the maximum size as one engine read fetches", () => {
     const leader = new Leader();
-    for (let n = 0; n < COUNT; n += 1) leader.gather(write(`setrange k${n} ${VALUE_BYTES_MAX - 1} x`));
+    for (let n = 0; n < COUNT; n += 1) leader.gather(write(`setrange k${n} ${LEVEL_2_VALUE_BYTES_MAX - 1} x`));
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`append k${n} x`));
     while (!leader.proposals.empty) leader.propose();
     // None of the writes has been applied yet.
@@ -400,7 +400,7 @@ test("a transaction's estimate includes the values that its commands create for 
 
 test("applied writes are forgotten, so a value that was briefly long is cheap again", () => {
   const leader = new Leader();
-  leader.gather(write(`setrange k ${VALUE_BYTES_MAX - 1} x`), write("copy k l"), write("del k l"));
+  leader.gather(write(`setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} x`), write("copy k l"), write("del k l"));
   leader.finish();
   leader.gather(write("append k x"), write("append l x"));
   const [proposal] = leader.finish();
@@ -417,7 +417,7 @@ test("each transaction at the work limit has an entry of its own", () => {
   expect(leader.log).toHaveLength(300);
   const proposal = leader.applyWithin();
   // The transaction ends before the LCS whose table would exceed the limit.
-  expect(leader.cost.work).toBeGreaterThan(TRANSACTION_WORK_MAX - 1_400 ** 2 * LCS_CELL_WORK_BYTES);
+  expect(leader.cost.work).toBeGreaterThan(LEVEL_1_TRANSACTION_WORK_MAX - 1_400 ** 2 * LCS_CELL_WORK_BYTES);
   expect(leader.cost.work).toBeLessThanOrEqual(proposal?.cost as number);
 });
 
@@ -427,7 +427,7 @@ test("a leader with a backlog of work stops proposing until it has applied some 
   leader.gather(write("set k x"));
   leader.finish();
   leader.forget();
-  const commands = (4 * INFLIGHT_COST_MAX) / VALUE_BYTES_MAX;
+  const commands = (4 * INFLIGHT_COST_MAX) / LEVEL_2_VALUE_BYTES_MAX;
   for (let n = 0; n < commands; n += 1) leader.gather(write("append k x"));
   const entries = INFLIGHT_COST_MAX / ENTRY_COST_MAX;
   for (let n = 0; n < 4 * entries; n += 1) leader.propose();

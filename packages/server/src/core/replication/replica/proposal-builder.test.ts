@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ENTRY_COST_MAX, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { ENTRY_COST_MAX, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, slot } from "../../base/index.ts";
 import { type CommandSpec, commandByName } from "../../execution/commands/index.ts";
 import { ENTRY_BYTES_TARGET, ProposalBuilder } from "./proposal-builder.ts";
 
@@ -64,7 +64,7 @@ test("taking entries one by one frees their capacity", () => {
   for (let n = 0; n < 4; n += 1) add(builder, `setrange k ${ENTRY_BYTES_TARGET / 2} x`);
   expect(builder.bytes).toBeGreaterThan(2 * ENTRY_BYTES_TARGET);
   expect(builder.takeFirst(1).requests).toHaveLength(2);
-  expect(builder.bytes).toBeLessThan(VALUE_BYTES_MAX);
+  expect(builder.bytes).toBeLessThan(LEVEL_2_VALUE_BYTES_MAX);
   expect(builder.takeFirst(1).requests).toHaveLength(2);
   expect(builder.empty).toBe(true);
   expect(builder.bytes).toBeLessThan(100);

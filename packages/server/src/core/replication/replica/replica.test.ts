@@ -6,6 +6,7 @@ import {
   index,
   LARGE_REQUEST_LIMITS,
   LEVEL_1,
+  LEVEL_2_VALUE_BYTES_MAX,
   type Level,
   latin1,
   latin1Bytes,
@@ -13,7 +14,6 @@ import {
   replicaId,
   slot,
   term,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { ADMISSION_LIMITS, AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
@@ -225,7 +225,7 @@ test("expensive entries are applied over several iterations, in order", () => {
 
 describe("a leader's knowledge of value lengths", () => {
   const APPENDS = 40;
-  const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / VALUE_BYTES_MAX;
+  const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / LEVEL_2_VALUE_BYTES_MAX;
 
   /** Returns the number of commands in each entry. */
   function entriesOf(world: World): number[] {

@@ -1,4 +1,4 @@
-import { type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX, type Slot } from "../../base/index.ts";
 import { type FutureLengths, NUMBER_BYTES_MAX } from "../../execution/commands/index.ts";
 
 /**
@@ -35,11 +35,11 @@ export class ValueLengthBounds implements FutureLengths {
 
   longest(slot: Slot, key: Uint8Array): number {
     const appliedLength = this.#appliedLengthOf(slot, key, this.#movedAt >= this.#resolvedBytes);
-    if (appliedLength === undefined) return VALUE_BYTES_MAX;
+    if (appliedLength === undefined) return LEVEL_2_VALUE_BYTES_MAX;
     // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
     // number.
     return Math.min(
-      VALUE_BYTES_MAX,
+      LEVEL_2_VALUE_BYTES_MAX,
       Math.max(appliedLength, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#resolvedBytes,
     );
   }

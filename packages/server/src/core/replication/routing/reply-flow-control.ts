@@ -1,4 +1,4 @@
-import { type NodeId, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX, type NodeId } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { replyBytes } from "../../execution/commands/index.ts";
 import { encodeForwardReply, type ForwardReply } from "../messages/index.ts";
@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
  * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. One value of
  * the largest size fits.
  */
-export const REPLIES_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
+export const REPLIES_QUEUE_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
 
 /** Replies of at least this size queue behind each other. Smaller ones may overtake them. */
 export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;

@@ -4,10 +4,10 @@ import {
   handlingWorkOf,
   isLargeRequest,
   LEADERLESS_HOLD_MS,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_3,
   type NodeId,
   type RateLimitedLog,
-  REPLY_BYTES_MAX,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
 import { type CommandSpec, err, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
@@ -26,10 +26,10 @@ import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 /**
- * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice REPLY_BYTES_MAX. A
- * reply can exceed REPLY_BYTES_MAX, because those levels do not count the status replies that scripts return.
+ * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice LEVEL_2_REPLY_BYTES_MAX. A
+ * reply can exceed LEVEL_2_REPLY_BYTES_MAX, because those levels do not count the status replies that scripts return.
  */
-const WHOLE_REPLY_BYTES_MAX: number = 1.5 * REPLY_BYTES_MAX;
+const WHOLE_REPLY_BYTES_MAX: number = 1.5 * LEVEL_2_REPLY_BYTES_MAX;
 const NOT_FORWARDED = err(
   `the command has run, but its reply exceeds the ${WHOLE_REPLY_BYTES_MAX} bytes that nodes can forward below format level 3`,
 );

@@ -44,7 +44,7 @@ import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
-export const CONNECTION_INFLIGHT_MAX = 1_024;
+export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
 /**
  * The maximum number of commands in flight on all connections together. It is below FORWARDS_INFLIGHT_MAX, so the node
  * can forward them all.
@@ -53,7 +53,7 @@ export const CONNECTION_INFLIGHT_MAX = 1_024;
  * below this limit, only connections with fewer than 100 commands in flight may start another. A connection with
  * nothing in flight may always start a command.
  */
-export const CONNECTIONS_INFLIGHT_MAX = 8_192;
+export const INFLIGHT_PER_NODE_MAX = 8_192;
 
 /** The number of arguments that precede the wrapped command in `SHERD.ONCE session sequence ackedBelow COMMAND ...`. */
 const ONCE_ARGS = 4;
@@ -135,8 +135,8 @@ export class CommandIntake {
     if (this.#pendingLocal !== undefined || this.#isSelectInFlight() || this.#sender.hasEscalated) return false;
     if (this.#largeCommands.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
-    if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
-    const unused = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
+    if (isBackedUp || readsToRepeat > 0 || length >= INFLIGHT_PER_CONNECTION_MAX) return false;
+    const unused = INFLIGHT_PER_NODE_MAX - this.#shared.requestsInFlight;
     return length === 0 || length < unused;
   }
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { CONNECTION_OUTPUT_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
-import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../base/index.ts";
+import { INFLIGHT_PER_CONNECTION_MAX, INFLIGHT_PER_NODE_MAX } from "./command-intake.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/reply-queue.ts";
 import { COMMANDS_PER_CLOCK_CHECK } from "./state/index.ts";
 import { type Shown } from "./testing/fake-client.ts";
@@ -12,9 +12,9 @@ const manual = { manual: true } as const;
 
 test("at the limit of commands in flight, the client is paused instead of buffered", () => {
   const { node, client } = world(manual);
-  const batch = Array.from({ length: CONNECTION_INFLIGHT_MAX + 10 }, () => ["GET", "k"]);
+  const batch = Array.from({ length: INFLIGHT_PER_CONNECTION_MAX + 10 }, () => ["GET", "k"]);
   client.pipeline(...batch);
-  expect(node.waiting).toHaveLength(CONNECTION_INFLIGHT_MAX);
+  expect(node.waiting).toHaveLength(INFLIGHT_PER_CONNECTION_MAX);
   expect(client.paused).toBe(false);
   client.pipeline(["GET", "k"]);
   expect(client.paused).toBe(true);
@@ -24,15 +24,15 @@ test("at the limit of commands in flight, the client is paused instead of buffer
   expect(node.waiting).toHaveLength(11);
   node.answerAll();
   node.iterate();
-  expect(client.take()).toHaveLength(CONNECTION_INFLIGHT_MAX + 11);
+  expect(client.take()).toHaveLength(INFLIGHT_PER_CONNECTION_MAX + 11);
 });
 
 test("a client's share of commands in flight shrinks as the node fills up, but never below one", () => {
   const { node, client, another } = world(manual);
-  const batch = Array.from({ length: CONNECTION_INFLIGHT_MAX }, () => ["GET", "k"]);
+  const batch = Array.from({ length: INFLIGHT_PER_CONNECTION_MAX }, () => ["GET", "k"]);
   const clients = [client, ...Array.from({ length: 9 }, () => another())];
   for (const one of clients) one.pipeline(...batch);
-  expect(node.waiting.length).toBeLessThan(CONNECTIONS_INFLIGHT_MAX + clients.length);
+  expect(node.waiting.length).toBeLessThan(INFLIGHT_PER_NODE_MAX + clients.length);
   // The last client gets few commands, but is not starved.
   const before = node.waiting.length;
   another().pipeline(...batch);
@@ -41,7 +41,7 @@ test("a client's share of commands in flight shrinks as the node fills up, but n
     node.answerAll();
     node.iterate();
   }
-  for (const one of clients) expect(one.take()).toHaveLength(CONNECTION_INFLIGHT_MAX);
+  for (const one of clients) expect(one.take()).toHaveLength(INFLIGHT_PER_CONNECTION_MAX);
 });
 
 test("the commands of a client that does not read its replies wait until it does", () => {
@@ -64,7 +64,7 @@ test("the commands of a client that does not read its replies wait until it does
 function largeRows(node: FakeNode, count: number): string[] {
   const names = Array.from({ length: count }, (_, n) => String.fromCharCode(97 + n));
   for (const name of names) {
-    node.rows.set(name, { kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.alloc(VALUE_BYTES_MAX, name) });
+    node.rows.set(name, { kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, name) });
   }
   return names;
 }
@@ -85,7 +85,7 @@ test("a pipeline of large reads is buffered within bounds, and repeated as the c
     highest = Math.max(highest, client.pendingBytes);
     client.catchUp();
   }
-  expect(highest).toBeGreaterThan(VALUE_BYTES_MAX);
+  expect(highest).toBeGreaterThan(LEVEL_2_VALUE_BYTES_MAX);
   expect(highest).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX + 1024);
   expect(firstCharacters(client.take())).toBe("abcdefghijOn");
   expect(node.executed.filter((name) => name === "get").length).toBeLessThan(3 * names.length);
@@ -130,7 +130,7 @@ test("postponed reads are repeated in order as the client reads the earlier repl
   const { node, client } = world(manual);
   const names = largeRows(node, 6);
   client.pipeline(...names.map((name) => ["GET", name]), ["SET", "a", "new"]);
-  for (let postponed = 5; postponed >= 1; postponed -= 1) node.postpone(postponed, VALUE_BYTES_MAX);
+  for (let postponed = 5; postponed >= 1; postponed -= 1) node.postpone(postponed, LEVEL_2_VALUE_BYTES_MAX);
   expect(node.waiting).toHaveLength(1);
   node.iterate();
   expect(node.waiting).toHaveLength(1);
@@ -148,17 +148,17 @@ test("the oldest postponed read is repeated, even if its client has disconnected
   const { node, client } = world(manual);
   largeRows(node, 1);
   client.pipeline(["GET", "a"]);
-  node.postpone(0, VALUE_BYTES_MAX);
+  node.postpone(0, LEVEL_2_VALUE_BYTES_MAX);
   node.iterate();
   expect(node.waiting).toHaveLength(1);
   client.connection.onClose();
-  node.postpone(0, VALUE_BYTES_MAX);
+  node.postpone(0, LEVEL_2_VALUE_BYTES_MAX);
   node.iterate();
   expect(node.waiting).toEqual([]);
 });
 
 test("however large the values and however slowly they are read, all replies come, in order", () => {
-  const sizes = fc.array(fc.constantFrom(1, 100_000, CONNECTION_OUTPUT_BYTES_PAUSE, VALUE_BYTES_MAX), {
+  const sizes = fc.array(fc.constantFrom(1, 100_000, CONNECTION_OUTPUT_BYTES_PAUSE, LEVEL_2_VALUE_BYTES_MAX), {
     maxLength: 12,
   });
   fc.assert(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2_REQUEST_LIMITS, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX } from "../../base/index.ts";
 import { CONNECTIONS_MAX } from "../admin/settings/settings.ts";
 import { FakeClient } from "./testing/fake-client.ts";
 import { world } from "./testing/world.ts";
@@ -58,16 +58,16 @@ test("a slot that no shard owns is CLUSTERDOWN", () => {
 test("an oversized command is rejected, and the connection and its other commands continue", () => {
   const { node, client } = world();
   node.requestLimits = LEVEL_2_REQUEST_LIMITS;
-  const value = new Uint8Array(VALUE_BYTES_MAX + 1);
+  const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1);
   client.pipeline(["SET", "a", "1"], ["SET", "k", value], ["GET", "k".repeat(1025)], ["GET", "a"]);
   expect(client.take()).toEqual([
     "OK",
-    `-ERR an argument is ${VALUE_BYTES_MAX + 1} bytes long; at most ${VALUE_BYTES_MAX} are allowed`,
+    `-ERR an argument is ${LEVEL_2_VALUE_BYTES_MAX + 1} bytes long; at most ${LEVEL_2_VALUE_BYTES_MAX} are allowed`,
     "-ERR key is 1025 bytes long; at most 1024 are allowed",
     "1",
   ]);
   expect(client.ask("SET", "k", value.subarray(1))).toBe("OK");
-  expect(client.ask("GET", "k")).toHaveLength(VALUE_BYTES_MAX);
+  expect(client.ask("GET", "k")).toHaveLength(LEVEL_2_VALUE_BYTES_MAX);
   expect(node.rows.size).toBe(2);
 });
 

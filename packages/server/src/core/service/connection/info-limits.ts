@@ -14,7 +14,7 @@ import {
 import { INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
 import { COMMAND_LIMITS } from "../../execution/state-machine/index.ts";
 import { CONNECTIONS_MAX } from "../admin/index.ts";
-import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
+import { INFLIGHT_PER_CONNECTION_MAX, INFLIGHT_PER_NODE_MAX } from "./command-intake.ts";
 import { WAIT_MS_MAX } from "./handlers/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { BACKLOG_BYTES_MAX, MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
@@ -34,8 +34,8 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_input_bytes_per_turn: INPUT_ITERATION_BYTES_MAX,
   limit_unfinished_progress_bytes: PARTIAL_COMMAND_GROWTH_BYTES_MIN,
   limit_unfinished_progress_ms: PARTIAL_COMMAND_CHECK_MS,
-  limit_open_commands_per_connection: CONNECTION_INFLIGHT_MAX,
-  limit_open_commands: CONNECTIONS_INFLIGHT_MAX,
+  limit_open_commands_per_connection: INFLIGHT_PER_CONNECTION_MAX,
+  limit_open_commands: INFLIGHT_PER_NODE_MAX,
   limit_unread_reply_bytes: CONNECTION_OUTPUT_BYTES_PAUSE,
   limit_held_reply_bytes: CONNECTION_OUTPUT_BYTES_MAX,
   limit_monitor_output_bytes: MONITOR_OUTPUT_BYTES_MAX,

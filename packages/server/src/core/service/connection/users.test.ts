@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import {
   AUTH_FAILURES_MAX,
   KEY_BYTES_MAX,
+  LEVEL_2_VALUE_BYTES_MAX,
   USER_RULES_BYTES_MAX,
   utf8Bytes,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/input-limits.ts";
@@ -287,7 +287,7 @@ test("a name longer than any key or channel is denied without a comparison, and 
   // Matching such a name against this pattern would take most of a minute.
   const slow = `*${"a".repeat(500)}b*`;
   const { client, admin } = alice(`+@all ~${slow} &${slow}`);
-  const long = new Uint8Array(VALUE_BYTES_MAX - 1_000).fill(0x61);
+  const long = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX - 1_000).fill(0x61);
   expect(client.ask("GET", long)).toBe("-NOPERM No permissions to access a key");
   expect(client.ask("PUBLISH", long, "x")).toBe("-NOPERM No permissions to access a channel");
   const log = admin.ask("ACL", "LOG") as unknown[][];
@@ -353,7 +353,12 @@ function slowReader(): ReturnType<typeof alice> & { names: readonly string[] } {
   const world = alice("~* +@all");
   const names = "abcdefghij".split("");
   for (const name of names) {
-    world.node.rows.set(name, { kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.alloc(VALUE_BYTES_MAX, name) });
+    world.node.rows.set(name, {
+      kind: 1,
+      expiresAtMs: 0,
+      version: 1,
+      payload: Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, name),
+    });
   }
   readBefore(world.node, world.client);
   world.client.slow = true;

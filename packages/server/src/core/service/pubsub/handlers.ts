@@ -3,9 +3,9 @@ import {
   CHANNEL_BYTES_MAX,
   Glob,
   keyOfMapKey,
+  LEVEL_2_REPLY_BYTES_MAX,
   latin1,
   latin1Bytes,
-  REPLY_BYTES_MAX,
   type Slot,
   slot as toSlot,
   utf8Bytes,
@@ -43,7 +43,7 @@ export interface PubSubClient extends Receiver {
 }
 
 const TOO_MUCH = err(
-  `the channel names are more than ${REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
+  `the channel names are more than ${LEVEL_2_REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
 );
 const TOO_EXPENSIVE = err(
   "there are too many channels to search for this pattern; use a pattern with * only at the start or end",
@@ -129,7 +129,7 @@ function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
       if (glob.steps > CHANNELS_STEPS_MAX) return TOO_EXPENSIVE;
       if (!glob.matches(name)) continue;
       bytes += name.length;
-      if (bytes > REPLY_BYTES_MAX) return TOO_MUCH;
+      if (bytes > LEVEL_2_REPLY_BYTES_MAX) return TOO_MUCH;
       items.push(bulk(latin1Bytes(name)));
     }
     return { type: "array", items };

@@ -7,7 +7,7 @@ import {
   overflowBytesOf,
   overflowPageAt,
   valueLengthAt,
-  valueStart,
+  valuePrefix,
 } from "./entry-body.ts";
 import { compareNameAt, hasNameAt, nameAt, valueAt } from "./overflow.ts";
 import {
@@ -457,8 +457,8 @@ export abstract class Cursor<Source extends Pages = Pages> {
   }
 
   /** The value, or at least its first `Shape.inlineValueBytes` bytes. This never reads an overflow page. */
-  get valueStart(): Uint8Array {
-    return valueStart(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number);
+  get valuePrefix(): Uint8Array {
+    return valuePrefix(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number);
   }
 
   /** The length of the value. Never reads an overflow page. */

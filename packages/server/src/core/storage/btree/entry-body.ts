@@ -72,13 +72,13 @@ export function encodeBody(
 ): Uint8Array {
   if (!needsOverflow(shape, name.length, value.length, limit)) return inlineBody(name, value);
   const inlineBytes = Math.min(name.length, INLINE_NAME_BYTES_MAX);
-  const valuePrefix = value.subarray(0, shape.inlineValueBytes ?? 0);
-  const body = new Uint8Array(INLINE_NAME_AT + inlineBytes + valuePrefix.length);
+  const inlineValue = value.subarray(0, shape.inlineValueBytes ?? 0);
+  const body = new Uint8Array(INLINE_NAME_AT + inlineBytes + inlineValue.length);
   putU16(body, 0, inlineBytes | OVERFLOW_FLAG);
   putU32(body, NAME_LENGTH_AT, name.length);
   putU32(body, VALUE_LENGTH_AT, value.length);
   body.set(name.subarray(0, inlineBytes), INLINE_NAME_AT);
-  body.set(valuePrefix, INLINE_NAME_AT + inlineBytes);
+  body.set(inlineValue, INLINE_NAME_AT + inlineBytes);
   const overflowBytes = name.length - inlineBytes + value.length;
   const pageBytes = Math.min(overflowBytes, writer.overflowPageBytes);
   if (pageBytes < overflowBytes) {
@@ -166,7 +166,7 @@ export function valueLengthAt(page: Uint8Array, entry: number): number {
 }
 
 /** Returns the inline part of the value: all of it in an inline body, and its first bytes in an overflow body. */
-export function valueStart(page: Uint8Array, entry: number): Uint8Array {
+export function valuePrefix(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const firstField = u16At(page, body);
   const valueOffset =

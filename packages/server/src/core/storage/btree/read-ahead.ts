@@ -4,7 +4,7 @@
  * likely to need next, and all of them are fetched before its next run.
  */
 
-import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
 import { hasOverflowName, overflowBytesAt, overflowPageAt, overflowPageBytesAt } from "./entry-body.ts";
 import { childAt, entryCountOf, heightOf, subtreeCountAt } from "./page.ts";
 import type { PagePrefetcher, Pages } from "./page-store.ts";
@@ -70,7 +70,7 @@ export function prefetchOverflowAhead(scan: ScanPosition, part: ElementPart): vo
   });
   // Prefetched pages cannot be evicted before the command runs again. A scan that skips most values, as with MATCH,
   // must not fill the cache with them, so the limit follows the bytes that the scan has passed.
-  let remaining = Math.min(Math.max(BYTES_AHEAD_MIN, AHEAD_FACTOR * passed), COMMAND_VALUES_BYTES_MAX - passed);
+  let remaining = Math.min(Math.max(BYTES_AHEAD_MIN, AHEAD_FACTOR * passed), LEVEL_2_COMMAND_VALUES_BYTES_MAX - passed);
   eachAhead(scan, (leaf, entry) => {
     remaining -= neededBytes(leaf, entry, part);
     if (remaining >= 0) prefetchOverflow(scan.pages, leaf, entry, part);

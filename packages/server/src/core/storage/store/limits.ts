@@ -1,4 +1,4 @@
-import { REPLY_BYTES_MAX, SESSION_REPLY_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_REPLY_BYTES_MAX, SESSION_REPLY_BYTES_MAX } from "../../base/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -25,7 +25,7 @@ export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
  * session with a large stored reply.
  */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number =
-  SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + REPLY_BYTES_MAX + 64 * KIB;
+  SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + LEVEL_2_REPLY_BYTES_MAX + 64 * KIB;
 /** The number of rows in one engine read for a snapshot chunk. The main thread converts them in one event. */
 export const SNAPSHOT_ROWS_PER_READ = 500;
 /** The maximum length of a system row's name. */

@@ -1,6 +1,5 @@
 import {
   assert,
-  COMMAND_BYTES_MAX,
   coverageProbe,
   DurationHistogram,
   GROUP_UNCOMMITTED_BYTES_MAX,
@@ -10,6 +9,7 @@ import {
   SherdError,
   type Term,
   TICK_MS,
+  UNSPLIT_COMMAND_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Disk, Env } from "../../env/index.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
@@ -74,7 +74,7 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
  * entries' headers, and for a large entry that an earlier leader has left uncommitted. The copy still fits in one
  * frame. A group that exceeds the limit only keeps the old segment until its entries are committed and flushed.
  */
-const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + COMMAND_BYTES_MAX;
+const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + UNSPLIT_COMMAND_BYTES_MAX;
 
 /**
  * Recovers and opens the WAL. `ready` is called after a first write has succeeded.

@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../core/base/index.ts";
+import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../../core/base/index.ts";
 import { rulesWithoutPasswords, type User } from "../../../core/execution/acl/index.ts";
 import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
 import { errorReply, restrictedScript } from "../../../core/execution/commands/index.ts";
@@ -184,7 +184,7 @@ test("concurrent batches are limited, and the others queue within their deadline
 
 test("a batch: values that do not fit into the reply fail, and the others are returned", async () => {
   const client = await serve(new FakeNode());
-  const large = Buffer.alloc(VALUE_BYTES_MAX / 2, "x");
+  const large = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX / 2, "x");
   for (const name of ["a", "b", "c"]) await client.call("Put", { key: bytes(name), value: large });
   const operations = ["a", "b", "c", "none"].map((name) => ({ get: { key: bytes(name) } }));
   const { results } = await client.call<{ results: object[] }>("Batch", { operations });

@@ -1,4 +1,4 @@
-import { ELEMENT_BYTES_MAX, LEVEL_3, type Level, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { ELEMENT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, LEVEL_3, type Level, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
   BufferedCollection,
@@ -19,7 +19,7 @@ import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
 /** Rejects an element that exceeds the maximum size at this format level. */
 export function checkElementSize(level: Level, member: Uint8Array, value: Uint8Array): void {
-  const bytesMax = level >= LEVEL_3 ? ELEMENT_BYTES_MAX : VALUE_BYTES_MAX;
+  const bytesMax = level >= LEVEL_3 ? ELEMENT_BYTES_MAX : LEVEL_2_VALUE_BYTES_MAX;
   if (member.length + value.length > bytesMax)
     throw new ReplyError(err(`a member and its value are at most ${bytesMax} bytes long together`));
 }

@@ -72,7 +72,7 @@ class FastHash extends InPlaceEditor {
   get isLive(): boolean {
     const { nextExpiryMs, context } = this;
     return (
-      nextExpiryMs === 0 || nextExpiryMs > context.nowMs || context.isUnexpired(expiryOfField(this.tree.valueStart))
+      nextExpiryMs === 0 || nextExpiryMs > context.nowMs || context.isUnexpired(expiryOfField(this.tree.valuePrefix))
     );
   }
 
@@ -81,11 +81,11 @@ class FastHash extends InPlaceEditor {
     const { tree } = this;
     if (tree.locate())
       return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
-    return tree.value.subarray(headerBytesOf(tree.valueStart[0]));
+    return tree.value.subarray(headerBytesOf(tree.valuePrefix[0]));
   }
 
   get fieldValueLength(): number {
-    return this.tree.valueLength - headerBytesOf(this.tree.valueStart[0]);
+    return this.tree.valueLength - headerBytesOf(this.tree.valuePrefix[0]);
   }
 
   /** Appends the value of the field at the cursor to the reply. */

@@ -59,7 +59,7 @@ export class Hash extends Collection {
 
   /** The field's expiry time, or 0 if it has no TTL. */
   get expiresAtMs(): number {
-    return expiryOfField(this.tree.valueStart);
+    return expiryOfField(this.tree.valuePrefix);
   }
 
   get fieldValue(): Uint8Array {

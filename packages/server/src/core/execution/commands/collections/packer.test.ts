@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, concatBytes, REPLY_BYTES_MAX } from "../../../base/index.ts";
+import { bytesEqual, concatBytes, LEVEL_2_REPLY_BYTES_MAX } from "../../../base/index.ts";
 import { ReplyWriter, type RespVersion } from "../../resp/index.ts";
 import { ReplyError } from "../abort.ts";
 import { replyBytes } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { packer } from "./packer.ts";
 
-const LIMIT = { replyBytesMax: REPLY_BYTES_MAX };
+const LIMIT = { replyBytesMax: LEVEL_2_REPLY_BYTES_MAX };
 
 function wireOf(reply: Reply, resp: RespVersion): Uint8Array {
   const writer = new ReplyWriter();

@@ -1,4 +1,4 @@
-import { LCS_CELL_WORK_BYTES, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { LCS_CELL_WORK_BYTES, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { bytesSetBy } from "../bitfield.ts";
 import { parseBitOffset } from "../bitmap.ts";
 import { parseInt64 } from "../integer-text.ts";
@@ -55,7 +55,7 @@ const TABLE: Readonly<Record<number, Costs>> = {
     // LCS. If its table would be too large, the command fails without doing any work.
     work([left = 0, right = 0]) {
       const cells = lcsCells(left, right);
-      return cells * LCS_CELL_BYTES > VALUE_BYTES_MAX ? 0 : cells * LCS_CELL_WORK_BYTES;
+      return cells * LCS_CELL_BYTES > LEVEL_2_VALUE_BYTES_MAX ? 0 : cells * LCS_CELL_WORK_BYTES;
     },
   },
   25: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >> 3 }, // SETBIT

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import {
   LEVEL_1,
+  LEVEL_1_TRANSACTION_WORK_MAX,
   LEVEL_2_REQUEST_LIMITS,
+  LEVEL_2_VALUE_BYTES_MAX,
   latin1Bytes,
   NO_PAGING,
   slot,
-  TRANSACTION_WORK_MAX,
-  VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
 import {
   type ABORTED,
@@ -42,7 +42,7 @@ const exec = (rows: Rows, lines: readonly string[]): Reply | typeof ABORTED | un
 
 test("replies that are too large in total abort the whole transaction", () => {
   const rows = new OldRows();
-  rows.run("set", "large", new Uint8Array(VALUE_BYTES_MAX / 2));
+  rows.run("set", "large", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX / 2));
   rows.ask("set kept 1");
   const reply = exec(rows, ["del kept", "get large", "get large"]) as Reply;
   expect(shown(reply)).toBe(
@@ -72,8 +72,8 @@ test.each(["setrange k 0 x", "bitop not d k", "bitcount k", "copy k e replace", 
   "work is bounded for any number of %s on a value of the largest size",
   (line) => {
     const rows = new OldRows();
-    rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
-    const most = TRANSACTION_WORK_MAX / VALUE_BYTES_MAX;
+    rows.run("set", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX));
+    const most = LEVEL_1_TRANSACTION_WORK_MAX / LEVEL_2_VALUE_BYTES_MAX;
     refusedAsTooCostly(rows, ["set c 1", ...Array.from({ length: most }, () => line)]);
     const allowed = exec(rows, ["set c 1", ...Array.from({ length: most / 2 - 1 }, () => line)]) as Reply;
     expect(allowed.type).toBe("array");
@@ -82,14 +82,14 @@ test.each(["setrange k 0 x", "bitop not d k", "bitcount k", "copy k e replace", 
 
 test("work is measured on values as earlier commands left them", () => {
   const rows = new OldRows();
-  const far = `setrange k ${VALUE_BYTES_MAX - 1} x`;
+  const far = `setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} x`;
   refusedAsTooCostly(rows, [far, ...Array.from({ length: 40 }, () => "bitcount k")]);
   expect((exec(rows, [far, "del k", ...Array.from({ length: 40 }, () => "bitcount k")]) as Reply).type).toBe("array");
 });
 
 test("work: parts of large values cost nothing, and as many commands as there may be are allowed", () => {
   const rows = new OldRows();
-  rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
+  rows.run("set", "k", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX));
   for (const line of ["getbit k 9", "getrange k 5 6", "bitfield_ro k get u8 3", "incr n"]) {
     const reply = exec(rows, [
       "set c 1",

@@ -1,10 +1,10 @@
 import {
   assert,
+  LEVEL_1_TRANSACTION_GROWTH_BYTES_MAX,
+  LEVEL_1_TRANSACTION_REPLY_BYTES_MAX,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_1_TRANSACTION_WRITES_BYTES_MAX,
   type Slot,
-  TRANSACTION_GROWTH_BYTES_MAX,
-  TRANSACTION_REPLY_BYTES_MAX,
-  TRANSACTION_WORK_MAX,
-  TRANSACTION_WRITES_BYTES_MAX,
 } from "../../../base/index.ts";
 import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
@@ -15,13 +15,13 @@ import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
 const REPLIES_TOO_LARGE = err(
-  `the transaction's replies exceed ${TRANSACTION_REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,
+  `the transaction's replies exceed ${LEVEL_1_TRANSACTION_REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,
 );
 const GROWS_TOO_MUCH = err(
-  `the transaction's values may grow by more than ${TRANSACTION_GROWTH_BYTES_MAX} bytes; nothing was done. Write less at once.`,
+  `the transaction's values may grow by more than ${LEVEL_1_TRANSACTION_GROWTH_BYTES_MAX} bytes; nothing was done. Write less at once.`,
 );
 const WRITES_TOO_MUCH = err(
-  `the values of the keys that the transaction writes are more than ${TRANSACTION_WRITES_BYTES_MAX} bytes together; ` +
+  `the values of the keys that the transaction writes are more than ${LEVEL_1_TRANSACTION_WRITES_BYTES_MAX} bytes together; ` +
     "nothing was done. Write less at once.",
 );
 
@@ -41,12 +41,12 @@ function runCommands(context: CommandContext, slot: Slot, transaction: Transacti
     const next = workOf(context, slot, spec, args);
     if (next === undefined) return ABORTED;
     work += next;
-    if (work > TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
+    if (work > LEVEL_1_TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
     const reply = spec.run(context, slot, args);
     if (reply === ABORTED) return ABORTED;
-    if (overlay.bytes > TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
+    if (overlay.bytes > LEVEL_1_TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
     bytes += replyBytesBelowLevel3(reply);
-    if (bytes > TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
+    if (bytes > LEVEL_1_TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
     items.push(reply);
   }
   return { type: "array", items };
@@ -58,7 +58,7 @@ function runCommands(context: CommandContext, slot: Slot, transaction: Transacti
 export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
-  if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
+  if (growth > LEVEL_1_TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
   const overlay = new Overlay(context);
   const reply = runCommands(overlay, slot, transaction, overlay);
   if (reply !== ABORTED && reply.type === "array") overlay.commit();

@@ -1,4 +1,4 @@
-import { COMMAND_VALUES_BYTES_MAX, type Slot } from "../../../base/index.ts";
+import { LEVEL_2_COMMAND_VALUES_BYTES_MAX, type Slot } from "../../../base/index.ts";
 import type { CommandContext, CommandSpec, KeyPositions } from "../types.ts";
 import { keysAt } from "../validate.ts";
 import { costsOf } from "./costs.ts";
@@ -33,7 +33,9 @@ export function exceedsValues(context: CommandContext, slot: Slot, keys: readonl
     if (row === undefined) return undefined;
     if (row !== null) bytes += row.payload.length;
   }
-  return bytes > COMMAND_VALUES_BYTES_MAX && distinctBytes(context, slot, keys) > COMMAND_VALUES_BYTES_MAX;
+  return (
+    bytes > LEVEL_2_COMMAND_VALUES_BYTES_MAX && distinctBytes(context, slot, keys) > LEVEL_2_COMMAND_VALUES_BYTES_MAX
+  );
 }
 
 function distinctBytes(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): number {

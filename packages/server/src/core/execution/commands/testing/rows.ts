@@ -1,11 +1,11 @@
 import {
-  COMMAND_WORK_BYTES_MAX,
+  LEVEL_2_COMMAND_WORK_BYTES_MAX,
+  LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_3,
   LEVEL_NEWEST,
   type Level,
   latin1,
   latin1Bytes,
-  REPLY_BYTES_MAX,
   type Slot,
   slot,
   withDatabaseNumber,
@@ -37,8 +37,8 @@ export class Rows implements CommandContext {
   version = 7;
   level: Level = LEVEL_NEWEST;
   readonly latin1 = latin1;
-  readonly workLeft = COMMAND_WORK_BYTES_MAX;
-  readonly replyBytesMax: number = REPLY_BYTES_MAX;
+  readonly workLeft = LEVEL_2_COMMAND_WORK_BYTES_MAX;
+  readonly replyBytesMax: number = LEVEL_2_REPLY_BYTES_MAX;
   readonly scripts: ShardScripts = testScripts().scripts;
   readonly pages: MapPages = new MapPages();
   readonly rows: Map<string, Row> = new Map();

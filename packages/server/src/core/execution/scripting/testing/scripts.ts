@@ -1,4 +1,4 @@
-import { COMMAND_WORK_BYTES_MAX, groupId } from "../../../base/index.ts";
+import { groupId, LEVEL_2_COMMAND_WORK_BYTES_MAX } from "../../../base/index.ts";
 import { Libraries, type LibraryStore } from "../../commands/index.ts";
 import { ScriptTexts, ShardScripts } from "../index.ts";
 import { testLua } from "./lua.ts";
@@ -17,6 +17,6 @@ function librariesInMemory(): LibraryStore {
 
 /** Returns the fields that a test's command context needs to run scripts. */
 export const testScripts = (): { readonly workLeft: number; readonly scripts: ShardScripts } => ({
-  workLeft: COMMAND_WORK_BYTES_MAX,
+  workLeft: LEVEL_2_COMMAND_WORK_BYTES_MAX,
   scripts: new ShardScripts({ lua: testLua, shardOf: () => groupId(1) }, new ScriptTexts(), librariesInMemory()),
 });

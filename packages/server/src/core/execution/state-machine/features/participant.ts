@@ -100,7 +100,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const lists: (readonly ScannedKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (context.missingKeyList !== undefined) return ABORTED;
+      if (context.databaseToList !== undefined) return ABORTED;
       lists.push(keys ?? null);
     }
     const lockingBatch = this.#join(lock.batch);

@@ -140,7 +140,7 @@ export class TestShard {
       const missing = machine.apply(entry, { reply: (_, given) => (reply = given), writerAt: () => writer });
       this.#keyspace.setAppliedIndex(machine.applied.index);
       if (missing === undefined) break;
-      if (machine.missingKeyList !== undefined) this.#listKeys(machine.missingKeyList);
+      if (machine.databaseToList !== undefined) this.#listKeys(machine.databaseToList);
       else pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missing, done)));
     }
     for (const each of pins) each.release();

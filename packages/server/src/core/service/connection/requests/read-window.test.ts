@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { CONNECTION_OUTPUT_BYTES_MAX, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import type { Reply } from "../../../execution/commands/index.ts";
-import { CONNECTION_INFLIGHT_MAX } from "../command-intake.ts";
+import { INFLIGHT_PER_CONNECTION_MAX } from "../command-intake.ts";
 import { FakeClient } from "../testing/fake-client.ts";
 import { world } from "../testing/world.ts";
 import { ReadWindow } from "./read-window.ts";
@@ -11,14 +11,14 @@ const bulk = (length: number): Reply => ({ type: "bulk", bytes: new Uint8Array(l
 /** Starts as many reads as the window allows, and returns the number in flight. */
 function fill(ahead: ReadWindow, open = 0): number {
   let count = open;
-  for (; ahead.mayStart && count < CONNECTION_INFLIGHT_MAX; count += 1) ahead.started();
+  for (; ahead.mayStart && count < INFLIGHT_PER_CONNECTION_MAX; count += 1) ahead.started();
   return count;
 }
 
 test("a pipeline of small values is read at full width after four rounds", () => {
   const ahead = new ReadWindow();
   const widths: number[] = [];
-  while (widths.at(-1) !== CONNECTION_INFLIGHT_MAX) {
+  while (widths.at(-1) !== INFLIGHT_PER_CONNECTION_MAX) {
     const width = fill(ahead);
     widths.push(width);
     for (let n = 0; n < width; n += 1) ahead.completed(bulk(100));
@@ -29,11 +29,11 @@ test("a pipeline of small values is read at full width after four rounds", () =>
 
 test("no more large values are requested than the connection can buffer", () => {
   const ahead = new ReadWindow();
-  const large = bulk(VALUE_BYTES_MAX / 2);
+  const large = bulk(LEVEL_2_VALUE_BYTES_MAX / 2);
   let open = 0;
   for (let round = 0; round < 10; round += 1) {
     open = fill(ahead, open);
-    expect(open * (VALUE_BYTES_MAX / 2)).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX);
+    expect(open * (LEVEL_2_VALUE_BYTES_MAX / 2)).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX);
     ahead.completed(large);
     open -= 1;
   }
@@ -41,7 +41,7 @@ test("no more large values are requested than the connection can buffer", () => 
 
 test("for a client that does not read, little more is requested than is buffered", () => {
   const { node, connections } = world();
-  node.rows.set("large", { kind: 1, expiresAtMs: 0, version: 1, payload: new Uint8Array(VALUE_BYTES_MAX) });
+  node.rows.set("large", { kind: 1, expiresAtMs: 0, version: 1, payload: new Uint8Array(LEVEL_2_VALUE_BYTES_MAX) });
   const client = new FakeClient(connections);
   client.slow = true;
   client.pipeline(...Array.from({ length: 100 }, () => ["GET", "large"]));
@@ -57,7 +57,7 @@ test("for a client that does not read, little more is requested than is buffered
 
 test("reads that are repeated after a retried read count as in flight", () => {
   const { node, client } = world({ manual: true });
-  const large = new Uint8Array(VALUE_BYTES_MAX / 8);
+  const large = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX / 8);
   node.rows.set("large", { kind: 1, expiresAtMs: 0, version: 1, payload: large });
   const fit = Math.floor(CONNECTION_OUTPUT_BYTES_MAX / large.length);
   client.pipeline(...Array.from({ length: 10 }, () => ["GET", "large"]));

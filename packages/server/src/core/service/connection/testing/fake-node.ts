@@ -2,7 +2,6 @@ import { keySlot } from "@sherd/client/protocol";
 import {
   bootCounter,
   type ClusterId,
-  COMMAND_WORK_BYTES_MAX,
   clusterId,
   DATABASES,
   type GroupId,
@@ -10,6 +9,7 @@ import {
   hashSlotOf,
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
+  LEVEL_2_COMMAND_WORK_BYTES_MAX,
   LEVEL_NEWEST,
   latin1,
   latin1Bytes,
@@ -179,7 +179,7 @@ export class FakeNode implements NodeApi {
       accessCountOf: () => 0,
       charge: () => true,
       latin1,
-      workLeft: COMMAND_WORK_BYTES_MAX,
+      workLeft: LEVEL_2_COMMAND_WORK_BYTES_MAX,
       replyBytesMax: REPLY_BYTES_LEVEL_3_MAX,
       scripts: this.#scripts,
     };

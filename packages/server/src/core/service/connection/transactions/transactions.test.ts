@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_REQUEST_LIMITS, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { errorReply, OK } from "../../../execution/commands/index.ts";
 import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../client-reaper.ts";
 import { FakeClient, type Shown } from "../testing/fake-client.ts";
@@ -50,7 +50,9 @@ test("an oversized command after MULTI aborts the transaction", () => {
   node.requestLimits = LEVEL_2_REQUEST_LIMITS;
   client.ask("MULTI");
   client.ask("SET", "{k}1", "a");
-  expect(client.ask("SET", "{k}2", new Uint8Array(VALUE_BYTES_MAX + 1))).toMatch(/^-ERR an argument is 8388609 bytes/);
+  expect(client.ask("SET", "{k}2", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1))).toMatch(
+    /^-ERR an argument is 8388609 bytes/,
+  );
   expect(client.ask("EXEC")).toBe(ABORTED);
   expect(node.executed).toEqual([]);
 });
@@ -229,13 +231,13 @@ test("on the cluster port a command for another node is answered MOVED when it i
 test("a transaction is limited in size, and counts against the node's input budget until it ends", () => {
   const { node, connections, client } = world();
   node.requestLimits = LEVEL_2_REQUEST_LIMITS;
-  const value = new Uint8Array(VALUE_BYTES_MAX);
+  const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
   client.ask("MULTI");
   expect(client.ask("SET", "k", value)).toBe("QUEUED");
-  expect(connections.input.reservedBytes).toBe(VALUE_BYTES_MAX + 1);
-  expect(client.ask("SET", "k", new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax - VALUE_BYTES_MAX))).toMatch(
-    /^-ERR the transaction is too large/,
-  );
+  expect(connections.input.reservedBytes).toBe(LEVEL_2_VALUE_BYTES_MAX + 1);
+  expect(
+    client.ask("SET", "k", new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax - LEVEL_2_VALUE_BYTES_MAX)),
+  ).toMatch(/^-ERR the transaction is too large/);
   expect(client.ask("EXEC")).toBe(ABORTED);
   expect(connections.input.reservedBytes).toBe(0);
   client.ask("MULTI");
@@ -318,7 +320,7 @@ test("empty arguments of queued local commands count against the limit", () => {
 
 test("large replies of read-only transactions are dropped and repeated like those of GET", () => {
   const { node, client } = world({ manual: true });
-  const payload = new Uint8Array(VALUE_BYTES_MAX / 2);
+  const payload = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX / 2);
   node.rows.set("k", { kind: 1, expiresAtMs: 0, version: 1, payload });
   const transaction = [["MULTI"], ["GET", "k"], ["EXEC"]];
   const count = 2 + Math.ceil(CONNECTION_OUTPUT_BYTES_MAX / payload.length);
@@ -341,7 +343,7 @@ test("large replies of read-only transactions are dropped and repeated like thos
 
 test("a transaction that has published is not answered with an error that clients retry", () => {
   const { node, client } = world({ manual: true });
-  const payload = new Uint8Array(VALUE_BYTES_MAX / 2);
+  const payload = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX / 2);
   node.rows.set("k", { kind: 1, expiresAtMs: 0, version: 1, payload });
   const published = [["MULTI"], ["PUBLISH", "news", "x"], ["GET", "k"], ["EXEC"]];
   const onlyRead = [["MULTI"], ["GET", "k"], ["EXEC"]];
