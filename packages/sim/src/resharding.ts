@@ -1,6 +1,6 @@
 import { type GroupId, SLOT_COUNT, type Slot, type SlotRange } from "sherd/core/base";
 import { OK, type Reply } from "sherd/core/execution/commands";
-import { IMPORT_ROWS_GROWING, Opcode } from "sherd/core/execution/state-machine";
+import { IMPORT_ROWS_DENY_OOM, Opcode } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import {
   allShardsOf,
@@ -89,7 +89,7 @@ export class Resharding {
     const { routing } = node.components;
     const route = routing.route.bind(routing);
     routing.route = (...args) => {
-      const isChunk = args[1].spec === IMPORT_ROWS_GROWING && node.components.coordinator.transfer !== undefined;
+      const isChunk = args[1].spec === IMPORT_ROWS_DENY_OOM && node.components.coordinator.transfer !== undefined;
       if (!isChunk || this.#isOver || !this.#random.chance(CHUNK_DELAY_PROBABILITY)) return route(...args);
       const send = (): void => {
         route(...args);

@@ -293,18 +293,18 @@ export const inSpaces = (spoil: (keyspace: Keyspace) => void): Sabotage => ({
 
 /** A page of a collection is modified in place even while a flush is writing it. */
 export const changedInFlush: Sabotage = inSpaces((keyspace) => {
-  const editInPlace = keyspace.editInPlace.bind(keyspace);
-  keyspace.editInPlace = (slot, name, length, version) => {
-    const page = version === undefined ? keyspace.page(slot, name, false) : undefined;
-    return page?.length === length ? page : editInPlace(slot, name, length, version);
+  const editPageInPlace = keyspace.editPageInPlace.bind(keyspace);
+  keyspace.editPageInPlace = (slot, name, length) => {
+    const page = keyspace.page(slot, name, false);
+    return page?.length === length ? page : editPageInPlace(slot, name, length, 0);
   };
 });
 
 /** A row that is modified in place keeps its version, so WATCH misses the change. */
 export const versionKept: Sabotage = inSpaces((keyspace) => {
-  const editInPlace = keyspace.editInPlace.bind(keyspace);
-  keyspace.editInPlace = (slot, name, length, version) =>
-    editInPlace(slot, name, length, version === undefined ? undefined : keyspace.metadata(slot, name)?.version);
+  const editRowInPlace = keyspace.editRowInPlace.bind(keyspace);
+  keyspace.editRowInPlace = (slot, key, length, version) =>
+    editRowInPlace(slot, key, length, keyspace.metadata(slot, key)?.version ?? version, 0);
 });
 
 /** Rows that replies reference are not pinned, so they can be modified or overwritten before the replies are sent. */

@@ -256,7 +256,7 @@ const mayBeDropped = ({ sessions }: Group, { session }: SessionHeader): boolean 
   sessions.get(session)?.mayBeDropped === true;
 
 function notePrepare(group: Group, { opcode, args }: DecodedCommand): void {
-  if (opcode !== Opcode.prepare && opcode !== Opcode.prepareGrowing) return;
+  if (opcode !== Opcode.prepare && opcode !== Opcode.prepareDenyOom) return;
   const { timeMs, changes } = PREPARE_CODEC.decode(args[0] as Uint8Array);
   group.sharesSessions ||= changes.replies.length > 0;
   group.logTimeMsMax = Math.max(group.logTimeMsMax, timeMs);
@@ -277,7 +277,7 @@ function beginEntry(group: Group, entryMs: number): void {
 
 const isPartOfMove = ({ opcode, args }: DecodedCommand): boolean =>
   opcode === Opcode.importRows ||
-  opcode === Opcode.importRowsGrowing ||
+  opcode === Opcode.importRowsDenyOom ||
   (opcode === Opcode.lock && LOCK_CODEC.decode(args[0] as Uint8Array).range !== undefined);
 
 function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Logged[]): Violation {

@@ -51,7 +51,7 @@ export class TwoPhaseModel {
     if (opcode === Opcode.lock) this.#join(group, LOCK_CODEC.decode(bytes).batch);
     const step = opcode === Opcode.snapshot ? SNAPSHOT_STEP_CODEC.decode(bytes) : undefined;
     if (step?.action === SnapshotAction.take) this.#join(group, step.id);
-    if (opcode !== Opcode.prepare && opcode !== Opcode.prepareGrowing) return undefined;
+    if (opcode !== Opcode.prepare && opcode !== Opcode.prepareDenyOom) return undefined;
     const prepare = PREPARE_CODEC.decode(bytes.slice());
     const { prepared, finished } = this.#join(group, prepare.batch);
     if (compareBatchIds(prepare.batch, finished) > 0) prepared.set(nameOf(prepare.batch), prepare);

@@ -43,8 +43,8 @@ const FLUSH_PROBABILITY = 0.1;
 const RECLAIM_PROBABILITY = 0.1;
 /** The compaction policy changes after this many steps, as it does with the free space of a real disk. */
 const POLICY_STEPS = 200;
-const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
-const SCARCE = { tables: 2, tablesMax: 3, firstLevelBytes: 32 * 1024 };
+const ROOMY = { tables: 4, tablesMax: 12, lsmLevel1Bytes: 512 * 1024 };
+const SCARCE = { tables: 2, tablesMax: 3, lsmLevel1Bytes: 32 * 1024 };
 /** The id of requests that the transport issues itself. */
 const OWN_ID = 0;
 

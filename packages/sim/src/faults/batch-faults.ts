@@ -1,5 +1,5 @@
 import type { GroupId } from "sherd/core/base";
-import { FETCH, FINISH, LOCK, PREPARE, PREPARE_GROWING } from "sherd/core/execution/state-machine";
+import { FETCH, FINISH, LOCK, PREPARE, PREPARE_DENY_OOM } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { coordinatorOf } from "sherd/core/replication/cluster";
 import { replaceMethods, type SimHost } from "../node/index.ts";
@@ -136,7 +136,7 @@ function listenersOf(node: Node): StepListener[] {
     [LOCK, "lock"],
     [FETCH, "fetch"],
     [PREPARE, "prepare"],
-    [PREPARE_GROWING, "prepare"],
+    [PREPARE_DENY_OOM, "prepare"],
     [FINISH, "finish"],
   ] as const);
   routing.route = (group, request, ...rest) => {

@@ -5,7 +5,7 @@ import {
   EXPORT_ROWS,
   FINISH,
   IMPORT_ROWS,
-  IMPORT_ROWS_GROWING,
+  IMPORT_ROWS_DENY_OOM,
   LOCK,
   LOCK_CODEC,
   PREPARE,
@@ -121,7 +121,7 @@ type StepListener = (step: Step, transfer: TransferProgress) => void;
 const listeners = new WeakMap<Node, StepListener[]>();
 const COPY_STEPS: ReadonlyMap<CommandSpec, Step> = new Map([
   [EXPORT_ROWS, "export"],
-  [IMPORT_ROWS_GROWING, "import"],
+  [IMPORT_ROWS_DENY_OOM, "import"],
   [IMPORT_ROWS, "cleanup"],
 ]);
 const HANDOVER_STEPS: ReadonlyMap<CommandSpec, Step> = new Map([

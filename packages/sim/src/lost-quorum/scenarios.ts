@@ -9,7 +9,7 @@ import {
   FINISH,
   PREPARE,
   PREPARE_CODEC,
-  PREPARE_GROWING,
+  PREPARE_DENY_OOM,
   type ShardChanges,
   VOTE_CODEC,
 } from "sherd/core/execution/state-machine";
@@ -97,7 +97,7 @@ function cutOffAtVote(
       const { spec, args } = request;
       if (group === shard && spec === FINISH && link.isCutOff)
         return world.after(1, () => process?.run(() => request.complete(UNREACHABLE)));
-      const isPrepare = group === shard && (spec === PREPARE || spec === PREPARE_GROWING);
+      const isPrepare = group === shard && (spec === PREPARE || spec === PREPARE_DENY_OOM);
       if (!isPrepare || !matches(PREPARE_CODEC.decode(args[0] as Uint8Array).changes))
         return route(group, request, ...rest);
       const complete = (reply: Reply): void => {

@@ -5,9 +5,9 @@ import type { PeerStream } from "./stream.ts";
 
 /** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
 export const advertisedLevels = (
-  { newest, marks: { least } }: DirectoryLevels,
+  { newest, minPeerLevel }: DirectoryLevels,
   isBootstrapped: boolean,
-): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, least, isBootstrapped });
+): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, least: minPeerLevel, isBootstrapped });
 
 /**
  * Records durably in the data directory that the cluster uses the format level that the sender requires. Data of a
@@ -15,9 +15,9 @@ export const advertisedLevels = (
  * support the level. The sender then refuses this node once it has this node's hello.
  */
 export function adoptRequiredLevel(own: DirectoryLevels, { levels }: Hello): boolean {
-  const least = levels?.least ?? LEVEL_1;
-  if (least > own.newest) return false;
-  own.raise(least, []);
+  const requiredLevel = levels?.least ?? LEVEL_1;
+  if (requiredLevel > own.newest) return false;
+  own.raise(requiredLevel, []);
   return true;
 }
 
@@ -27,9 +27,9 @@ export function tooOld(
   { peerLevel }: PeerStream,
   name: string,
 ): { readonly code: ErrorCode; readonly detail: string } | undefined {
-  const { least } = own.marks;
-  if (peerLevel >= least) return undefined;
-  const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that supports only format level ${peerLevel}.`;
+  const { minPeerLevel } = own;
+  if (peerLevel >= minPeerLevel) return undefined;
+  const detail = `the cluster was upgraded to level ${minPeerLevel}, and node ${name} runs a version of sherd that supports only format level ${peerLevel}.`;
   if (peerLevel > LEVEL_1) return { code: "SHERD_LEVEL_TOO_LOW", detail };
   // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
   // here.

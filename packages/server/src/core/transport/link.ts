@@ -60,7 +60,7 @@ export class Link {
   /** True if the link has been up and the exit of the peer's process has not been reported since. */
   #mayReportExit = false;
   /** True if a connection to `#provenAddress` was refused, which shows that the peer's process has exited. */
-  refused = false;
+  isPortClosed = false;
   /** The address of the last outgoing stream that completed its handshake. */
   #provenAddress: PeerAddress | undefined;
   /** Remaining redials that skip the backoff. */
@@ -170,7 +170,7 @@ export class Link {
   onOutgoingReady(address: PeerAddress, nowMs: number): void {
     this.#provenAddress = { host: address.host, port: address.port };
     this.preferAddress(this.#provenAddress);
-    this.refused = false;
+    this.isPortClosed = false;
     this.#pingedMs = nowMs;
   }
 
@@ -183,7 +183,7 @@ export class Link {
       this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
       this.backoff.reset();
     }
-    if (reason === "refused" && sameAddress(stream.target, this.#provenAddress)) this.refused = true;
+    if (reason === "refused" && sameAddress(stream.target, this.#provenAddress)) this.isPortClosed = true;
     if (reason === "ended" && this.#redialsAtOnce > 0) {
       this.#redialsAtOnce -= 1;
       return true;
@@ -220,13 +220,13 @@ export class Link {
       this.up = !this.up;
       if (this.up) {
         this.#mayReportExit = true;
-        this.refused = false;
+        this.isPortClosed = false;
         handler.onUp(this.node);
       } else {
         handler.onDown(this.node, false);
       }
     }
-    if (this.#mayReportExit && this.refused && !this.isOutgoingReady && this.incoming === undefined) {
+    if (this.#mayReportExit && this.isPortClosed && !this.isOutgoingReady && this.incoming === undefined) {
       this.#mayReportExit = false;
       handler.onDown(this.node, true);
     }

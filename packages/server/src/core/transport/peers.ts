@@ -298,7 +298,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (before !== undefined) this.#drop(before, "ended");
     stream.accept(sender);
     link.incoming = stream;
-    link.refused = false;
+    link.isPortClosed = false;
     link.backoff.reset();
     this.#links.dial(link);
     link.reportChanges(this.#handler);

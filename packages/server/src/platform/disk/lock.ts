@@ -18,7 +18,7 @@ const BACK_OFF_MS_MAX = 80;
  * The backoff can also grow to this multiple of an attempt's duration. On a busy host the attempts are slow, and would
  * otherwise collide every time.
  */
-const BACK_OFF_ATTEMPTS_MAX = 8;
+const BACK_OFF_FACTOR = 8;
 
 /** A lock that is held until it is released or until the process exits for any reason. */
 export interface DirectoryLock {
@@ -50,7 +50,7 @@ export async function lockDirectory(root: string, sockets: LockSockets = platfor
     await socket.release();
     if (attempt === ATTEMPTS_MAX) throw new SherdError("SHERD_DATA_IN_USE", `Process ${other} uses ${root}.`);
     const attemptMs = Math.ceil(performance.now() - beganMs);
-    const backOffMs = randomInt(Math.max(BACK_OFF_MS_MAX, BACK_OFF_ATTEMPTS_MAX * attemptMs));
+    const backOffMs = randomInt(Math.max(BACK_OFF_MS_MAX, BACK_OFF_FACTOR * attemptMs));
     await new Promise((resolve) => setTimeout(resolve, backOffMs));
   }
 }
@@ -70,7 +70,7 @@ export interface LockHolder {
 export const probeLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
   findHolder(root, platformSockets, async (address, pid) => {
     const answer = await probe(address, withinMs);
-    return answer === "refused" ? undefined : { pid, responds: answer === "taken" };
+    return answer === "refused" ? undefined : { pid, responds: answer === "accepted" };
   });
 
 /**
@@ -197,23 +197,23 @@ async function announce(directory: string, sockets: LockSockets): Promise<LockSo
 const isListenedOn = async (address: string): Promise<boolean> => (await probe(address)) !== "refused";
 
 /**
- * Probes a socket. Returns "taken" if the holder accepted and closed the connection, which is awaited only if
- * `takenWithinMs` is set. Any result other than "refused" means that the process is alive. For example, a stopped
+ * Probes a socket. Returns "accepted" if the holder accepted and closed the connection, which is awaited only if
+ * `acceptedWithinMs` is set. Any result other than "refused" means that the process is alive. For example, a stopped
  * process leaves the connection in its backlog.
  */
-function probe(address: string, takenWithinMs = 0): Promise<"refused" | "alive" | "taken"> {
+function probe(address: string, acceptedWithinMs = 0): Promise<"refused" | "alive" | "accepted"> {
   return new Promise((resolve) => {
     const socket = connect(address);
-    const done = (answer: "refused" | "alive" | "taken"): void => {
+    const done = (answer: "refused" | "alive" | "accepted"): void => {
       clearTimeout(timer);
       socket.destroy();
       resolve(answer);
     };
-    const timer = takenWithinMs === 0 ? undefined : setTimeout(done, takenWithinMs, "alive");
+    const timer = acceptedWithinMs === 0 ? undefined : setTimeout(done, acceptedWithinMs, "alive");
     socket.once("connect", () => {
-      if (takenWithinMs === 0) done("alive");
+      if (acceptedWithinMs === 0) done("alive");
     });
-    socket.once("end", () => done("taken"));
+    socket.once("end", () => done("accepted"));
     socket.once("error", (error: SystemError) => {
       done(error.code === "ECONNREFUSED" || error.code === "ENOENT" ? "refused" : "alive");
     });

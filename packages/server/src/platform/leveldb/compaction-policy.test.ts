@@ -38,7 +38,7 @@ test("when disk space is scarce, a flush waits for the compaction of earlier tab
 test("few tables are compacted when they are as large as the first level", () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
-  rows.database.setCompactionPolicy({ ...LAZY, firstLevelBytes: 2 ** 20 });
+  rows.database.setCompactionPolicy({ ...LAZY, lsmLevel1Bytes: 2 ** 20 });
   const tables = Array.from({ length: 6 }, () => {
     rows.write({ a: new Uint8Array(300_000) });
     rows.settle();
@@ -64,7 +64,7 @@ test("each row is found in a table that has several filters, beside tables that 
 test("as many tables as may wait are compacted, each with values of the largest size", { timeout: 60_000 }, () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
-  rows.database.setCompactionPolicy({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
+  rows.database.setCompactionPolicy({ tables: 100, tablesMax: 100, lsmLevel1Bytes: 2 ** 30 });
   const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
   // The first two go to deeper levels at once.
   const last = 2 + LAZY.tablesMax;

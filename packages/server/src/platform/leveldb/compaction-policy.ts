@@ -5,7 +5,7 @@ const MIB = 1 << 20;
  * any.
  */
 export interface CompactionPolicy {
-  /** This many SSTables in LSM level 0 start a compaction. So do fewer that together have `firstLevelBytes`. */
+  /** This many SSTables in LSM level 0 start a compaction. So do fewer that together have `lsmLevel1Bytes`. */
   readonly tables: number;
   /**
    * Writes stall at this many SSTables, which bounds the disk space of old versions. Keep it well below 40, for two
@@ -13,16 +13,16 @@ export interface CompactionPolicy {
    * each SSTable, which could then take most of the engine's memory.
    */
   readonly tablesMax: number;
-  readonly firstLevelBytes: number;
+  readonly lsmLevel1Bytes: number;
 }
 
 /**
  * Few, large compactions have the least write amplification. The price is that a read checks the Bloom filter of each
  * SSTable in LSM level 0.
  */
-export const LAZY: CompactionPolicy = { tables: 20, tablesMax: 32, firstLevelBytes: 256 * MIB };
+export const LAZY: CompactionPolicy = { tables: 20, tablesMax: 32, lsmLevel1Bytes: 256 * MIB };
 /** Small compactions need little free space, and soon free what old versions take. */
-export const EAGER: CompactionPolicy = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MIB };
+export const EAGER: CompactionPolicy = { tables: 2, tablesMax: 3, lsmLevel1Bytes: 10 * MIB };
 
 /**
  * The free disk space that LAZY needs. Its largest compaction writes less: 32 of the largest flushes, and LSM level 1.

@@ -30,7 +30,7 @@ interface Exports {
   writeWouldWait(rotate: number): number;
   newBatch(bytes: number): number;
   write(asTable: number): number;
-  setCompactionPolicy(tables: number, tablesMax: number, firstLevelBytes: number): void;
+  setCompactionPolicy(tables: number, tablesMax: number, lsmLevel1Bytes: number): void;
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
@@ -189,8 +189,8 @@ export class Database {
   }
 
   /** Until this is first called, LevelDB's defaults apply. */
-  setCompactionPolicy({ tables, tablesMax, firstLevelBytes }: CompactionPolicy): void {
-    this.#exports.setCompactionPolicy(tables, tablesMax, firstLevelBytes);
+  setCompactionPolicy({ tables, tablesMax, lsmLevel1Bytes }: CompactionPolicy): void {
+    this.#exports.setCompactionPolicy(tables, tablesMax, lsmLevel1Bytes);
   }
 
   /** Starts a new log, so that background work moves all earlier writes into SSTables. */
@@ -317,8 +317,8 @@ export class Database {
       },
       write: (file: number, from: number, bytes: number) =>
         attempt(() => files.write(file, this.#bytes(), from >>> 0, bytes >>> 0)),
-      sync: (file: number, created: number, others: number) =>
-        attempt(() => files.sync(file, created !== 0, others === 0 ? undefined : serve)),
+      sync: (file: number, created: number, mayServe: number) =>
+        attempt(() => files.sync(file, created !== 0, mayServe === 0 ? undefined : serve)),
       close: (file: number) => attempt(() => files.close(file)),
       size: (at: number, bytes: number) => attempt(() => files.size(text(at, bytes)), true),
       remove: (at: number, bytes: number) => attempt(() => files.remove(text(at, bytes))),

@@ -27,8 +27,8 @@ async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> 
   switch (job.kind) {
     case "sync":
       return syncWithName(job.file, job.directory).then(
-        () => finish(shared, job.result, 0),
-        (error: NodeJS.ErrnoException) => finish(shared, job.result, error.errno as number),
+        () => finish(shared, job.resultIndex, 0),
+        (error: NodeJS.ErrnoException) => finish(shared, job.resultIndex, error.errno as number),
       );
     case "remove":
       // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
@@ -40,7 +40,7 @@ async function take(job: DiskWorkerJob): Promise<void> {
   if (job.kind === "end") {
     await Promise.all(running);
     port.close();
-    return finish(shared, job.result, 0);
+    return finish(shared, job.resultIndex, 0);
   }
   const done = run(job);
   running.add(done);

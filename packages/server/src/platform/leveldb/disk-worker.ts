@@ -5,10 +5,15 @@ import { Results, type SharedState, type Sleeper } from "./wake.ts";
 
 /** A job for `disk-worker-thread.ts`. */
 export type DiskWorkerJob =
-  | { readonly kind: "sync"; readonly file: number; readonly directory: string | undefined; readonly result: number }
+  | {
+      readonly kind: "sync";
+      readonly file: number;
+      readonly directory: string | undefined;
+      readonly resultIndex: number;
+    }
   | { readonly kind: "remove"; readonly path: string }
   /** Completes when all earlier jobs are done. The thread then exits. */
-  | { readonly kind: "end"; readonly result: number };
+  | { readonly kind: "end"; readonly resultIndex: number };
 
 /**
  * A second thread that blocks on the disk, so that the engine's thread can serve reads while a table or a batch is
@@ -28,7 +33,7 @@ export class DiskWorker {
 
   /** Calls `serve` whenever a request arrives during the sync. `serve` must call `Sleeper.acknowledge`. */
   sync(file: number, directory: string | undefined, serve: () => void): void {
-    const code = this.#await((result) => ({ kind: "sync", file, directory, result }), serve);
+    const code = this.#await((resultIndex) => ({ kind: "sync", file, directory, resultIndex }), serve);
     if (code === 0) return;
     const name = getSystemErrorName(code);
     throw Object.assign(new Error(`${name}, sync`), { code: name });
@@ -41,14 +46,14 @@ export class DiskWorker {
   /** Returns when all jobs are done. */
   end(): void {
     this.#await(
-      (result) => ({ kind: "end", result }),
+      (resultIndex) => ({ kind: "end", resultIndex }),
       () => this.#sleeper.acknowledge(),
     );
   }
 
-  #await(job: (result: number) => DiskWorkerJob, serve: () => void): number {
+  #await(job: (resultIndex: number) => DiskWorkerJob, serve: () => void): number {
     return this.#results.await(
-      (result) => this.#thread.postMessage(job(result)),
+      (resultIndex) => this.#thread.postMessage(job(resultIndex)),
       () => {
         if (this.#sleeper.isNotified) serve();
         else this.#sleeper.sleep();

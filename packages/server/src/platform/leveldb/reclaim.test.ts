@@ -8,7 +8,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** 8 MiB of rows then lie in all of the first three levels. */
 const OPTIONS = { tableBytes: MIB, cacheBytes: 8 * KIB, memtableBytes: MIB };
-const POLICY = { ...LAZY, firstLevelBytes: 3 * MIB };
+const POLICY = { ...LAZY, lsmLevel1Bytes: 3 * MIB };
 const DATA_BYTES = 8 * MIB;
 
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `rows${(n * 7919) % count}`);
@@ -182,7 +182,7 @@ test("reads see the newest rows, whatever is flushed in the middle of a rewrite"
     let onYield = (): void => undefined;
     const start = (): Rows => {
       const started = new Rows(files, OPTIONS, () => onYield());
-      started.database.setCompactionPolicy({ tables: 6, tablesMax: 12, firstLevelBytes: 128 * KIB });
+      started.database.setCompactionPolicy({ tables: 6, tablesMax: 12, lsmLevel1Bytes: 128 * KIB });
       return started;
     };
     let rows = start();

@@ -117,7 +117,7 @@ const files: Files = {
   ...disk,
   // No request can arrive until the database is open, so this thread syncs by itself instead of waiting for the disk
   // worker to start.
-  sync: (file, created, others) => disk.sync(file, created, service === undefined ? undefined : others),
+  sync: (file, created, serveRequests) => disk.sync(file, created, service === undefined ? undefined : serveRequests),
 };
 const database = new Database(module, files, onYield, serve);
 if (open()) run(service as unknown as Service);

@@ -61,23 +61,23 @@ export class Results {
    * Starts `work` with the index of a result, calls `wait` until the result is there, and returns it. Throws if the
    * disk worker has exited, because a blocked thread cannot receive the exit event.
    */
-  await(work: (result: number) => void, wait: () => void): number {
-    const result = RESULTS + this.#taken;
+  await(work: (resultIndex: number) => void, wait: () => void): number {
+    const resultIndex = RESULTS + this.#taken;
     this.#taken += 1;
-    Atomics.store(this.#shared, result, PENDING);
-    work(result);
-    while (Atomics.load(this.#shared, result) === PENDING) {
+    Atomics.store(this.#shared, resultIndex, PENDING);
+    work(resultIndex);
+    while (Atomics.load(this.#shared, resultIndex) === PENDING) {
       if (Atomics.load(this.#shared, ENDED) !== 0) throw new Error("the thread that waits for the disk has ended");
       wait();
     }
     this.#taken -= 1;
-    return Atomics.load(this.#shared, result);
+    return Atomics.load(this.#shared, resultIndex);
   }
 }
 
 /** The disk worker reports a result: 0, or a negative errno. */
-export function finish(shared: SharedState, result: number, error: number): void {
-  Atomics.store(shared, result, error);
+export function finish(shared: SharedState, resultIndex: number, errno: number): void {
+  Atomics.store(shared, resultIndex, errno);
   wake(shared);
 }
 

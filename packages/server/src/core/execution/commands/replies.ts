@@ -45,12 +45,12 @@ export function replyBytes(reply: Reply): number {
       return reply.items.reduce((bytes, item) => bytes + replyBytes(item), REPLY_OVERHEAD_BYTES);
     case "map":
     case "pairs":
-    case "named":
+    case "mapOrPairs":
       return reply.entries.reduce(
         (bytes, [key, value]) => bytes + replyBytes(key) + replyBytes(value),
         REPLY_OVERHEAD_BYTES,
       );
-    case "several":
+    case "consecutiveReplies":
       return reply.replies.reduce((bytes, one) => bytes + replyBytes(one), REPLY_OVERHEAD_BYTES);
     case "simple":
       return REPLY_OVERHEAD_BYTES + longTextBytes(reply.text);
@@ -78,14 +78,14 @@ export function replyBytesBelowLevel3(reply: Reply): number {
 }
 
 /** A reply that consists of other replies, and that a shard may return. */
-export type Aggregate = Extract<Reply, { readonly type: "array" | "set" | "map" | "pairs" | "named" }>;
+export type Aggregate = Extract<Reply, { readonly type: "array" | "set" | "map" | "pairs" | "mapOrPairs" }>;
 
 export const isAggregate = (reply: Reply): reply is Aggregate =>
   reply.type === "array" ||
   reply.type === "set" ||
   reply.type === "map" ||
   reply.type === "pairs" ||
-  reply.type === "named";
+  reply.type === "mapOrPairs";
 
 /** The number of items of an aggregate. A key and its value count as two. */
 export function itemCountOf(reply: Aggregate): number {

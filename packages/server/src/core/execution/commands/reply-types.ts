@@ -16,7 +16,7 @@ export type Reply =
   /** An array of pairs in RESP3, and a flat array in RESP2. */
   | { readonly type: "pairs"; readonly entries: readonly (readonly [Reply, Reply])[] }
   /** A map in RESP3, and an array of pairs in RESP2. */
-  | { readonly type: "named"; readonly entries: readonly (readonly [Reply, Reply])[] }
+  | { readonly type: "mapOrPairs"; readonly entries: readonly (readonly [Reply, Reply])[] }
   | { readonly type: "set"; readonly items: readonly Reply[] }
   /** With `decimals`, the text is rounded to that many and has no exponent. Trailing zeros are left out. */
   | { readonly type: "double"; readonly value: number; readonly decimals?: number }
@@ -28,7 +28,7 @@ export type Reply =
   /** An out-of-band message in RESP3, and an array in RESP2. Shards never return this type. */
   | { readonly type: "push"; readonly items: readonly Reply[] }
   /** Several replies to one command, such as one for each channel of SUBSCRIBE. Shards never return this type. */
-  | { readonly type: "several"; readonly replies: readonly Reply[] };
+  | { readonly type: "consecutiveReplies"; readonly replies: readonly Reply[] };
 
 export const OK: Reply = { type: "simple", text: "OK" };
 export const NIL: Reply = { type: "nil" };

@@ -230,7 +230,11 @@ export class BatchRows implements CommandKeyspace {
 
   // The remaining methods do nothing. Each shard updates its indexes and statistics when it applies the changes.
 
-  editInPlace(): undefined {
+  editRowInPlace(): undefined {
+    return undefined;
+  }
+
+  editPageInPlace(): undefined {
     return undefined;
   }
 

@@ -47,7 +47,7 @@ export class ReplyStream {
   *#aggregate(reply: Aggregate): Generator<void, void> {
     const out = this.#out;
     out.aggregateHeader(reply.type, itemCountOf(reply));
-    const hasPairs = reply.type === (out.resp === 3 ? "pairs" : "named");
+    const hasPairs = reply.type === (out.resp === 3 ? "pairs" : "mapOrPairs");
     let isKey = true;
     for (const item of flatItemsOf(reply)) {
       if (out.length >= this.#pieceBytes) yield;

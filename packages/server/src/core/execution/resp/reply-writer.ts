@@ -110,7 +110,7 @@ export class ReplyWriter {
 
   /** Starts an aggregate of `count` items, in which a key and its value count as two. The caller adds the items. */
   aggregateHeader(type: Aggregate["type"], count: number): void {
-    if (this.resp === 2) this.#header(STAR, type === "named" ? count / 2 : count);
+    if (this.resp === 2) this.#header(STAR, type === "mapOrPairs" ? count / 2 : count);
     else if (type === "array") this.#header(STAR, count);
     else if (type === "set") this.#header(TILDE, count);
     else this.#header(type === "pairs" ? STAR : PERCENT, count / 2);
@@ -174,7 +174,7 @@ export class ReplyWriter {
         return this.#items("*", reply.items);
       case "push":
         return this.#items(this.resp === 3 ? ">" : "*", reply.items);
-      case "several":
+      case "consecutiveReplies":
         for (const each of reply.replies) this.reply(each);
         return;
       case "set":
@@ -188,7 +188,7 @@ export class ReplyWriter {
         return;
       case "pairs":
         return this.#pairs(reply.entries);
-      case "named":
+      case "mapOrPairs":
         if (this.resp === 3) return this.#otherReply({ type: "map", entries: reply.entries });
         this.#text(`*${reply.entries.length}\r\n`);
         for (const items of reply.entries) this.#items("*", items);

@@ -161,7 +161,7 @@ export class ClientSessions {
    * Returns the id under which this shard stores a session. After a move of slots, a client still uses the id that the
    * old shard gave it. Different shards give out the same ids, so the sequence number must fit the session as well.
    */
-  localIdOf(id: number, sequence: number): number {
+  storedIdOf(id: number, sequence: number): number {
     const named = this.#sessions.get(id);
     if (named !== undefined && isSequenceOf(named, sequence)) return id;
     // The lowest id is chosen, because the order of the set differs between replicas.

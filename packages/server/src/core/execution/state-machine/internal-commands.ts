@@ -48,13 +48,13 @@ export const CLEAR_KEYS: CommandSpec = internal("flush", Opcode.clearKeys, 1);
 export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 3);
 export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 3);
 export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 3);
-export const PREPARE_GROWING: CommandSpec = { ...PREPARE, opcode: Opcode.prepareGrowing, flags: ["write", "denyoom"] };
+export const PREPARE_DENY_OOM: CommandSpec = { ...PREPARE, opcode: Opcode.prepareDenyOom, flags: ["write", "denyoom"] };
 export const DECIDE: CommandSpec = internal("batch.decide", Opcode.decide, 3);
 export const FINISH: CommandSpec = internal("batch.finish", Opcode.finish, 3);
 export const IMPORT_ROWS: CommandSpec = internal("slots.import", Opcode.importRows, 3);
-export const IMPORT_ROWS_GROWING: CommandSpec = {
+export const IMPORT_ROWS_DENY_OOM: CommandSpec = {
   ...IMPORT_ROWS,
-  opcode: Opcode.importRowsGrowing,
+  opcode: Opcode.importRowsDenyOom,
   flags: ["write", "denyoom"],
 };
 export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 3);
@@ -108,10 +108,10 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   expireFields: { ...LEADER_ONLY, hasKey: true },
   lock: withArguments(1, LOCK),
   prepare: withArguments(1, PREPARE),
-  prepareGrowing: withArguments(1, PREPARE_GROWING),
+  prepareDenyOom: withArguments(1, PREPARE_DENY_OOM),
   finish: withArguments(1, FINISH),
   importRows: withArguments(2, IMPORT_ROWS),
-  importRowsGrowing: withArguments(2, IMPORT_ROWS_GROWING),
+  importRowsDenyOom: withArguments(2, IMPORT_ROWS_DENY_OOM),
   snapshot: withArguments(1, CLUSTER_SNAPSHOT_STEP),
   describe: withArguments(1, DESCRIBE_SHARD),
   reassign: withArguments(1, REASSIGN_SLOTS),

@@ -50,7 +50,7 @@ export const ShardOpcode = {
   /** Validates and locks what a batch has read, stores its changes, and replies with the shard's vote. */
   prepare: 0xff31,
   /** The same for a batch that may need more disk space. */
-  prepareGrowing: 0xff32,
+  prepareDenyOom: 0xff32,
   /** Commits a batch. Only the coordinator's group has this operation in its log. */
   decide: 0xff33,
   /** Applies or discards a batch, and releases its locks. */
@@ -58,7 +58,7 @@ export const ShardOpcode = {
   /** Writes or deletes rows of slots that the shard does not own. */
   importRows: 0xff36,
   /** The same for rows that need more disk space. */
-  importRowsGrowing: 0xff37,
+  importRowsDenyOom: 0xff37,
   /** Makes an empty shard refuse imports so that it can be removed, or lets it accept them again. */
   seal: 0xff39,
   /** Replies with the shard's prepared batch and its slots, for the repair after a lost quorum. */
@@ -119,7 +119,7 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
  * wait behind clients' requests, which may in turn wait for them.
  */
 export const isFromCoordinator = (opcode: number): boolean =>
-  (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) ||
+  (opcode >= Opcode.lock && opcode <= Opcode.importRowsDenyOom) ||
   opcode === Opcode.exportRows ||
   opcode === Opcode.snapshot ||
   opcode === Opcode.describe ||

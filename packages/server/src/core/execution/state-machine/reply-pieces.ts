@@ -20,7 +20,7 @@ import { decodeReply, encodeReply, ReplyTag } from "./reply.ts";
 
 const PACKED_TYPES = ["array", "set", "map", "pairs"] as const;
 const AGGREGATE_OF: ReadonlyMap<number, Aggregate["type"]> = new Map(
-  (["array", "set", "map", "pairs", "named"] as const).map((type) => [ReplyTag[type], type]),
+  (["array", "set", "map", "pairs", "mapOrPairs"] as const).map((type) => [ReplyTag[type], type]),
 );
 /** A short item is never split, so the last item of a piece may make it this much too long. */
 const SPARE_BYTES = 256;
@@ -196,7 +196,7 @@ function aggregateOf({ type, items }: OpenAggregate): Reply {
       return { type, items };
     case "map":
     case "pairs":
-    case "named": {
+    case "mapOrPairs": {
       const entries: [Reply, Reply][] = [];
       for (let at = 0; at < items.length; at += 2) entries.push([items[at] as Reply, items[at + 1] as Reply]);
       return { type, entries };

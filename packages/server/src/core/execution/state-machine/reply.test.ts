@@ -20,7 +20,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
     fc.record({ type: fc.constant("array" as const), items: fc.array(tie("reply"), { maxLength: 4 }) }),
     fc.record({ type: fc.constant("set" as const), items: fc.array(tie("reply"), { maxLength: 4 }) }),
     fc.record({
-      type: fc.constantFrom("map" as const, "pairs" as const, "named" as const),
+      type: fc.constantFrom("map" as const, "pairs" as const, "mapOrPairs" as const),
       entries: fc.array(fc.tuple(tie("reply"), tie("reply")), { maxLength: 3 }),
     }),
   ),

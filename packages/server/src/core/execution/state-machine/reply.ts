@@ -30,7 +30,7 @@ export const ReplyTag = {
   bigNumber: 15,
   verbatimOf: 16,
   pairs: 17,
-  named: 18,
+  mapOrPairs: 18,
   // `packed` and `wrapped` occur only in the pieces of a large reply (`reply-pieces.ts`).
   packed: 19,
   wrapped: 20,
@@ -72,7 +72,7 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
       return;
     case "map":
     case "pairs":
-    case "named":
+    case "mapOrPairs":
       out.u8(ReplyTag[reply.type]);
       out.u32(reply.entries.length);
       for (const [key, value] of reply.entries) {
@@ -95,7 +95,7 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
       out.u8(ReplyTag.bigNumber);
       return out.block(utf8Bytes(reply.text));
     case "push":
-    case "several":
+    case "consecutiveReplies":
       // Only commands that a connection handles itself have such replies, and those are never forwarded or stored.
       throw new InvariantViolation(`no shard answers ${reply.type}`);
     default:
@@ -129,10 +129,10 @@ export function decodeReply(input: ByteReader): Reply {
       return { type: "set", items: decodeItems(input) };
     case ReplyTag.map:
     case ReplyTag.pairs:
-    case ReplyTag.named: {
+    case ReplyTag.mapOrPairs: {
       const entries: [Reply, Reply][] = [];
       for (let left = input.u32(); left > 0; left -= 1) entries.push([decodeReply(input), decodeReply(input)]);
-      return { type: tag === ReplyTag.map ? "map" : tag === ReplyTag.pairs ? "pairs" : "named", entries };
+      return { type: tag === ReplyTag.map ? "map" : tag === ReplyTag.pairs ? "pairs" : "mapOrPairs", entries };
     }
     case ReplyTag.double:
       return { type: "double", value: input.f64() };

@@ -160,7 +160,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     // With the address 0, the store looks the key up again.
     const address = this.takeLastLookup(slot, key) === undefined ? 0 : this.lastRowAddress;
     this.readyKeys?.written(slot, key);
-    const buffer = this.keyspace.editInPlace(slot, key, edit.lengthAfter, this.version, address);
+    const buffer = this.keyspace.editRowInPlace(slot, key, edit.lengthAfter, this.version, address);
     if (buffer === undefined) this.#editCopy(slot, key, edit);
     else edit.applyInPlace(buffer);
   }

@@ -41,7 +41,8 @@ export type CommandKeyspace = Pick<
   | "delete"
   | "page"
   | "putPage"
-  | "editInPlace"
+  | "editRowInPlace"
+  | "editPageInPlace"
   | "lastAddress"
   | "setFieldExpiry"
   | "accessCountOf"
@@ -210,7 +211,7 @@ export class ShardPages implements CollectionPages {
   editPage(slot: Slot, valueId: number, edit: PageEdit): void {
     const name = this.#pageName(valueId, edit.number);
     const address = this.#recent.addressToEdit(this.#recentSlotOf(slot), valueId, edit.number);
-    const buffer = this.#keyspace.editInPlace(slot, name, edit.lengthAfter, undefined, address);
+    const buffer = this.#keyspace.editPageInPlace(slot, name, edit.lengthAfter, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const page = this.#keyspace.page(slot, name, false);
     assert(page !== undefined && page !== null, "a page is read before it is edited");

@@ -20,7 +20,7 @@ import {
   type LockReply,
   PREPARE,
   PREPARE_CODEC,
-  PREPARE_GROWING,
+  PREPARE_DENY_OOM,
   type Prepare,
   type SlotKey,
   VOTE_CODEC,
@@ -272,7 +272,7 @@ export class BatchAttempt {
     const messages = parts.map(([group, { reads, changes, mayGrow }]) => {
       this.shardsToFinish.add(group);
       const bytes = this.#encodePrepare({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
-      return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
+      return { group, spec: mayGrow ? PREPARE_DENY_OOM : PREPARE, args: [bytes] };
     });
     const encoded = yield* this.#sendAll(messages);
     let outcome: AttemptOutcome = "prepared";

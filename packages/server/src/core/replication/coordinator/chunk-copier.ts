@@ -6,7 +6,7 @@ import {
   EXPORTED_CHUNK_CODEC,
   type ExportedChunk,
   IMPORT_ROWS,
-  IMPORT_ROWS_GROWING,
+  IMPORT_ROWS_DENY_OOM,
   NO_CHANGES,
   SLOT_REPORT_CODEC,
   TRANSFER_STEP_CODEC,
@@ -111,7 +111,7 @@ export class ChunkCopier {
   *#import(changes: Uint8Array, isFinal: boolean): Task<boolean> {
     const { shards } = this.#services;
     const { from, to } = this.#job;
-    const spec = from === undefined ? IMPORT_ROWS : IMPORT_ROWS_GROWING;
+    const spec = from === undefined ? IMPORT_ROWS : IMPORT_ROWS_DENY_OOM;
     const report = yield* shards.sendOutsideBatch({ group: to, spec, args: [this.#encodeStep(isFinal), changes] });
     if (report !== undefined) shards.recordReport(to, SLOT_REPORT_CODEC.decode(report));
     else shards.requestReport(to);

@@ -14,7 +14,7 @@ import {
   EXPORT_ROWS,
   encodeSessionNumber,
   FINISH,
-  IMPORT_ROWS_GROWING,
+  IMPORT_ROWS_DENY_OOM,
   LOCK,
   Opcode,
   PREPARE,
@@ -267,8 +267,8 @@ test("a prepare that overtakes the last import does not make the move start agai
   const cluster = movingA(() => {});
   cluster.runUntilIdle(LOCK);
   cluster.direct("set a 1");
-  cluster.runUntilIdle(IMPORT_ROWS_GROWING);
-  expect(cluster.messages.map(({ request }) => request.spec)).toEqual([IMPORT_ROWS_GROWING, PREPARE, PREPARE]);
+  cluster.runUntilIdle(IMPORT_ROWS_DENY_OOM);
+  expect(cluster.messages.map(({ request }) => request.spec)).toEqual([IMPORT_ROWS_DENY_OOM, PREPARE, PREPARE]);
   cluster.deliver(2);
   cluster.finishMoves();
   expect([cluster.direct("get a"), cluster.coordinator.counts.failedTransfers]).toEqual(['"1"', 0]);

@@ -63,12 +63,12 @@ export interface ForwardReply {
   /** True if the read may have been executed after commands that were sent later. */
   readonly late?: boolean;
   /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
-  readonly tooLargeBytes?: number;
+  readonly declinedReplyBytes?: number;
   /**
    * The memory that a large reply takes. Between two nodes it is set instead of `reply`, and the receiver then fetches
    * the reply (see `ReplyReceiver`).
    */
-  readonly largeBytes?: number;
+  readonly heldReplyBytes?: number;
   /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
   readonly scriptCalls?: ScriptCalls;
 }
@@ -81,22 +81,29 @@ const CLIENTS_MAX = 2 ** 32;
 const REPLY_OVERHEAD_BYTES = 32;
 
 /** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
-const ForwardReplyKind = { returned: 0, reply: 1, lateReply: 2, tooLarge: 3, offer: 4, lateOffer: 5 } as const;
+const ForwardReplyKind = {
+  notExecuted: 0,
+  reply: 1,
+  lateReply: 2,
+  replyDeclined: 3,
+  replyHeld: 4,
+  lateReplyHeld: 5,
+} as const;
 
 /**
  * Commands and replies up to this size share one writer, because allocating a writer would cost more than the command.
  */
 const SHORT_BYTES_MAX = 8 * 1024;
-const sharedWriter = new ByteWriter(SHORT_BYTES_MAX);
+const sharedOutput = new ByteWriter(SHORT_BYTES_MAX);
 
 /** Returns a writer for a message of about this size. Pass the writer to `messageOf` to get the message. */
-function writerFor(bytes: number): ByteWriter {
+function outputFor(bytes: number): ByteWriter {
   if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
-  sharedWriter.reset();
-  return sharedWriter;
+  sharedOutput.reset();
+  return sharedOutput;
 }
 
-const messageOf = (out: ByteWriter): Uint8Array => (out === sharedWriter ? smallCopy(out.view()) : out.view());
+const messageOf = (out: ByteWriter): Uint8Array => (out === sharedOutput ? smallCopy(out.view()) : out.view());
 
 /** The bits of the optional flags byte at the end of a forwarded command. */
 const FORWARD_TRACED = 1;
@@ -110,7 +117,7 @@ const FORWARD_OVERHEAD_BYTES = 72;
 export function encodeForward(forward: Forward): Uint8Array {
   const { pipelineId = NO_PIPELINE, confirmation, writer } = forward;
   const overheadBytes = FORWARD_OVERHEAD_BYTES + (writer?.length ?? 0);
-  const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, overheadBytes));
+  const out = outputFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, overheadBytes));
   out.u8(MessageTag.forward);
   out.u64(forward.id);
   out.u32(forward.group);
@@ -137,9 +144,9 @@ export function encodeForward(forward: Forward): Uint8Array {
   return messageOf(out);
 }
 
-const copyOf = (bytes: Uint8Array): Uint8Array =>
+const retainable = (bytes: Uint8Array): Uint8Array =>
   bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
-const copiesOf = (input: ByteReader): Uint8Array[] =>
+const decodeRetainableArgs = (input: ByteReader): Uint8Array[] =>
   input.bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? decodeCommandArgs(input) : decodeCommandArgs(input).map(smallCopy);
 
 /** The decoded arguments stay valid after the frame's buffer is reused. */
@@ -154,7 +161,7 @@ export function decodeForward(input: ByteReader): Forward {
   if (sessionHeader !== undefined) decodeSequence(input, sessionHeader);
   const clientField = sessionHeader === undefined ? input.u32() : NO_CLIENT;
   const client = clientField === NO_CLIENT ? undefined : clientField;
-  const args = copiesOf(input);
+  const args = decodeRetainableArgs(input);
   const slot = decodeDatabase(input, field);
   const flags = input.remaining > 0 ? input.u8() : 0;
   const traced = (flags & FORWARD_TRACED) === 0 ? undefined : true;
@@ -166,17 +173,17 @@ export function decodeForward(input: ByteReader): Forward {
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {
-  const { reply, tooLargeBytes, largeBytes, scriptCalls } = message;
-  const out = writerFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
+  const { reply, declinedReplyBytes, heldReplyBytes, scriptCalls } = message;
+  const out = outputFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
   out.u8(MessageTag.forwardReply);
   out.u64(message.id);
-  if (tooLargeBytes !== undefined) {
-    out.u8(ForwardReplyKind.tooLarge);
-    out.u32(tooLargeBytes);
-  } else if (largeBytes !== undefined) {
-    out.u8(message.late === true ? ForwardReplyKind.lateOffer : ForwardReplyKind.offer);
-    out.u64(largeBytes);
-  } else if (reply === undefined) out.u8(ForwardReplyKind.returned);
+  if (declinedReplyBytes !== undefined) {
+    out.u8(ForwardReplyKind.replyDeclined);
+    out.u32(declinedReplyBytes);
+  } else if (heldReplyBytes !== undefined) {
+    out.u8(message.late === true ? ForwardReplyKind.lateReplyHeld : ForwardReplyKind.replyHeld);
+    out.u64(heldReplyBytes);
+  } else if (reply === undefined) out.u8(ForwardReplyKind.notExecuted);
   else {
     out.u8(message.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
     encodeReply(out, reply);
@@ -192,14 +199,14 @@ export function encodeForwardReply(message: ForwardReply): Uint8Array {
 export function decodeForwardReply(input: ByteReader): ForwardReply {
   const id = input.u64();
   const kind = input.u8();
-  if (kind === ForwardReplyKind.returned) return { id, reply: undefined };
-  if (kind === ForwardReplyKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
-  if (kind === ForwardReplyKind.offer || kind === ForwardReplyKind.lateOffer) {
-    const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateOffer, largeBytes: input.u64() };
+  if (kind === ForwardReplyKind.notExecuted) return { id, reply: undefined };
+  if (kind === ForwardReplyKind.replyDeclined) return { id, reply: undefined, declinedReplyBytes: input.u32() };
+  if (kind === ForwardReplyKind.replyHeld || kind === ForwardReplyKind.lateReplyHeld) {
+    const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateReplyHeld, heldReplyBytes: input.u64() };
     return input.remaining === 0 ? offer : { ...offer, scriptCalls: decodeScriptCalls(input) };
   }
-  if (kind > ForwardReplyKind.lateOffer) throw new RangeError(`reply of kind ${kind}`);
-  const rest = new ByteReader(copyOf(input.take(input.remaining)));
+  if (kind > ForwardReplyKind.lateReplyHeld) throw new RangeError(`reply of kind ${kind}`);
+  const rest = new ByteReader(retainable(input.take(input.remaining)));
   const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
   return { id, reply, late: kind === ForwardReplyKind.lateReply };
 }

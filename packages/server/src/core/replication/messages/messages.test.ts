@@ -54,7 +54,7 @@ test("a reply says whether the command was not executed, executed, or executed l
     { id: 1, reply: undefined },
     { id: 2, reply: { type: "integer", value: -1 }, late: false },
     { id: 3, reply: { type: "nil" }, late: true },
-    { id: 4, reply: undefined, tooLargeBytes: 8_388_640 },
+    { id: 4, reply: undefined, declinedReplyBytes: 8_388_640 },
   ];
   for (const answer of answers) expect(received(encodeForwardReply(answer), decodeForwardReply)).toEqual(answer);
 });

@@ -187,7 +187,7 @@ export class ForwardedRequest implements Request {
   }
 
   postpone(bytes: number): void {
-    this.#respond(this.#from, { id: this.#id, reply: undefined, tooLargeBytes: bytes }, false);
+    this.#respond(this.#from, { id: this.#id, reply: undefined, declinedReplyBytes: bytes }, false);
   }
 
   retried(): void {

@@ -395,7 +395,7 @@ test("a read whose reply is too large to buffer is returned to its client, and o
   const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
   out.sendIdempotent(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
   out.sendIdempotent(GROUP, A, common, args, now);
-  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, tooLargeBytes: 5_000_000 });
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, declinedReplyBytes: 5_000_000 });
   expect(postponed).toEqual([5_000_000]);
   expect(requeued).toEqual([]);
   out.rerouteReturned();

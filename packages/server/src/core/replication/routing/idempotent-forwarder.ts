@@ -145,8 +145,8 @@ export class IdempotentForwarder {
       if (response.late === true || response.id !== item.attempts[0]) request.retried?.();
       if (offer === undefined) request.complete(response.reply as Reply);
       else this.#fetch(item, offer);
-    } else if (response.tooLargeBytes !== undefined && request.postpone !== undefined) {
-      request.postpone(response.tooLargeBytes);
+    } else if (response.declinedReplyBytes !== undefined && request.postpone !== undefined) {
+      request.postpone(response.declinedReplyBytes);
     } else {
       this.#markReturned(item);
     }

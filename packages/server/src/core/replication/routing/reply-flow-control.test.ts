@@ -43,8 +43,8 @@ class Links implements PeerLinks {
     const queue = this.queues.get(to) ?? [];
     this.queues.delete(to);
     return queue.map((message) => {
-      const { id, tooLargeBytes } = decodeForwardReply(new ByteReader(message, 1));
-      return tooLargeBytes === undefined ? id : -id;
+      const { id, declinedReplyBytes } = decodeForwardReply(new ByteReader(message, 1));
+      return declinedReplyBytes === undefined ? id : -id;
     });
   }
 }

@@ -117,7 +117,7 @@ export class ReplyFlowControl {
     } else if (repeatable) {
       // This notice queues behind the waiting replies. If it were sent at once, the read would come back at once.
       this.postponed += 1;
-      waiting.large.push({ reply: { id: held.reply.id, reply: undefined, tooLargeBytes: bytes }, bytes: 0 });
+      waiting.large.push({ reply: { id: held.reply.id, reply: undefined, declinedReplyBytes: bytes }, bytes: 0 });
     } else {
       this.dropped += 1;
     }

@@ -177,8 +177,8 @@ export class Routing {
   }
 
   onReply(from: NodeId, reply: ForwardReply): void {
-    if (reply.largeBytes === undefined) return this.#forwarder.onReply(reply);
-    const offer = { ...reply, from, bytes: reply.largeBytes };
+    if (reply.heldReplyBytes === undefined) return this.#forwarder.onReply(reply);
+    const offer = { ...reply, from, bytes: reply.heldReplyBytes };
     this.#forwarder.onReply(reply, offer);
     this.replyReceiver.declineUnlessFetched(offer);
   }
@@ -238,13 +238,13 @@ export class Routing {
     const { self, env } = this.#dependencies;
     const { id, reply } = response;
     const bytes = reply === undefined ? 0 : replyBytes(reply);
-    const largeBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;
-    if (to === self) this.#selfReplies.push(largeBytes === undefined ? response : { ...response, largeBytes });
-    else if (largeBytes === undefined)
+    const heldReplyBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;
+    if (to === self) this.#selfReplies.push(heldReplyBytes === undefined ? response : { ...response, heldReplyBytes });
+    else if (heldReplyBytes === undefined)
       this.#replyFlow.send(to, bytes > WHOLE_REPLY_BYTES_MAX ? { id, reply: NOT_FORWARDED } : response, repeatable);
     else {
-      this.replySender.hold(to, id, reply as Reply, largeBytes);
-      this.#replyFlow.send(to, { ...response, reply: undefined, largeBytes }, false);
+      this.replySender.hold(to, id, reply as Reply, heldReplyBytes);
+      this.#replyFlow.send(to, { ...response, reply: undefined, heldReplyBytes }, false);
     }
     env.requestIteration();
   }

@@ -164,7 +164,7 @@ export class SessionForwarder {
     if (attempt?.kind === "open") return this.#onOpened(attempt.session, response);
     if (attempt === undefined) return;
     this.#attempts.delete(response.id);
-    if (response.largeBytes === undefined) this.#onWriteReply(attempt.session, attempt.write, response);
+    if (response.heldReplyBytes === undefined) this.#onWriteReply(attempt.session, attempt.write, response);
     else this.#onLargeReply(attempt.session, attempt.write, response, offer);
   }
 

@@ -50,7 +50,7 @@ const TOO_EXPENSIVE = err(
 );
 
 const several = (replies: readonly Reply[]): Reply =>
-  replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };
+  replies.length === 1 ? (replies[0] as Reply) : { type: "consecutiveReplies", replies };
 
 /** Each channel gets its own reply, which contains the new subscription count. */
 function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {

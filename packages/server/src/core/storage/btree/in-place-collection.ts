@@ -34,7 +34,7 @@ export class InPlaceCollection implements Pages {
   #pages: EditablePageStore | undefined;
 
   constructor(shapes: readonly Shape[]) {
-    this.trees = shapes.map((shape, number) => new InPlaceTree(this, shape, number));
+    this.trees = shapes.map((shape, treeNumber) => new InPlaceTree(this, shape, treeNumber));
   }
 
   /** Decodes a head row. This reads no page. */
@@ -81,10 +81,10 @@ export class InPlaceCollection implements Pages {
     while (this.#edits.length > 0) this.#edits.pop();
   }
 
-  /** Records an edit at the cursor of tree `number`. `delta` is the change in that tree's element count. */
-  recordEdit(number: number, edit: PageEdit, delta: number): void {
-    const tree = this.trees[number] as InPlaceTree;
-    const rootOffset = this.#rootOffsets[number] as number;
+  /** Records an edit at the cursor of tree `treeNumber`. `delta` is the change in that tree's element count. */
+  recordEdit(treeNumber: number, edit: PageEdit, delta: number): void {
+    const tree = this.trees[treeNumber] as InPlaceTree;
+    const rootOffset = this.#rootOffsets[treeNumber] as number;
     if (tree.isLeaf) return this.headEdit.editRoot(rootOffset, edit);
     tree.collectEdits(edit, delta, this.#edits);
     if (delta !== 0) this.headEdit.addToCount(rootOffset, delta);
@@ -106,16 +106,16 @@ export class InPlaceCollection implements Pages {
 
   // --- `Pages`, through which the trees read their pages
 
-  has(number: number): boolean {
-    return this.#pages?.page(this.#slot as Slot, this.#id, number) !== undefined;
+  has(pageNumber: number): boolean {
+    return this.#pages?.page(this.#slot as Slot, this.#id, pageNumber) !== undefined;
   }
 
-  read(number: number): Uint8Array {
-    return this.#pages?.page(this.#slot as Slot, this.#id, number) ?? abortCommand();
+  read(pageNumber: number): Uint8Array {
+    return this.#pages?.page(this.#slot as Slot, this.#id, pageNumber) ?? abortCommand();
   }
 
-  peek(number: number, bytes: number): Uint8Array | undefined {
-    return this.#pages?.peekPage(this.#slot as Slot, this.#id, number, bytes);
+  peek(pageNumber: number, bytes: number): Uint8Array | undefined {
+    return this.#pages?.peekPage(this.#slot as Slot, this.#id, pageNumber, bytes);
   }
 
   chargeCopy(bytes: number): void {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FLUSH_BYTES, prefixId } from "../../base/index.ts";
-import { FLUSH_ROWS, FLUSH_ROWS_REWRITTEN, isFlushSize } from "./flush-size.ts";
+import { FLUSH_ROWS, FLUSH_ROWS_HOT_KEYS, isFlushSize } from "./flush-size.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
 import { RowKind } from "./types.ts";
 
@@ -19,7 +19,7 @@ test("the row count triggers a flush: later if rows are overwritten often, and s
     rows.flushed();
     return keys;
   };
-  expect(keysUntilFlush(5, 10)).toBe(FLUSH_ROWS_REWRITTEN);
+  expect(keysUntilFlush(5, 10)).toBe(FLUSH_ROWS_HOT_KEYS);
   expect(keysUntilFlush(1, 10)).toBe(FLUSH_ROWS);
   expect(keysUntilFlush(1, FLUSH_BYTES / 8)).toBe(8);
 });

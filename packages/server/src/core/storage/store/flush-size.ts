@@ -9,17 +9,17 @@ export const FLUSH_ROWS = 20_000;
  * A higher limit for workloads that overwrite the same rows often. A row is flushed once however often it was
  * overwritten, so waiting saves the engine most of its work.
  */
-export const FLUSH_ROWS_REWRITTEN = 128_000;
+export const FLUSH_ROWS_HOT_KEYS = 128_000;
 /** Defines "often": at least as often as if the writes were spread evenly over this many keys. */
-const REWRITTEN_KEYS = 200_000;
+const HOT_KEYS_MAX = 200_000;
 
 /** Returns true if the memtable is large enough to flush. */
 export function isFlushSize(
   { activeBytes, activeRows, activeWrites }: Pick<RowArena, "activeBytes" | "activeRows" | "activeWrites">,
   flushBytes: number,
 ): boolean {
-  if (activeBytes >= flushBytes || activeRows >= FLUSH_ROWS_REWRITTEN) return true;
+  if (activeBytes >= flushBytes || activeRows >= FLUSH_ROWS_HOT_KEYS) return true;
   const overwrites = activeWrites - activeRows;
   // Evenly spread writes to N keys cause about rows² / 2N overwrites, as in the birthday problem.
-  return activeRows >= FLUSH_ROWS && overwrites < (activeRows * activeRows) / (2 * REWRITTEN_KEYS);
+  return activeRows >= FLUSH_ROWS && overwrites < (activeRows * activeRows) / (2 * HOT_KEYS_MAX);
 }

@@ -140,10 +140,10 @@ export class FlushJob implements WriteJob {
         this.#fieldExpiries = undefined;
         return true;
       }
-      const [key, { slot, writtenMs, expiresAtMs }] = next.value;
-      if (writtenMs === expiresAtMs) continue;
-      if (writtenMs !== 0) {
-        this.#codec.buildExpiryKey(prefix, slot, key, writtenMs, RowClass.fieldExpiry);
+      const [key, { slot, flushedExpiryMs, expiresAtMs }] = next.value;
+      if (flushedExpiryMs === expiresAtMs) continue;
+      if (flushedExpiryMs !== 0) {
+        this.#codec.buildExpiryKey(prefix, slot, key, flushedExpiryMs, RowClass.fieldExpiry);
         batch.delete(this.#codec.key);
       }
       if (expiresAtMs !== 0) {

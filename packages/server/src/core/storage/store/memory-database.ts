@@ -164,26 +164,33 @@ export class MemoryDatabase implements Database {
     this.#rows.put(this.#pageIndex, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
-  /** See `Keyspace.editInPlace`. */
-  editInPlace(
+  /** See `Keyspace.editRowInPlace`. */
+  editRowInPlace(
     slot: Slot,
-    name: Uint8Array,
+    key: Uint8Array,
     length: number,
-    version: number | undefined,
+    version: number,
     address: number,
   ): Uint8Array | undefined {
     const rows = this.#rows;
     this.#changed = true;
-    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version ?? 0);
+    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version);
+    rows.currentKey.set(key);
+    return rows.editInPlace(this.#keyIndex, slot, length, version);
+  }
+
+  editPageInPlace(slot: Slot, name: Uint8Array, length: number, address: number): Uint8Array | undefined {
+    const rows = this.#rows;
+    this.#changed = true;
+    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, 0);
     rows.currentKey.set(name);
-    const isPage = version === undefined;
-    return rows.editInPlace(isPage ? this.#pageIndex : this.#keyIndex, slot, length, version ?? 0);
+    return rows.editInPlace(this.#pageIndex, slot, length, 0);
   }
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     const name = latin1(key);
     const change = this.#fieldExpiries.get(name);
-    if (change === undefined) this.#fieldExpiries.set(name, { slot, writtenMs: beforeMs, expiresAtMs: afterMs });
+    if (change === undefined) this.#fieldExpiries.set(name, { slot, flushedExpiryMs: beforeMs, expiresAtMs: afterMs });
     else change.expiresAtMs = afterMs;
   }
 

@@ -174,13 +174,26 @@ export class MemoryKeyspace implements Keyspace {
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
   }
 
-  editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address = 0): Uint8Array | undefined {
+  editRowInPlace(
+    slot: Slot,
+    key: Uint8Array,
+    length: number,
+    version: number,
+    address: number,
+  ): Uint8Array | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return undefined;
     this.#beginWrite();
-    const isPage = version === undefined;
-    this.observer?.changed(slot, name, isPage);
-    return database.editInPlace(hashSlotOf(slot), name, length, version, address);
+    this.observer?.changed(slot, key, false);
+    return database.editRowInPlace(hashSlotOf(slot), key, length, version, address);
+  }
+
+  editPageInPlace(slot: Slot, name: Uint8Array, length: number, address: number): Uint8Array | undefined {
+    const database = this.databases.forRead(slot);
+    if (database === undefined) return undefined;
+    this.#beginWrite();
+    this.observer?.changed(slot, name, true);
+    return database.editPageInPlace(hashSlotOf(slot), name, length, address);
   }
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {

@@ -51,13 +51,13 @@ describe("rows", () => {
     keyspace.putPage(slot, name, latin1Bytes("1234"));
     keyspace.putPage(slot, large, new Uint8Array(100_000));
     const before = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.editInPlace(slot, name, 3) as Uint8Array)[0] = 0x78;
+    (keyspace.editPageInPlace(slot, name, 3, 0) as Uint8Array)[0] = 0x78;
     expect([latin1(before), latin1(keyspace.page(slot, name, true) as Uint8Array)]).toEqual(["x234", "x23"]);
-    expect(keyspace.editInPlace(slot, large, 100_000), "its buffer may be another row's, too").toBe(undefined);
+    expect(keyspace.editPageInPlace(slot, large, 100_000, 0), "its buffer may be another row's, too").toBe(undefined);
     const shown = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.editInPlace(slot, name, 3) as Uint8Array)[0] = 0x79;
+    (keyspace.editPageInPlace(slot, name, 3, 0) as Uint8Array)[0] = 0x79;
     expect(latin1(shown), "a reply may point there").toBe("x23");
-    (keyspace.editInPlace(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
+    (keyspace.editPageInPlace(slot, name, 5, 0) as Uint8Array).set(latin1Bytes("45"), 3);
     expect(latin1(keyspace.page(slot, name, false) as Uint8Array)).toBe("y2345");
     keyspace.setAppliedIndex(index(1));
     let isFlushed = false;
@@ -66,7 +66,7 @@ describe("rows", () => {
     });
     world.step();
     const carried = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.editInPlace(slot, name, 1) as Uint8Array)[0] = 0x7a;
+    (keyspace.editPageInPlace(slot, name, 1, 0) as Uint8Array)[0] = 0x7a;
     keyspace.setAppliedIndex(index(2));
     expect([latin1(carried), isFlushed]).toEqual(["y2345", false]);
     world.settle();
@@ -76,7 +76,7 @@ describe("rows", () => {
     after.get<Pins>((done) => again.fetch([{ slot, key: "page", isPage: true }], done));
     const clean = again.page(slot, name, false) as Uint8Array;
     expect(latin1(clean)).toBe("y2345");
-    (again.editInPlace(slot, name, 5) as Uint8Array)[0] = 0x7a;
+    (again.editPageInPlace(slot, name, 5, 0) as Uint8Array)[0] = 0x7a;
     expect([latin1(clean), latin1(again.page(slot, name, false) as Uint8Array)]).toEqual(["y2345", "z2345"]);
   });
 
@@ -88,7 +88,7 @@ describe("rows", () => {
     keyspace.page(slot, name, false);
     const { lastAddress: place } = keyspace;
     const change = (length: number, byte: number): string => {
-      (keyspace.editInPlace(slot, name, length, undefined, place) as Uint8Array)[0] = byte;
+      (keyspace.editPageInPlace(slot, name, length, place) as Uint8Array)[0] = byte;
       return latin1(keyspace.page(slot, name, false) as Uint8Array);
     };
     expect(change(4, 0x78)).toBe("x234");

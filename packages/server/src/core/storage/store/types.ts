@@ -212,18 +212,18 @@ export interface Keyspace {
    */
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined;
   /**
-   * Lets a command such as HSET change a few bytes of a row without rewriting the row. The row must be in memory. This
-   * resizes its payload to `length` bytes, and returns the payload followed by any spare capacity. The caller must
-   * finish editing within the current event.
+   * Lets a command such as HSET change a few bytes of a key's row without rewriting the row. The row must be in memory.
+   * This sets its version, resizes its payload to `length` bytes, and returns the payload followed by any spare
+   * capacity. The caller must finish editing within the current event.
    *
-   * - To edit the row of a key, pass the key as `name`, and the row's new `version`.
-   * - To edit a page, pass the page's name and no `version`.
-   * - `address` saves a lookup. Pass `lastAddress` if the row was read in the current event, and otherwise 0.
+   * `address` saves a lookup. Pass `lastAddress` if the row was read in the current event, and otherwise 0.
    *
-   * Returns undefined if the payload is too large to edit in place. The caller must then put a new row or page.
+   * Returns undefined if the payload is too large to edit in place. The caller must then put a new row.
    */
-  editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
-  /** The address in the store's memory of the row that `get` or `page` returned last. See `editInPlace`. */
+  editRowInPlace(slot: Slot, key: Uint8Array, length: number, version: number, address: number): Uint8Array | undefined;
+  /** Like `editRowInPlace`, but for a page, which has no version. */
+  editPageInPlace(slot: Slot, name: Uint8Array, length: number, address: number): Uint8Array | undefined;
+  /** The address in the store's memory of the row that `get` or `page` returned last. See `editRowInPlace`. */
   readonly lastAddress: number;
   /** Writes a page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
@@ -476,7 +476,7 @@ export interface StoreStats {
 export interface FieldExpiry {
   readonly slot: Slot;
   /** The expiry that the previous flush wrote. */
-  readonly writtenMs: number;
+  readonly flushedExpiryMs: number;
   /** The current expiry. */
   expiresAtMs: number;
 }

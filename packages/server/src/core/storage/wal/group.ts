@@ -23,9 +23,9 @@ export class GroupState {
    */
   newestRecordSegment = 0;
   /** The applied index that the store has in SSTables. No later entry is ever dropped. */
-  inTables = 0;
+  lastIndexInSSTables = 0;
   /** The first index that followers still need. */
-  wantedFrom = 0;
+  neededByFollowersFrom = 0;
   /** The first index that a snapshot in transfer will need, or infinity if there is no such snapshot. */
   pinnedFrom: number = Number.POSITIVE_INFINITY;
 

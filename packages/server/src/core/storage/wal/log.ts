@@ -241,7 +241,7 @@ class WriteAheadLog implements Log {
     if (hardState !== undefined) state.hardState = hardState;
     const first = entries[0];
     if (first !== undefined) {
-      assert(first.index > state.inTables, "an entry that was applied is never replaced");
+      assert(first.index > state.lastIndexInSSTables, "an entry that was applied is never replaced");
       if (first.index <= state.last) coverageProbe("log: conflicting suffix replaced");
       state.truncateAfter(first.index - 1);
     }
@@ -269,11 +269,11 @@ class WriteAheadLog implements Log {
     this.#whenDurable(done);
   }
 
-  release(group: GroupId, inTables: Index, wantedFrom: Index): void {
+  release(group: GroupId, lastIndexInSSTables: Index, neededByFollowersFrom: Index): void {
     const state = this.#groups.get(group);
     if (state === undefined) return;
-    state.inTables = Math.max(state.inTables, inTables);
-    state.wantedFrom = wantedFrom;
+    state.lastIndexInSSTables = Math.max(state.lastIndexInSSTables, lastIndexInSSTables);
+    state.neededByFollowersFrom = neededByFollowersFrom;
   }
 
   pin(group: GroupId, from: Index | undefined): void {
@@ -418,7 +418,7 @@ class WriteAheadLog implements Log {
     const passedMs = Math.min(nowMs - lastTickMs, TICK_MS_COUNTED_MAX);
     this.#lastTickMs = nowMs;
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
-    this.#writeWatch.drain(passedMs);
+    this.#writeWatch.decayExtraTime(passedMs);
     this.#reader.tick();
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
@@ -435,7 +435,7 @@ class WriteAheadLog implements Log {
       this.#quietAtMs = nowMs + this.#quietMs;
     }
     if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
-    this.#retention.freeOldSegments(nowMs);
+    this.#retention.freeOldestWhenQuiet(nowMs);
     // Segments are released only when a durable frame records that they are no longer needed. A quiet WAL might not
     // write any frame for a long time, so write a sync marker.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();

@@ -15,19 +15,19 @@ const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
 /** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
-/** A flush that was requested for a group: its `inTables` at that time, and when the request may be repeated. */
+/** A flush that was requested for a group: its `lastIndexInSSTables` at that time, and when the request may be repeated. */
 interface FlushRequest {
-  inTables: number;
+  lastIndexInSSTables: number;
   untilMs: number;
 }
 
 /** The last index that can be dropped if the entries that followers and snapshots need are kept. */
-const droppableUnlessWanted = (state: GroupState): number =>
-  Math.min(droppableUnlessPinned(state), state.wantedFrom - 1);
+const droppableUnlessFollowersNeed = (state: GroupState): number =>
+  Math.min(droppableUnlessPinned(state), state.neededByFollowersFrom - 1);
 /** The last index that can be dropped if only the entries that snapshots need are kept. */
-const droppableUnlessPinned = (state: GroupState): number => Math.min(state.inTables, state.pinnedFrom - 1);
+const droppableUnlessPinned = (state: GroupState): number => Math.min(state.lastIndexInSSTables, state.pinnedFrom - 1);
 /** The last index that can be dropped at all, because the store has flushed it. */
-const droppableIfFlushed = (state: GroupState): number => state.inTables;
+const droppableIfInSSTables = (state: GroupState): number => state.lastIndexInSSTables;
 
 /**
  * Truncates the WAL: decides which segments are still needed. Entries are dropped in whole segments, oldest first. An
@@ -99,40 +99,41 @@ export class Retention {
   /** See `Log.exceedsRetention`. Unflushed entries are never dropped, and a corrupt replica never flushes them. */
   exceedsRetention(state: GroupState): boolean {
     const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#voteOnlyBytesMax);
-    return this.retainedBytes > limit && state.firstNeeded(state.inTables) <= this.#frames.firstLive;
+    return this.retainedBytes > limit && state.firstNeeded(state.lastIndexInSSTables) <= this.#frames.firstLive;
   }
 
   tick(nowMs: number): void {
     // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.segmentNumber) return;
-    this.#dropBefore(this.#firstNeeded(droppableUnlessWanted));
+    this.#dropBefore(this.#firstNeeded(droppableUnlessFollowersNeed));
     if (this.retainedBytes <= this.#retainedBytesMax) {
       this.#flushRequests.clear();
       return;
     }
     coverageProbe("log: retention limit exceeded");
     this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
-    this.#shrinkTo(this.#pinnedLimit, droppableIfFlushed);
-    if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestSegment(nowMs);
+    this.#shrinkTo(this.#pinnedLimit, droppableIfInSSTables);
+    if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestOverLimit(nowMs);
   }
 
   /**
    * Frees the oldest segment of a quiet WAL, which would otherwise keep it until the WAL reached its limit. The groups
    * that hold the segment are flushed and then rewritten. No entry that a follower or a snapshot needs is dropped.
    */
-  freeOldSegments(nowMs: number): void {
+  freeOldestWhenQuiet(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     if (oldest === this.#frames.segmentNumber) return;
-    const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    const droppable = (state: GroupState): number =>
+      Math.max(state.truncatedIndex, droppableUnlessFollowersNeed(state));
     const holders = [...this.#groups.values()].filter(
-      (state) => state.firstNeeded(droppableUnlessWanted(state)) <= oldest,
+      (state) => state.firstNeeded(droppableUnlessFollowersNeed(state)) <= oldest,
     );
     // A flush would not help while followers still need flushed entries in that segment.
-    if (holders.some((state) => droppable(state) < Math.min(state.inTables, state.last))) return;
-    const unflushed = holders.filter((state) => state.last > state.inTables);
-    if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
+    if (holders.some((state) => droppable(state) < Math.min(state.lastIndexInSSTables, state.last))) return;
+    const needFlush = holders.filter((state) => state.last > state.lastIndexInSSTables);
+    if (needFlush.length > 0 && nowMs >= this.#nextQuietFlushMs) {
       this.#nextQuietFlushMs = nowMs + QUIET_FLUSH_REQUEST_REPEAT_MS;
-      this.#handler.onFlushNeeded(unflushed.map(({ id }) => id));
+      this.#handler.onFlushNeeded(needFlush.map(({ id }) => id));
     }
     for (const state of holders) if (droppable(state) >= state.last) this.#finishRewrite(state, state.last, []);
   }
@@ -165,19 +166,20 @@ export class Retention {
     for (const state of this.#groups.values()) {
       const drop = state.locations.firstIn(segmentNumber) - 1;
       if (drop <= state.truncatedIndex) continue;
-      assert(drop <= state.inTables, "only entries that the store has durably flushed are dropped");
+      assert(drop <= state.lastIndexInSSTables, "only entries that the store has durably flushed are dropped");
       state.dropThrough(drop);
       this.#handler.onTruncated(state.id, index(drop));
     }
   }
 
   /** Rewrites each group that holds the oldest segment, or requests a flush for it. */
-  #freeOldestSegment(nowMs: number): void {
+  #freeOldestOverLimit(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     const needFlush: GroupId[] = [];
     for (const state of this.#groups.values()) {
-      if (state.firstNeeded(state.inTables) > oldest) continue;
-      if ((state.last <= state.inTables || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
+      if (state.firstNeeded(state.lastIndexInSSTables) > oldest) continue;
+      if ((state.last <= state.lastIndexInSSTables || this.#flushWasTried(state, nowMs)) && this.#rewrite(state))
+        continue;
       if (this.#shouldRequestFlush(state, nowMs)) needFlush.push(state.id);
     }
     if (needFlush.length > 0) this.#handler.onFlushNeeded(needFlush);
@@ -189,14 +191,19 @@ export class Retention {
    */
   #flushWasTried(state: GroupState, nowMs: number): boolean {
     const request = this.#flushRequests.get(state.id);
-    return request !== undefined && (state.inTables > request.inTables || nowMs >= request.untilMs);
+    return (
+      request !== undefined && (state.lastIndexInSSTables > request.lastIndexInSSTables || nowMs >= request.untilMs)
+    );
   }
 
   #shouldRequestFlush(state: GroupState, nowMs: number): boolean {
-    if (state.last <= state.inTables) return false;
+    if (state.last <= state.lastIndexInSSTables) return false;
     const request = this.#flushRequests.get(state.id);
     if (request !== undefined && nowMs < request.untilMs) return false;
-    this.#flushRequests.set(state.id, { inTables: state.inTables, untilMs: nowMs + FLUSH_REQUEST_REPEAT_MS });
+    this.#flushRequests.set(state.id, {
+      lastIndexInSSTables: state.lastIndexInSSTables,
+      untilMs: nowMs + FLUSH_REQUEST_REPEAT_MS,
+    });
     return true;
   }
 
@@ -204,8 +211,8 @@ export class Retention {
   #rewrite(state: GroupState): boolean {
     const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
     const pinsHold = this.retainedBytes <= this.#pinnedLimit;
-    const droppable = pinsHold ? droppableUnlessPinned(state) : droppableIfFlushed(state);
-    let keepAfter = Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    const droppable = pinsHold ? droppableUnlessPinned(state) : droppableIfInSSTables(state);
+    let keepAfter = Math.max(state.truncatedIndex, droppableUnlessFollowersNeed(state));
     if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
     if (state.bytesAbove(keepAfter, limit) > limit) {
       coverageProbe("log: group too large to rewrite");

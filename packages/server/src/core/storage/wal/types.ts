@@ -92,11 +92,11 @@ export interface Log {
   read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void;
   /**
    * Tells the WAL which entries it may drop.
-   * - `inTables` is the applied index that the store has in SSTables. No later entry is ever dropped.
-   * - `wantedFrom` is the first index that reachable followers still need. Those entries are kept until the WAL reaches
+   * - `lastIndexInSSTables` is the applied index that the store has in SSTables. No later entry is ever dropped.
+   * - `neededByFollowersFrom` is the first index that reachable followers still need. Those entries are kept until the WAL reaches
    *   LOG_RETAINED_BYTES_MAX.
    */
-  release(group: GroupId, inTables: Index, wantedFrom: Index): void;
+  release(group: GroupId, lastIndexInSSTables: Index, neededByFollowersFrom: Index): void;
   /**
    * Keeps the entries from `from` on for a follower that is receiving a snapshot and will need them afterwards. Pinned
    * entries have their own, higher limit. Pass undefined to remove the pin.

@@ -13,7 +13,7 @@ test("a write may take longer after a burst of writes, within a bound, and only 
   expect(slowAfterMs(watch)).toBe(LOG_WRITE_SLOW_MS);
   watch.begin(2 ** 30);
   expect(slowAfterMs(watch)).toBe(LOG_WRITE_SLOW_MS + LOG_WRITE_HANG_MS / 2);
-  for (let ms = 0; ms < 120_000; ms += TICK_MS) watch.drain(TICK_MS);
+  for (let ms = 0; ms < 120_000; ms += TICK_MS) watch.decayExtraTime(TICK_MS);
   expect(slowAfterMs(watch)).toBe(LOG_WRITE_SLOW_MS);
 });
 
@@ -24,7 +24,7 @@ test.each([
   const watch = new WriteWatch();
   for (let ms = 0; ms < 60_000; ms += TICK_MS) {
     watch.begin(bytesPerMs * TICK_MS);
-    watch.drain(TICK_MS);
+    watch.decayExtraTime(TICK_MS);
   }
   const extraMs = slowAfterMs(watch) - LOG_WRITE_SLOW_MS;
   expect(extraMs).toBeGreaterThanOrEqual(least);

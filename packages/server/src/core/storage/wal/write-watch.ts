@@ -32,7 +32,7 @@ export class WriteWatch {
   }
 
   /** Call this on every tick, whether or not a write is in flight. */
-  drain(passedMs: number): void {
+  decayExtraTime(passedMs: number): void {
     this.#extraMs = this.#extraMs * Math.max(0, 1 - (Math.LN2 * passedMs) / HALF_LIFE_MS);
   }
 

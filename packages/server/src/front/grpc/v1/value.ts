@@ -33,9 +33,9 @@ export function valueOf(reply: Reply): Value {
       return listOf(reply.items);
     case "map":
     case "pairs":
-    case "named":
+    case "mapOrPairs":
       return listOf(reply.entries.flat());
-    case "several":
+    case "consecutiveReplies":
       return listOf(reply.replies);
     case "nil":
     case "nilArray":

@@ -173,7 +173,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     arity: -7,
     flags: ["write", "blocking"],
     keyUses: ["RO access"],
-    replies: ["named", "nilArray"],
+    replies: ["mapOrPairs", "nilArray"],
     events: NOTED,
     ...streamReadFields(true),
     run: readGroup,

@@ -40,6 +40,6 @@ export class ReadReply {
   }
 
   get reply(): Reply {
-    return this.#streams.length === 0 ? NIL_ARRAY : { type: "named", entries: this.#streams };
+    return this.#streams.length === 0 ? NIL_ARRAY : { type: "mapOrPairs", entries: this.#streams };
   }
 }

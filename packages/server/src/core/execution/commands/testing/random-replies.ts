@@ -43,7 +43,7 @@ function nested(depth: number): fc.Arbitrary<Reply> {
     item,
     fc.record({ type: fc.constantFrom("array", "set"), items: fc.array(item, { maxLength: 5 }) }),
     fc.record({
-      type: fc.constantFrom("map", "pairs", "named"),
+      type: fc.constantFrom("map", "pairs", "mapOrPairs"),
       entries: fc.array(fc.tuple(item, item), { maxLength: 3 }),
     }),
   );

@@ -175,7 +175,7 @@ export function shown(reply: Reply): string {
       return `[${reply.items.map(shown).join(" ")}]`;
     case "double":
       return `"${doubleText(reply.value, reply.decimals)}"`;
-    case "named":
+    case "mapOrPairs":
       return shown(array(reply.entries.map(array)));
     case "map":
     case "pairs":

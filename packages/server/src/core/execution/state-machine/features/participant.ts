@@ -25,7 +25,7 @@ import { type BatchId, compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
 
-type Operation = "lock" | "prepare" | "prepareGrowing" | "finish";
+type Operation = "lock" | "prepare" | "prepareDenyOom" | "finish";
 type Result = Reply | typeof ABORTED;
 
 const OUTDATED = errorReply("CONFLICT", "the batch has been finished, or another one holds locks");
@@ -60,7 +60,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       return withDecoded(LOCK_CODEC, bytes, (lock) => this.lock(lock, bytes));
     },
     prepare: (command) => this.#onPrepare(command),
-    prepareGrowing: (command) => this.#onPrepare(command),
+    prepareDenyOom: (command) => this.#onPrepare(command),
     finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
   };
 

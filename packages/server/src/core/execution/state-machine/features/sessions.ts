@@ -105,15 +105,15 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : this.#check(command, command.slot, this.#isClientSession(command));
   }
 
-  #localIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
+  #storedIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
     return isClientSession && this.#level.current >= LEVEL_3
-      ? this.#clientSessions.localIdOf(session, sequence)
+      ? this.#clientSessions.storedIdOf(session, sequence)
       : session;
   }
 
   #check(sessionHeader: SessionHeader, slot: Slot, isClientSession: boolean): Reply | undefined {
     const { sequence, ackedBelow } = sessionHeader;
-    const session = this.#localIdOf(sessionHeader, isClientSession);
+    const session = this.#storedIdOf(sessionHeader, isClientSession);
     const reply = isClientSession
       ? this.#clientSessions.check(session, sequence, ackedBelow, slot)
       : this.#nodeSessions.check(session, sequence, ackedBelow, this.#state.context.nowMs);
@@ -133,7 +133,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   after(command: DecodedCommand, reply: Reply): void {
     const { sequence, slot } = command;
     if (command.session === NO_SESSION) return;
-    const session = this.#localIdOf(command, this.#isClientSession(command));
+    const session = this.#storedIdOf(command, this.#isClientSession(command));
     // The coordinator runs an escalated command under the same sequence number, so that number must stay unused.
     if (needsCoordinator(reply) && this.#isClientSession(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
@@ -175,7 +175,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   recordForClient({ sessionHeader, reply }: SessionReply): void {
-    const [session, sequence] = [this.#localIdOf(sessionHeader, true), sessionHeader.sequence];
+    const [session, sequence] = [this.#storedIdOf(sessionHeader, true), sessionHeader.sequence];
     if (this.#clientSessions.has(session))
       this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply));
   }

@@ -25,7 +25,7 @@ import { withDecoded } from "../two-phase/decode-argument.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 
-type Operation = "importRows" | "importRowsGrowing" | "seal";
+type Operation = "importRows" | "importRowsDenyOom" | "seal";
 
 const NOT_SEALED = errorReply("CONFLICT", "the shard is not empty, or has seen a newer map");
 const NOT_IMPORTING = errorReply("CONFLICT", "the shard does not take part in this transfer, or no longer");
@@ -52,7 +52,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     importRows: (command, lsn) => this.#onImport(command, lsn),
-    importRowsGrowing: (command, lsn) => this.#onImport(command, lsn),
+    importRowsDenyOom: (command, lsn) => this.#onImport(command, lsn),
     seal: ({ args }) =>
       withDecoded(SEAL_CODEC, args[0] as Uint8Array, (wanted) =>
         (this.isEmpty || !wanted.isSealed) && this.seal.set(wanted) ? OK : NOT_SEALED,

@@ -314,7 +314,7 @@ export class ReplyQueue {
   /** Encodes a reply, and returns its size for COMMANDLOG. Returns 0 for pub/sub output and for a suppressed reply. */
   #encode(reply: Reply): number {
     // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
-    if (reply.type === "push" || reply.type === "several") {
+    if (reply.type === "push" || reply.type === "consecutiveReplies") {
       this.out.reply(reply);
       return 0;
     }

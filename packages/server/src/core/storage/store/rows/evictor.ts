@@ -12,7 +12,7 @@ import {
   HEADER_WORDS,
   keyBytesAt,
   kindIn,
-  OBSOLETE,
+  REPLACED,
   sizeAt,
   slotIn,
   Word,
@@ -35,7 +35,7 @@ const LOW_OCCUPANCY = 0.5;
 const MOVES_PER_ROW = 3;
 
 /** The search for sparse blocks is repeated after about one in this many blocks has changed. */
-const RESCAN_DIVISOR = 512;
+const RESCAN_SHARE = 1 / 512;
 
 /** Work is measured in units of skipping one row. Moving or evicting a row costs this many units. */
 const ROW_COST = 8;
@@ -121,7 +121,7 @@ export class Evictor {
       const { words } = block;
       for (let at = FIRST_WORD; at < block.top; at += sizeAt(words, at)) {
         cost += 1;
-        const gone = ((words[at + Word.flags] as number) & OBSOLETE) !== 0;
+        const gone = ((words[at + Word.flags] as number) & REPLACED) !== 0;
         if (!gone && this.#keyIndexes.of(block, at).dropped) arena.release(addressOf(number, at));
       }
       if (block.liveWords === 0 && arena.movableBlock(number) === block) arena.remove(number);
@@ -150,7 +150,7 @@ export class Evictor {
       const at = this.#victimWord;
       this.#victimWord += sizeAt(words, at);
       cost += 1;
-      if (((words[at + Word.flags] as number) & OBSOLETE) === 0)
+      if (((words[at + Word.flags] as number) & REPLACED) === 0)
         cost += this.#moveOrDrop(block, addressOf(this.#victimNumber, at));
     }
     if (this.#victimWord < block.top) return cost;
@@ -227,7 +227,7 @@ export class Evictor {
   #chooseVictim(cacheBytesMax: number): boolean {
     const arena = this.#arena;
     // The search visits every block, so repeat it only after a significant share of them has changed.
-    if (arena.changeCount - this.#changeCountAtSearch > arena.blockNumberEnd / RESCAN_DIVISOR) this.#lookForSparse();
+    if (arena.changeCount - this.#changeCountAtSearch > arena.blockNumberEnd * RESCAN_SHARE) this.#lookForSparse();
     const { cacheBytes } = arena;
     this.#evicting = cacheBytes > cacheBytesMax;
     this.#victimNumber = this.#takeSparse(this.#verySparse);

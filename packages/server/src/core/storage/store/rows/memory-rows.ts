@@ -22,9 +22,9 @@ import {
   keyAt,
   keyBytesAt,
   kindIn,
-  OBSOLETE,
   payloadAt,
   payloadOf,
+  REPLACED,
   setLength,
   setVersion,
   sizeAt,
@@ -34,7 +34,7 @@ import {
 } from "./row-layout.ts";
 import { TableMemory } from "./table-memory.ts";
 
-const NOT_EDITABLE = OBSOLETE | Flag.external | Flag.shared;
+const NOT_EDITABLE = REPLACED | Flag.external | Flag.shared;
 
 // `find` returns a positive address if the key's row is in memory, and otherwise one of these:
 /** The key does not exist. */
@@ -346,7 +346,7 @@ export class MemoryRows {
       let left = 64;
       for (let at = FIRST_WORD; at < block.top && left > 0; at += sizeAt(block.words, at)) {
         left -= 1;
-        if (((block.words[at + Word.flags] as number) & OBSOLETE) !== 0) continue;
+        if (((block.words[at + Word.flags] as number) & REPLACED) !== 0) continue;
         const keyIndex = this.keyIndexOf(block, at);
         if (!keyIndex.dropped) visit(keyIndex, block, at);
       }
@@ -356,7 +356,7 @@ export class MemoryRows {
   #eachCurrentRow(block: Block, visit: RowVisitor): void {
     const { words } = block;
     for (let at = FIRST_WORD; at < block.top; at += sizeAt(words, at)) {
-      if (((words[at + Word.flags] as number) & OBSOLETE) !== 0) continue;
+      if (((words[at + Word.flags] as number) & REPLACED) !== 0) continue;
       const keyIndex = this.keyIndexOf(block, at);
       if (!keyIndex.dropped) visit(keyIndex, block, at);
     }
@@ -462,7 +462,7 @@ export class MemoryRows {
     const { words, flushNumber } = block;
     let at = from;
     for (; at < block.top; at += sizeAt(words, at)) {
-      const isDead = ((words[at + Word.flags] as number) & Flag.dead) !== 0;
+      const isDead = ((words[at + Word.flags] as number) & Flag.replacedBeforeFreeze) !== 0;
       if (!isDead && this.keyIndexOf(block, at).droppedInFlush > flushNumber) break;
     }
     return at;

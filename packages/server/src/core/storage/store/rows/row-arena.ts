@@ -241,7 +241,8 @@ export class RowArena {
     const size = sizeAt(words, at);
     const flags = words[at + Word.flags] as number;
     const { flushNumber } = block;
-    words[at + Word.flags] = flags | (flushNumber === this.activeFlush ? Flag.dead : Flag.superseded);
+    words[at + Word.flags] =
+      flags | (flushNumber === this.activeFlush ? Flag.replacedBeforeFreeze : Flag.replacedAfterFreeze);
     block.liveWords -= size;
     const externalBytes = (flags & Flag.external) === 0 ? 0 : (words[at + Word.length] as number);
     if (flushNumber === this.activeFlush) {

@@ -47,12 +47,15 @@ export const Word = {
 
 /** The flags of a row in memory. They are not stored in the engine. */
 export const Flag: Readonly<
-  Record<"dead" | "superseded" | "external" | "metadataOnly" | "expiryIndexed" | "shared", number>
+  Record<
+    "replacedBeforeFreeze" | "replacedAfterFreeze" | "external" | "metadataOnly" | "expiryIndexed" | "shared",
+    number
+  >
 > = {
   /** The row was replaced or moved while it was in the memtable, so no flush writes it. */
-  dead: 1 << 22,
+  replacedBeforeFreeze: 1 << 22,
   /** The row was replaced, moved or evicted after it was frozen or cached. A flush in flight still writes it. */
-  superseded: 1 << 23,
+  replacedAfterFreeze: 1 << 23,
   /** The payload has its own buffer. */
   external: 1 << 24,
   /** The payload is only in the engine, but its length is known. */
@@ -66,7 +69,7 @@ const VERSION_BITS = 21;
 const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
 export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
 /** A row with one of these flags is no longer in its key index. */
-export const OBSOLETE: number = Flag.dead | Flag.superseded;
+export const REPLACED: number = Flag.replacedBeforeFreeze | Flag.replacedAfterFreeze;
 
 /** The kind of a tombstone. It hides the key's old row in the engine, so it stays at least until it is flushed. */
 export const DELETED = 0;
