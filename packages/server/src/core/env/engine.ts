@@ -32,7 +32,7 @@ export interface Engine {
   batch(): EngineBatch;
   /** Returns a view of the engine's current state that later writes do not affect. */
   snapshot(): EngineSnapshot;
-  /** Must be called once, before the first batch. */
+  /** Must be called once, before the first batch. It reports earlier events to the watcher synchronously. */
   watch(watcher: EngineWatcher): void;
   /**
    * Makes the engine write its own memtable to an SSTable. When `done` is called, all earlier writes are in SSTables
@@ -47,7 +47,10 @@ export interface Engine {
    * rows. Rows just before a bound may be counted for the range after it.
    */
   rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void;
-  /** Waits for operations in flight, then closes the engine and its snapshots. */
+  /**
+   * Waits for operations in flight, then closes the engine and its snapshots. If the engine is already closed, `done`
+   * may be called synchronously.
+   */
   close(done: () => void): void;
 }
 

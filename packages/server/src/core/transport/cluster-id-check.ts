@@ -57,8 +57,9 @@ export class ClusterIdCheck {
     if (cluster === this.#original) {
       return { code: "SHERD_NODE_REMOVED", detail: `The initial ${who} was removed from the cluster or replaced.` };
     }
-    // The nodes that a recovery has declared lost may have given the cluster an id that no survivor has learned.
     const detail = `${who} belongs to cluster ${cluster}, not to cluster ${this.#current}.`;
+    // An unknown id may still come from a former member. After a lost quorum, the nodes that were declared lost may
+    // have given the cluster an id that no survivor has learned. Such a node is told that it was removed.
     return this.checkRemoved(sender) ?? { code: "SHERD_PEER_OTHER_CLUSTER", detail };
   }
 

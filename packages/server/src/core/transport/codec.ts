@@ -64,7 +64,7 @@ export interface Hello {
 interface HelloLevels {
   readonly newest: Level;
   readonly least: Level;
-  /** True if the sender has passed the bootstrap barrier, so its replicas may have voted or acknowledged entries. */
+  /** True if enough peers know the sender's directory id, so its replicas may have voted or acknowledged entries. */
   readonly isBootstrapped: boolean;
 }
 

@@ -4,7 +4,8 @@ import { type Checksummer, FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, REUSED_BUFF
 
 /**
  * Splits a byte stream into frame bodies. A frame within one chunk is passed on as a view of that chunk; a frame that
- * spans chunks is assembled in a reused buffer. A body is valid only during the callback.
+ * spans chunks is assembled in a reused buffer. A body is valid only during the callback, unless it is larger than
+ * REUSED_BUFFER_BYTES_MAX.
  */
 export class FrameReader {
   readonly #env: Checksummer;

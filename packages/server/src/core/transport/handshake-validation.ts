@@ -46,10 +46,7 @@ export class HandshakeValidator {
   /** Names of the nodes that were seen in the other incarnation. */
   readonly #otherIncarnation: Map<NodeId, string> = new Map();
 
-  /**
-   * `isBootstrapped` returns true once this node has passed the bootstrap barrier: enough peers know its directory id
-   * for its replicas to vote.
-   */
+  /** `isBootstrapped` returns true once enough peers know this node's directory id for its replicas to vote. */
   constructor(
     clusterIds: ClusterIdCheck,
     registry: PeerRegistry,
@@ -81,8 +78,8 @@ export class HandshakeValidator {
       return isCurrent
         ? { kind: "refuse", ...staleIncarnation(sender) }
         : { kind: "reply only", why: OTHER_INCARNATION };
-    // Check what the sender knows about this node before the sender is recorded. If this node shuts down and its
-    // directory is used again later, the sender's directory may have been wiped by then.
+    // This check comes before the sender is recorded. A node that must shut down should not store the sender's
+    // directory id, which may be outdated when this node next starts.
     const ownConflict = this.#registry.checkSelf(gossip);
     if (ownConflict !== undefined) return { kind: "shut down", ...ownConflict };
     if (!adoptRequiredLevel(this.#levels, hello) && stream.target === undefined) {

@@ -8,13 +8,16 @@
  *
  * A message, such as a Raft append, takes this path:
  * 1. `peers.ts` adds it to the link's send queue (`frame-queue.ts`).
- * 2. The event loop has the queue written to the stream, as one checksummed frame with all messages for that peer.
+ * 2. The event loop has the queue written to the stream, usually as one checksummed frame with all its messages.
  * 3. On the other node, `frame-reader.ts` splits the bytes into frames and messages, and `peers.ts` delivers each
  *    message.
  *
  * A stream begins with a handshake, in which each side sends a hello. The hello identifies the cluster, the node, the
  * node's data directory and its boot counter (the number of times that it has started). It also lists all other nodes
  * that the sender knows. Later changes to that list spread by gossip.
+ *
+ * A new node waits until enough peers know its directory id before its replicas vote. This wait is the *bootstrap
+ * barrier*, and a node that has passed it is *bootstrapped*.
  *
  * Invariants
  * - No message from a node is delivered before its directory id and boot counter are durable on this node.

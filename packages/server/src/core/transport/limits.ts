@@ -18,7 +18,7 @@ export const PEER_SILENCE_MS = 5_000;
  */
 export const PEER_BUSY_SILENCE_MS = 60_000;
 /**
- * The timeout after the second and later busy frames. The peer evidently can send them while it is blocked, but a
- * single step of a command, such as a sort, can still take seconds.
+ * The timeout after the second and later busy frames. They show that the peer can send while it is blocked, so a
+ * shorter timeout is enough. It must still cover one step of a command, such as a sort, which can take seconds.
  */
 export const PEER_BUSY_GAP_MS = 15_000;

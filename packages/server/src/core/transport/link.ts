@@ -59,7 +59,7 @@ export class Link {
   up = false;
   /** True if the link has been up and the exit of the peer's process has not been reported since. */
   #mayReportExit = false;
-  /** True if a connection to `#provenAddress` was refused, which shows that the peer's process has exited. */
+  /** True if dialing `#provenAddress` failed with ECONNREFUSED, which shows that the peer's process has exited. */
   isPortClosed = false;
   /** The address of the last outgoing stream that completed its handshake. */
   #provenAddress: PeerAddress | undefined;

@@ -50,7 +50,7 @@ export interface Peers extends PeerLinks {
   tick(elapsedTicks: number): void;
   /** Installs a new cluster map. Its directory ids override those that the nodes presented. */
   update(map: PeersMap): void;
-  /** A live view of all other nodes ever heard of, with their latest known addresses. */
+  /** A live view of the other known nodes, with their latest known addresses. */
   known(): NodeAddressBook;
   /** Counters since the start, for metrics. */
   numbers(): Readonly<Record<string, number>>;
@@ -61,9 +61,7 @@ export interface Peers extends PeerLinks {
 export interface PeersHandler extends PeerLinksHandler {
   /** A node was discovered, or has restarted, possibly at a new address. */
   onAddresses?(info: NodeInfo): void;
-  /**
-   * Returns true once this node has passed the bootstrap barrier. Without this method, the result is taken to be false.
-   */
+  /** Returns true once enough peers know this node's directory id for its replicas to vote. The default is false. */
   isBootstrapped?(): boolean;
   /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
   onJoinRequest?(joinRequest: JoinRequest, answer: (reply: JoinReply) => void): void;

@@ -9,8 +9,8 @@ import { type LockDirectory, type LockSockets, platformSockets } from "./lock-so
 const LOCK_DIRECTORY = "lock";
 const SOCKET_NAME = /^(\d+)-[0-9a-f]{16}\.sock$/;
 /**
- * Processes that start at the same time see each other, back off for a random time and retry. A holder never backs off,
- * so the last attempt fails if there is one.
+ * Processes that start at the same time see each other, back off for a random time and retry. A process that holds the
+ * lock never backs off, so all attempts of the others fail.
  */
 const ATTEMPTS_MAX = 8;
 const BACK_OFF_MS_MAX = 80;

@@ -5,7 +5,7 @@ const MIB = 1 << 20;
  * any.
  */
 export interface CompactionPolicy {
-  /** This many SSTables in LSM level 0 start a compaction. So do fewer that together have `lsmLevel1Bytes`. */
+  /** This many SSTables in LSM level 0 start a compaction. */
   readonly tables: number;
   /**
    * Writes stall at this many SSTables, which bounds the disk space of old versions. Keep it well below 40, for two
@@ -13,6 +13,7 @@ export interface CompactionPolicy {
    * each SSTable, which could then take most of the engine's memory.
    */
   readonly tablesMax: number;
+  /** The size limit of LSM level 1. LSM level 0 is compacted at this size too, even if it has few SSTables. */
   readonly lsmLevel1Bytes: number;
 }
 

@@ -86,9 +86,7 @@ const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLE
 const BATCH_ROWS_AT = 8;
 const BATCH_HEADER_BYTES = 12;
 
-/**
- * A reply takes no further value once it has this size, because the module never returns memory that it has allocated.
- */
+/** `getMany` stops adding values at this size, because the module never returns memory that it has allocated. */
 const REPLY_BYTES_MAX = 16 << 20;
 
 /**
@@ -151,7 +149,10 @@ export class Database {
     return RECLAIM_STEPS[this.#out()[0] as number] as ReclaimStep;
   }
 
-  /** Returns true if background work must be done before the next write, or with `rotate` before a new log starts. */
+  /**
+   * Returns true if LevelDB would stall the next write until background work is done. Pass `rotate` if that write
+   * starts a new log file.
+   */
   mustWait(rotate: boolean): boolean {
     return this.#exports.writeWouldWait(rotate ? 1 : 0) !== 0;
   }
@@ -168,8 +169,9 @@ export class Database {
   }
 
   /**
-   * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as
-   * with `rotate`. They are durable once that log is the oldest. Nothing else may be written until then.
+   * `pieces` are the rows of a batch in LevelDB's format. With `asTable`, they bypass the log and become an SSTable,
+   * and a new log file starts. That SSTable is durable once `oldestLog` has reached the new log file. Nothing else may
+   * be written until then.
    */
   write(pieces: readonly (Uint8Array | CopiedPiece)[], rows: number, asTable = false): void {
     let length = BATCH_HEADER_BYTES;

@@ -35,8 +35,8 @@ export function diskFiles(diskWorker: DiskWorker): Files {
       fdatasyncSync(file);
       if (directory !== undefined) syncDirectory(directory);
     },
-    // The opening thread closes the file: Node closes what a thread leaves open at its exit, and by then the descriptor
-    // may be another file's. This frees no space, because LevelDB closes a table before it removes it.
+    // The file is closed here and not in the disk worker, because Node would close the descriptor again when this
+    // thread exits, and by then it may be another file's. Closing is fast, because the file has not been deleted yet.
     close: (file) => {
       written.delete(file);
       closeSync(file);

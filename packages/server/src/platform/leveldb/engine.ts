@@ -165,7 +165,7 @@ export class LevelEngine implements Engine {
         assert(!closed, "a closed snapshot is not read");
         this.#range(options, snapshot, done);
       },
-      // Requests run in order, so earlier reads of the snapshot still complete.
+      // Reads and releases run in order, so earlier reads of the snapshot still complete.
       close: () => {
         closed = true;
         this.#send({ kind: "release", snapshot });

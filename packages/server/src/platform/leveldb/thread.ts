@@ -27,7 +27,7 @@ const { module, options, port, blocking, shared, startPauseMs, reclaimAfterMs } 
 const sleeper = new Sleeper(shared);
 const diskWorker = new DiskWorker(sleeper);
 
-/** After yielding, background work runs for at most this long before it yields again. */
+/** The longest time for which background work makes new requests wait after it has yielded. */
 const WORK_MS_MAX = 1;
 /** Background work does not yield before this time. */
 let busyUntilMs = 0;
@@ -58,7 +58,10 @@ function serve(): void {
   publishMemoryBytes(shared, database.memoryBytes);
 }
 
-/** Background work gets at least half of the time, or it would never finish under load. */
+/**
+ * Serves requests in the middle of background work. That work then runs undisturbed for as long as the requests took,
+ * up to WORK_MS_MAX, so that it cannot starve.
+ */
 function onYield(): void {
   if (!sleeper.isNotified && service?.hasProgressToReport !== true) return;
   const beganMs = performance.now();

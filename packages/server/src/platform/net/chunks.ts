@@ -11,9 +11,11 @@ const READ_BYTES = 64 * KIB;
 const arrivals = new ArrayBuffer(READ_BYTES);
 
 /**
- * Passes received data to `take`; a chunk is valid only during the call. Chunks are plain Uint8Arrays, because core
- * relies on `slice` copying, and creating views of them is twice as fast as for a Buffer. With TLS, up to READ_BYTES
- * may still be delivered after the socket is paused.
+ * Passes received data to `take`; a chunk is valid only during the call. With TLS, up to READ_BYTES may still be
+ * delivered after the socket is paused.
+ *
+ * Chunks are plain Uint8Arrays, not Buffers, for two reasons. Core expects `slice` to copy, and `Buffer.slice` does
+ * not. And `subarray` is half as fast on a Buffer.
  */
 export function onBorrowedChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
   if (readInto(Buffer.from(arrivals), socket, (count) => take(new Uint8Array(arrivals, 0, count)))) socket.resume();

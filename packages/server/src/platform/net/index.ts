@@ -1,5 +1,6 @@
 /**
- * platform/net: byte streams between nodes, over node:net or, given a certificate, over mutual TLS.
+ * platform/net: byte streams between nodes, over node:net or, given a certificate, over mutual TLS. Its fast paths
+ * for reading and writing, `onChunk` and `SocketWriter`, also serve the sockets of RESP clients.
  *
  * Invariants
  * - The address is bound before core starts, so an address in use is a startup error.

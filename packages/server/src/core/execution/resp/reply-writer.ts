@@ -37,7 +37,8 @@ export type RespVersion = 2 | 3;
  * list of buffers, one of which is a view of the value.
  *
  * Some commands on collections return a `Packed` reply, whose items are already encoded as RESP2. The writer adds only
- * the header, unless the client uses RESP3 and the items look different there.
+ * the header, unless the client uses RESP3 and the items look different there. A large `Packed` reply comes in chunks:
+ * its `leadingChunks`, followed by its `bytes`.
  */
 export class ReplyWriter {
   resp: RespVersion = 2;
@@ -58,7 +59,8 @@ export class ReplyWriter {
 
   /**
    * Passes all output to `send`, in order. `send` returns true if the writer may reuse the buffer, and false if the
-   * socket still needs it. Views of large values are safe either way, because a stored value's bytes never change.
+   * socket still needs it. Views of large values are safe either way, because the store never changes bytes that a
+   * reply refers to.
    */
   sendTo(send: (bytes: Uint8Array) => boolean): void {
     if (this.#finished.length > 0) {
@@ -309,7 +311,7 @@ const ASCII_MAX = 0x7f;
 const OUTPUT_BYTES_INITIAL = 1024;
 /** A connection gives up a buffer that has grown beyond this size, so that idle connections hold little memory. */
 const OUTPUT_BYTES_KEPT = 16 * 1024;
-/** Such a buffer is pooled if it is at most this large. Growing a new buffer costs as much time as many commands. */
+/** Such a buffer is pooled if it is at most this large, because growing a new buffer to that size is slow. */
 const POOLED_BYTES_MAX = 64 * 1024;
 const POOLED_BUFFERS_MAX = 32;
 const bufferPool: ByteWriter[] = [];

@@ -9,7 +9,7 @@ import {
   type Slot,
   type SlotRange,
 } from "../../base/index.ts";
-import { errorReply, type Reply } from "../commands/index.ts";
+import { type ErrorReply, errorReply, type Reply } from "../commands/index.ts";
 import { type ClientSession, decodeSession, encodeSession } from "./client-session-row.ts";
 import { FIRST_BASE_ID, mergeSessions, RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 import { SESSION_ERROR } from "./node-sessions.ts";
@@ -71,7 +71,7 @@ export const CLIENT_SESSION_LIMITS: ClientSessionLimits = {
 };
 
 /** Stored instead of a reply for which there is no room. A retry learns at least that the command has run. */
-export const REPLY_NOT_KEPT: Reply = errorReply(
+export const REPLY_NOT_KEPT: ErrorReply = errorReply(
   SESSION_ERROR.acknowledged,
   "the command took effect; its reply was too large to be kept",
 );

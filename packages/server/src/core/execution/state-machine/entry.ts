@@ -2,7 +2,7 @@
  * The format of a Raft entry, which holds the commands that a shard's leader proposes together (docs/formats/entry.md).
  * The same bytes are replicated, logged and applied. Golden files guard the format.
  *
- *   u8 version · u64 log time (ms) · u16 count · count × command
+ *   u8 version · u64 leader timestamp (ms) · u16 count · count × command
  *   command: u16 opcode · u16 slot · u64 session · [u32 pipeline] · [if session: u64 sequence · u64 acknowledged below]
  *            · args · [u8 database]
  *   args: u16 count · count × (u32 length · bytes)
@@ -114,8 +114,8 @@ export function decodeSequence(
 }
 
 /**
- * This value of the u16 count says that a u32 count follows. Only the messages that forward a command need it, because
- * the log holds a command with so many arguments in parts.
+ * This value of the u16 count says that a u32 count follows. Only the messages that forward a command need it. In the
+ * log, such a long command is split into chunks (`StagingFeature`).
  */
 const MANY_ARGS = 0xffff;
 

@@ -41,32 +41,37 @@ export interface Forward {
   readonly opcode: number;
   readonly slot: Slot;
   readonly sessionHeader: SessionHeader | undefined;
-  /** For a read: the sender's number for the client. */
+  /** For a read: identifies the client on the sending node, so that the leader serves the clients' reads fairly. */
   readonly client?: number | undefined;
   readonly args: readonly Uint8Array[];
   /** Requests that the reply include the commands that scripts call, for MONITOR. */
   readonly traced?: boolean | undefined;
-  /** See `Request.pipelineId`. */
+  /** Links the writes of one connection: after the shard has refused one of them, it refuses the later ones too. */
   readonly pipelineId?: number | undefined;
+  /** The client that must get no invalidation for this write (CLIENT TRACKING NOLOOP). */
   readonly writer?: WriterId | undefined;
-  /** See `Request.confirmation`. */
+  /** For a read: the sender's replica and its term. They confirm the leader, and may save it a ReadIndex round. */
   readonly confirmation?: { readonly replica: ReplicaId; readonly term: Term } | undefined;
 }
 
 /**
- * The reply to a forwarded command. If `reply` is undefined, the command was not executed and the attempt had no
- * effect.
+ * The leader's response to a forwarded command. It has one of four outcomes:
+ * - `reply` is set: the command has run.
+ * - `heldReplyBytes` is set: the command has run, and its reply must be fetched.
+ * - `declinedReplyBytes` is set: the command is a read, and must be sent again later.
+ * - None of them is set: the command was not executed, and the attempt had no effect.
  */
 export interface ForwardReply {
   readonly id: number;
   readonly reply: Reply | undefined;
   /** True if the read may have been executed after commands that were sent later. */
   readonly late?: boolean;
-  /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
+  /** The approximate size of a read's reply that the leader has dropped, because it cannot buffer it for the link. */
   readonly declinedReplyBytes?: number;
   /**
-   * The memory that a large reply takes. Between two nodes it is set instead of `reply`, and the receiver then fetches
-   * the reply (see `ReplyReceiver`).
+   * The memory that a large reply takes. The leader holds such a reply and *offers* it: it sends only this size, and
+   * the forwarding node then fetches the reply (see `ReplyReceiver`). A node that has forwarded a command to itself
+   * gets both this size and `reply`.
    */
   readonly heldReplyBytes?: number;
   /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
@@ -74,7 +79,7 @@ export interface ForwardReply {
 }
 
 const NO_CLIENT = 0;
-/** Client numbers wrap around on the wire. Two clients whose numbers collide merely share their time slices. */
+/** Client numbers wrap around on the wire. The leader then schedules the reads of two clients as those of one. */
 const CLIENTS_MAX = 2 ** 32;
 
 /** The tag, id and kind, plus the bytes that an encoded reply may need beyond `replyBytes`. */
@@ -90,13 +95,11 @@ const ForwardReplyKind = {
   lateReplyHeld: 5,
 } as const;
 
-/**
- * Commands and replies up to this size share one writer, because allocating a writer would cost more than the command.
- */
+/** Messages up to this size are encoded in one shared buffer, because allocating one costs more than the command. */
 const SHORT_BYTES_MAX = 8 * 1024;
 const sharedOutput = new ByteWriter(SHORT_BYTES_MAX);
 
-/** Returns a writer for a message of about this size. Pass the writer to `messageOf` to get the message. */
+/** Returns a buffer for encoding a message of about this size. Pass it to `messageOf` to get the message. */
 function outputFor(bytes: number): ByteWriter {
   if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
   sharedOutput.reset();
@@ -111,7 +114,7 @@ const FORWARD_HAS_PIPELINE_ID = 2;
 const FORWARD_CONFIRMED = 4;
 const FORWARD_WRITER = 8;
 
-/** The size of all fields except the arguments and the writer's id. */
+/** The size of all fields except `args` and `writer`. */
 const FORWARD_OVERHEAD_BYTES = 72;
 
 export function encodeForward(forward: Forward): Uint8Array {
@@ -144,6 +147,7 @@ export function encodeForward(forward: Forward): Uint8Array {
   return messageOf(out);
 }
 
+/** Copies small input, whose buffer is reused. The transport never reuses the buffer of a large message. */
 const retainable = (bytes: Uint8Array): Uint8Array =>
   bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
 const decodeRetainableArgs = (input: ByteReader): Uint8Array[] =>

@@ -2,7 +2,8 @@ import { type ByteReader, ByteWriter } from "../../base/index.ts";
 import { MessageTag } from "./tags.ts";
 
 /**
- * The messages with which a node fetches a large reply from the node that has offered it (docs/formats/messages.md).
+ * The messages with which one node, the receiver, fetches a large reply in pieces from the node that holds it, the
+ * sender. See `ForwardReply.heldReplyBytes` and docs/formats/messages.md.
  */
 
 /** What the receiver asks for. The values are part of the wire format: never reuse one. */

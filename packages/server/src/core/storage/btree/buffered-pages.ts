@@ -32,7 +32,7 @@ export class BufferedPages {
   unlinked: readonly UnlinkedPage[] = NO_PAGES;
   /** Pending edits of pages that are not buffered. */
   edits: PageEdit[] = [];
-  /** True if a pending edit adds an entry to an inner page, so that searches cannot ignore such edits. */
+  /** True if a pending edit adds an entry to an inner page. Searches must then apply the pending edits. */
   hasNewEntries = false;
 
   constructor(store: PageStore, slot: Slot, id: number, nextNumber: number, hasOverflowPages: boolean) {

@@ -173,7 +173,10 @@ export abstract class Cursor<Source extends Pages = Pages> {
     return low;
   }
 
-  /** Moves to the first element that is not less than the key and name. Returns true if the element is equal. */
+  /**
+   * Moves to the first element that is not less than the key and name. Returns true if the element is equal. Otherwise
+   * the cursor may be just after a leaf's last entry, so call `moveToElement` before reading.
+   */
   seek(key: Uint8Array, name: Uint8Array): boolean {
     let number = this.rootNumber;
     for (let depth = 0; ; depth += 1) {

@@ -12,6 +12,9 @@
  *   list         none                     none     the list element, which is ordered only by its position
  *   stream       entry ID                 none     the entry's fields and values
  *
+ * Some collections have a second tree. A hash indexes its fields that have a TTL by expiry time, and a large sorted set
+ * maps members to scores.
+ *
  * The row under a collection's Redis key is its head row (`head-row.ts`). A tree that fits into one leaf is stored in
  * the head row. A larger tree has pages (`page.ts`), and each page is a row of its own.
  *

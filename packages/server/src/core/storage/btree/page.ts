@@ -30,8 +30,8 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
   putU16(page, at + 2, value >>> 16);
 }
 
-// The next functions run many times per command. They read the page header directly where they could call each other,
-// because V8 limits how much code it inlines into one caller.
+// The next functions run many times per command. They repeat each other's code instead of calling each other, because
+// V8 limits how much code it inlines into one caller.
 
 export const heightOf = (page: Uint8Array): number => page[0] as number;
 export const entryCountOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);

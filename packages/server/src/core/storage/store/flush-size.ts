@@ -6,11 +6,11 @@ import type { RowArena } from "./rows/row-arena.ts";
  */
 export const FLUSH_ROWS = 20_000;
 /**
- * A higher limit for workloads that overwrite the same rows often. A row is flushed once however often it was
+ * A higher limit for workloads that keep overwriting a few hot keys. A row is flushed once however often it was
  * overwritten, so waiting saves the engine most of its work.
  */
 export const FLUSH_ROWS_HOT_KEYS = 128_000;
-/** Defines "often": at least as often as if the writes were spread evenly over this many keys. */
+/** The higher limit applies if the number of overwrites suggests that the writes go to at most this many keys. */
 const HOT_KEYS_MAX = 200_000;
 
 /** Returns true if the memtable is large enough to flush. */

@@ -5,6 +5,9 @@ import { assert, type Index, index } from "../../base/index.ts";
  * 1. They are applied to the rows in memory.
  * 2. A flush has written them to the engine, which has synced them to its own log.
  * 3. The engine has written them to an SSTable. Only now may the node's write-ahead log drop their entries.
+ *
+ * State 2 survives a crash, but not corruption: the engine takes a corrupt record in its log for a torn write, and
+ * silently drops all that follows. Replaying the node's write-ahead log then restores those changes.
  */
 export class FlushState {
   #applied: Index = index(0);

@@ -15,11 +15,12 @@ export interface WriteJob {
   begin(): boolean;
   /** Adds rows until `writer.full` is true. Returns true once all rows have been added. */
   fill(writer: BatchWriter): boolean;
-  /** Called when the batch is durable in the engine's log file `engineLogNumber` (see `EngineWatcher`). */
+  /** Called when the engine has synced the batch to its log file `engineLogNumber` (see `EngineWatcher`). */
   written(engineLogNumber: number): void;
   /**
-   * Set this if replaying the node's write-ahead log could not repeat the batch. The engine can lose the end of its own
-   * log, so it must then write the batch to an SSTable before `written` is called and the next batch starts.
+   * Set this if replaying the node's write-ahead log could not repeat the batch. The engine then writes the batch to an
+   * SSTable before `written` is called and the next batch starts. Syncing it to the engine's log would not be enough,
+   * because the engine takes a corrupt record there for a torn write, and silently drops all that follows.
    */
   readonly needsTable?: boolean;
 }

@@ -70,9 +70,10 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
  * The most bytes that the WAL copies to its end for one group, in order to free an old segment. If a group needs more,
  * the store is flushed first, which releases the applied entries.
  *
- * A flush cannot release uncommitted entries, so the limit covers all that a leader may have. The margin is for the
- * entries' headers, and for a large entry that an earlier leader has left uncommitted. The copy still fits in one
- * frame. A group that exceeds the limit only keeps the old segment until its entries are committed and flushed.
+ * A flush cannot release uncommitted entries, so the limit is the most that a leader may have uncommitted, plus a
+ * margin. The margin is for the entries' headers, and for a large entry that an earlier leader has left uncommitted.
+ * The sum fits in one frame. A group that exceeds the limit keeps the old segment until its entries are committed and
+ * their rows are in SSTables.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + UNSPLIT_COMMAND_BYTES_MAX;
 

@@ -207,8 +207,9 @@ class Replay {
   }
 
   /**
-   * Finds the first live segment, which the newest frame names. A segment header repeats what durable frames had named
-   * when it was written. If a header names a later segment than any frame does, acknowledged frames are lost.
+   * Finds the first live segment, whose number is stored in the newest frame. A segment header stores that number too,
+   * copied from the frames that were durable when the header was written. So if a header has a higher number than any
+   * frame, acknowledged frames are lost.
    */
   #findFirstLive(): number {
     let firstLive = 1;
@@ -288,8 +289,8 @@ class Replay {
       state = new GroupState(id, previous);
       this.#groups.set(id, state);
     } else if (record.kind === RecordKind.image || previous.index < state.truncatedIndex) {
-      // An append can start before the group's first retained entry if older segments were released. It then replaced
-      // entries in those segments, and contains everything from its start on.
+      // An append can start before the group's first retained entry, if it overwrote entries in segments that have been
+      // released since. It replaces all entries of the group that were replayed so far, as an image does.
       state.restart(previous);
     } else if (previous.index > state.last) {
       return false;

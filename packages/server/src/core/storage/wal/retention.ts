@@ -9,15 +9,17 @@ import type { LogHandler } from "./types.ts";
 
 /** The interval at which a flush is requested again for a group that holds old segments. */
 const FLUSH_REQUEST_REPEAT_MS = 1_000;
-/** The same interval for a WAL within its limit. It is longer because each such flush creates an SSTable. */
+/** A quiet WAL, which is within its limit, repeats the request less often, because each flush creates an SSTable. */
 const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
 
 /** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
-/** A flush that was requested for a group: its `lastIndexInSSTables` at that time, and when the request may be repeated. */
+/** A flush that was requested for a group. */
 interface FlushRequest {
+  /** The group's value at the time of the request. */
   lastIndexInSSTables: number;
+  /** The request is not repeated before this time. */
   untilMs: number;
 }
 
@@ -26,7 +28,7 @@ const droppableUnlessFollowersNeed = (state: GroupState): number =>
   Math.min(droppableUnlessPinned(state), state.neededByFollowersFrom - 1);
 /** The last index that can be dropped if only the entries that snapshots need are kept. */
 const droppableUnlessPinned = (state: GroupState): number => Math.min(state.lastIndexInSSTables, state.pinnedFrom - 1);
-/** The last index that can be dropped at all, because the store has flushed it. */
+/** The last index that can be dropped at all, because the rows up to it are in SSTables. */
 const droppableIfInSSTables = (state: GroupState): number => state.lastIndexInSSTables;
 
 /**
@@ -36,7 +38,9 @@ const droppableIfInSSTables = (state: GroupState): number => state.lastIndexInSS
  * What is kept depends on the WAL's size:
  * - Up to the retention limit, all entries that followers need.
  * - Up to a higher limit, the pinned entries, which a follower will need after the snapshot that it is receiving.
- * - Beyond that, only the entries that the store has not flushed.
+ * - Beyond that, only the entries whose rows are not in an SSTable yet.
+ *
+ * A flush that the WAL requests includes that last step: the engine also writes the flushed rows to an SSTable.
  *
  * All groups share the segments, so an idle group could keep an old segment for ever. Such a group is *rewritten*: its
  * few entries and its hard state are copied to the end of the WAL.
@@ -96,7 +100,7 @@ export class Retention {
     return this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#pinnedBytesMax);
   }
 
-  /** See `Log.exceedsRetention`. Unflushed entries are never dropped, and a corrupt replica never flushes them. */
+  /** See `Log.exceedsRetention`. An entry is kept until its rows are in an SSTable, which needs a flush. */
   exceedsRetention(state: GroupState): boolean {
     const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#voteOnlyBytesMax);
     return this.retainedBytes > limit && state.firstNeeded(state.lastIndexInSSTables) <= this.#frames.firstLive;
@@ -128,7 +132,7 @@ export class Retention {
     const holders = [...this.#groups.values()].filter(
       (state) => state.firstNeeded(droppableUnlessFollowersNeed(state)) <= oldest,
     );
-    // A flush would not help while followers still need flushed entries in that segment.
+    // A flush would not help while followers still need entries whose rows are already in SSTables.
     if (holders.some((state) => droppable(state) < Math.min(state.lastIndexInSSTables, state.last))) return;
     const needFlush = holders.filter((state) => state.last > state.lastIndexInSSTables);
     if (needFlush.length > 0 && nowMs >= this.#nextQuietFlushMs) {

@@ -81,8 +81,8 @@ export interface Log {
   /** Removes the group from the WAL. */
   remove(group: GroupId, done: () => void): void;
   /**
-   * Starts to write everything that was appended, as one frame. Call this once per event-loop iteration, after Raft has
-   * processed the iteration's input. If a write is in flight, the next one starts as soon as that write completes.
+   * Starts to write everything that was appended, usually as one frame. Call this once per event-loop iteration, after
+   * Raft has processed the iteration's input. If a write is in flight, the next one starts as soon as it completes.
    */
   startWrite(): void;
   /**
@@ -93,8 +93,8 @@ export interface Log {
   /**
    * Tells the WAL which entries it may drop.
    * - `lastIndexInSSTables` is the applied index that the store has in SSTables. No later entry is ever dropped.
-   * - `neededByFollowersFrom` is the first index that reachable followers still need. Those entries are kept until the WAL reaches
-   *   LOG_RETAINED_BYTES_MAX.
+   * - `neededByFollowersFrom` is the first index that reachable followers still need. Those entries are kept until the
+   *   WAL reaches LOG_RETAINED_BYTES_MAX.
    */
   release(group: GroupId, lastIndexInSSTables: Index, neededByFollowersFrom: Index): void;
   /**
@@ -103,8 +103,9 @@ export interface Log {
    */
   pin(group: GroupId, from: Index | undefined): void;
   /**
-   * Returns true if this group's unflushed entries have made the WAL too large. This concerns a vote-only replica,
-   * whose rows were corrupt: it never flushes, so it must stop appending. See LOG_VOTE_ONLY_BYTES_MAX.
+   * Returns true if the WAL is too large because of this group's entries whose rows are not in an SSTable. This
+   * concerns a vote-only replica, whose rows were corrupt: it never flushes, so it must stop appending. See
+   * LOG_VOTE_ONLY_BYTES_MAX.
    */
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */

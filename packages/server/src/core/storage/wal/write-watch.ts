@@ -31,7 +31,7 @@ export class WriteWatch {
     this.#slowAfterMs = LOG_WRITE_SLOW_MS + Math.floor(this.#extraMs);
   }
 
-  /** Call this on every tick, whether or not a write is in flight. */
+  /** Reduces the extra time exponentially. Call this on every tick, whether or not a write is in flight. */
   decayExtraTime(passedMs: number): void {
     this.#extraMs = this.#extraMs * Math.max(0, 1 - (Math.LN2 * passedMs) / HALF_LIFE_MS);
   }

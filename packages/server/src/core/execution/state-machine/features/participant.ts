@@ -33,8 +33,9 @@ const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
 const NO = bulk(VOTE_CODEC.encode({ isYes: false, answered: [] }).slice());
 
 /**
- * A shard's side of two-phase commit (docs/inside/cross-shard.md). The shard takes part in one cross-shard batch at a
- * time, through three operations:
+ * A shard's side of two-phase commit (docs/inside/cross-shard.md). The coordinator commits several requests together,
+ * as one *cross-shard batch*, which this file calls a batch. The shard takes part in one batch at a time, the
+ * `lockingBatch`, through three operations:
  * - `lock` is optional, and locks keys before the coordinator reads them.
  * - `prepare` validates and locks what the batch has read, stores its changes, and replies with the shard's vote.
  * - `finish` applies or discards the changes, and releases the locks.
@@ -60,6 +61,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       return withDecoded(LOCK_CODEC, bytes, (lock) => this.lock(lock, bytes));
     },
     prepare: (command) => this.#onPrepare(command),
+    // The same operation with the flag `denyoom`, for changes that may add data.
     prepareDenyOom: (command) => this.#onPrepare(command),
     finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
   };

@@ -61,6 +61,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
+    // A client passes its base, the random number after which its sequence numbers start. A node passes none.
     sessionOpen: ({ args: [base] }, lsn) => {
       assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
@@ -105,6 +106,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : this.#check(command, command.slot, this.#isClientSession(command));
   }
 
+  /** The id under which this shard stores the session. After slots have moved, a client uses the old shard's id. */
   #storedIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
     return isClientSession && this.#level.current >= LEVEL_3
       ? this.#clientSessions.storedIdOf(session, sequence)
@@ -119,14 +121,15 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : this.#nodeSessions.check(session, sequence, ackedBelow, this.#state.context.nowMs);
     if (this.#keptReplies.size === 0) return reply;
     const isUnknown = reply?.type === "error" && reply.kind === SESSION_ERROR.unknown;
-    // A node acknowledges a write before it has received the large reply, and releases the reply separately.
+    // Only a client's `ackedBelow` drops kept replies. A forwarding node raises `ackedBelow` before it has fetched a
+    // large reply, and drops the reply later with `takeReply` or `releaseReply`.
     if (isClientSession && !isUnknown) this.#keptReplies.acknowledge(session, Math.min(ackedBelow, sequence));
     return this.#withKeptReply(reply, session, sequence);
   }
 
   /** Replaces a session's placeholder by the large reply, if that is still kept. */
   #withKeptReply(reply: Reply | undefined, session: number, sequence: number): Reply | undefined {
-    const mayBeKept = reply?.type === "error" && reply.kind === SESSION_ERROR.acknowledged;
+    const mayBeKept = reply?.type === "error" && reply.kind === REPLY_NOT_KEPT.kind;
     return mayBeKept ? (this.#keptReplies.get(session, sequence) ?? reply) : reply;
   }
 
@@ -134,7 +137,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const { sequence, slot } = command;
     if (command.session === NO_SESSION) return;
     const session = this.#storedIdOf(command, this.#isClientSession(command));
-    // The coordinator runs an escalated command under the same sequence number, so that number must stay unused.
+    // The coordinator will run this command under the same sequence number, so that number must stay unused.
     if (needsCoordinator(reply) && this.#isClientSession(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
     if (this.#isClientSession(command)) this.#clientSessions.storeReply(session, sequence, stored);
@@ -151,7 +154,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   // --- For the cross-shard coordinator, which runs a write outside the log. The write's session is checked before the
-  // batch commits, and the reply is stored afterwards without another check.
+  // two-phase commit, and the reply is stored afterwards without another check.
 
   peekForNode({ session, sequence, ackedBelow }: SessionHeader, pending: number): Reply | undefined {
     return this.#withKeptReply(this.#nodeSessions.peek(session, sequence, ackedBelow, pending), session, sequence);

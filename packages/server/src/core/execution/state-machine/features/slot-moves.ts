@@ -33,8 +33,13 @@ const NOT_IMPORTING = errorReply("CONFLICT", "the shard does not take part in th
 /**
  * A shard's side of moving slots (docs/inside/resharding.md). A move has three phases:
  * 1. The destination imports copies of the rows. It does not own their slots yet, so no command sees them.
- * 2. The handover changes the owner. It is a cross-shard batch, so it happens on both shards atomically.
+ * 2. The handover changes the owner. It uses two-phase commit (`ParticipantFeature`), so it is atomic on both shards.
  * 3. The cleanup deletes the rows at the source.
+ *
+ * Phases 1 and 3 are each a *transfer*: a numbered series of chunks that a shard imports. The chunks of phase 1 carry
+ * the source's rows, and those of the cleanup carry deletions.
+ *
+ * Before an empty shard is removed from the cluster map, it is *sealed*: it accepts no more imports.
  */
 export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, SlotSource {
   readonly guard: CommandGuard = this;
@@ -52,6 +57,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     importRows: (command, lsn) => this.#onImport(command, lsn),
+    // The same operation with the flag `denyoom`, for the chunks of phase 1.
     importRowsDenyOom: (command, lsn) => this.#onImport(command, lsn),
     seal: ({ args }) =>
       withDecoded(SEAL_CODEC, args[0] as Uint8Array, (wanted) =>
@@ -71,9 +77,9 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   /**
-   * Escalates a command if the slot of its first key has left the shard or is being handed over, even if the command
-   * never touches that key. Otherwise a client's session could store the reply here while a retry runs at the slot's
-   * new owner.
+   * Sends a command to the coordinator if the slot of its first key has left the shard or is being handed over, even if
+   * the command never touches that key. Otherwise a client's session could store the reply here while a retry runs at
+   * the slot's new owner.
    */
   before({ opcode, slot }: DecodedCommand): Reply | undefined {
     const locked = this.#state.participant.lockingBatch?.range;
@@ -112,8 +118,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   /**
-   * A copy may begin only if the shard has no rows in the range, because it would not delete those of an earlier
-   * transfer.
+   * Rows that an earlier attempt has left would survive phase 1. That phase may therefore begin only if the shard has
+   * no rows in the range.
    */
   #mayBegin({ transfer, range, isCleanup }: TransferStep): boolean {
     const { ownership } = this;

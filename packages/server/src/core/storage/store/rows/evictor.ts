@@ -34,7 +34,7 @@ const LOW_OCCUPANCY = 0.5;
  */
 const MOVES_PER_ROW = 3;
 
-/** The search for sparse blocks is repeated after about one in this many blocks has changed. */
+/** The search for sparse blocks is repeated when about this share of the blocks has changed. */
 const RESCAN_SHARE = 1 / 512;
 
 /** Work is measured in units of skipping one row. Moving or evicting a row costs this many units. */
@@ -47,7 +47,7 @@ const WORDS_PER_COST = 64;
  * evictor chooses a victim block and empties it:
  * - While the cache is over its limit, it uses the CLOCK algorithm. Rows that were accessed since its last visit move
  *   to another block, and the others are evicted.
- * - Within the limit, it chooses only sparse blocks, whose rows are mostly obsolete, and moves all of their live rows.
+ * - Within the limit, it chooses only sparse blocks, whose rows are mostly replaced, and moves all of their live rows.
  *
  * It also sweeps all blocks for the rows of cleared or dropped databases.
  */

@@ -462,8 +462,8 @@ export class MemoryRows {
     const { words, flushNumber } = block;
     let at = from;
     for (; at < block.top; at += sizeAt(words, at)) {
-      const isDead = ((words[at + Word.flags] as number) & Flag.replacedBeforeFreeze) !== 0;
-      if (!isDead && this.keyIndexOf(block, at).droppedInFlush > flushNumber) break;
+      const wasReplaced = ((words[at + Word.flags] as number) & Flag.replacedBeforeFreeze) !== 0;
+      if (!wasReplaced && this.keyIndexOf(block, at).droppedInFlush > flushNumber) break;
     }
     return at;
   }
