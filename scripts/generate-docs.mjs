@@ -18,7 +18,7 @@ const REPLY_NAMES = {
   nil: "null",
   nilArray: "null",
   pairs: "array",
-  named: "map",
+  mapOrPairs: "map",
   verbatim: "verbatim string",
   bigNumber: "big number",
 };
