@@ -44,7 +44,7 @@ function ended(socket: Socket): Promise<void> {
 
 // --- RESP
 
-test("a value of the maximum size round-trips over TLS in a pipeline; only TLS 1.2 and 1.3 are accepted", async () => {
+test("a value of 8 MiB round-trips over TLS in a pipeline; only TLS 1.2 and 1.3 are accepted", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const value = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, "0123456789abcdef");

@@ -1,4 +1,4 @@
-import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX } from "../../core/base/index.ts";
 import type { Extras } from "./extras.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
@@ -22,8 +22,11 @@ export const VERSION = {
   chunks: 3,
 } as const;
 
+/** The longest string, script, function library or user in one line. A longer string is written in chunks. */
+export const UNSPLIT_STRING_BYTES_MAX: number = 8 * 1024 * 1024;
+
 /** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
-export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + LEVEL_2_VALUE_BYTES_MAX);
+export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + UNSPLIT_STRING_BYTES_MAX);
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -104,9 +107,9 @@ export function parseLine(text: string, decode: Decode = decodeBytes): Line {
     return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields, decode) };
   if ("leftOutKey" in fields) return parseLeftOut(fields);
   if ("script" in fields)
-    return { kind: "script", text: decodeBytes(fields["script"], LEVEL_2_VALUE_BYTES_MAX, '"script"') };
+    return { kind: "script", text: decodeBytes(fields["script"], UNSPLIT_STRING_BYTES_MAX, '"script"') };
   if ("function" in fields)
-    return { kind: "function", text: decodeBytes(fields["function"], LEVEL_2_VALUE_BYTES_MAX, '"function"') };
+    return { kind: "function", text: decodeBytes(fields["function"], UNSPLIT_STRING_BYTES_MAX, '"function"') };
   if ("user" in fields) return parseUser(fields);
   if ("keys" in fields) return parseFooter(fields);
   throw new InvalidLine(
@@ -132,7 +135,7 @@ function parseHeader({ format, version, database = 0, cluster }: Fields): Line {
 }
 
 function parseUser({ user }: Fields): Line {
-  const text = decodeBytes(user, LEVEL_2_VALUE_BYTES_MAX, '"user"').toString("latin1");
+  const text = decodeBytes(user, UNSPLIT_STRING_BYTES_MAX, '"user"').toString("latin1");
   if (!/^user [^ ]+ /.test(text))
     throw new InvalidLine('"user" must be a line of ACL LIST, such as "user NAME on ..."');
   return { kind: "user", text };
@@ -176,7 +179,7 @@ const decodeParts = (parts: readonly unknown[], decode: Decode): Uint8Array[] =>
   parts.map((part) => decode(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
 
 function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decode: Decode): Chunk {
-  if (type === "string") return [[decode(value, LEVEL_2_VALUE_BYTES_MAX, '"value"')]];
+  if (type === "string") return [[decode(value, UNSPLIT_STRING_BYTES_MAX, '"value"')]];
   if (!Array.isArray(value) || value.length === 0 || value.length % partsPerItem(type) !== 0) {
     const contents = partsPerItem(type) === 2 ? "an even number of elements" : "elements";
     throw new InvalidLine(`"value" of a ${type} must be a non-empty array with ${contents}`);

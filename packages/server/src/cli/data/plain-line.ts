@@ -1,5 +1,5 @@
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import type { KeyLine } from "./line.ts";
+import { KEY_BYTES_MAX } from "../../core/base/index.ts";
+import { type KeyLine, UNSPLIT_STRING_BYTES_MAX } from "./line.ts";
 import { type Item, partsPerItem, type ValueType } from "./value.ts";
 
 const QUOTE = 0x22;
@@ -67,9 +67,9 @@ export class PlainLineParser {
 
   #readItem(items: Item[], isPair: boolean): boolean {
     const start = this.#at;
-    if (!this.#skipString(LEVEL_2_VALUE_BYTES_MAX)) return false;
+    if (!this.#skipString(UNSPLIT_STRING_BYTES_MAX)) return false;
     const middle = this.#at;
-    if (isPair && !(this.#skipComma() && this.#skipString(LEVEL_2_VALUE_BYTES_MAX))) return false;
+    if (isPair && !(this.#skipComma() && this.#skipString(UNSPLIT_STRING_BYTES_MAX))) return false;
     if (!this.#assembles) return true;
     const first = this.#unquoted(start, middle);
     items.push(isPair ? [first, this.#unquoted(middle + 1, this.#at)] : [first]);

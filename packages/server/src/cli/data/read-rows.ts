@@ -1,8 +1,9 @@
-import { LEVEL_2_VALUE_BYTES_MAX, type Slot } from "../../core/base/index.ts";
+import type { Slot } from "../../core/base/index.ts";
 import { stored } from "../../core/execution/commands/index.ts";
 import { type Element, pagedStringLength } from "../../core/storage/btree/index.ts";
 import { NEVER_MS, RowKind } from "../../core/storage/store/index.ts";
 import { CHUNK_BYTES, IN_FLIGHT_BYTES_MAX, PAGED_VALUES_AT_ONCE_MAX } from "./limits.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "./line.ts";
 import type { PageLoader } from "./page-loader.ts";
 import type { DataRecord, Sink } from "./record.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
@@ -130,7 +131,7 @@ async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Pro
   }
   if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, value));
   if (kind !== RowKind.pagedString) throw new UnreadableKey(`its row has the unknown kind ${kind}`);
-  if (pagedStringLength(walk.head) > LEVEL_2_VALUE_BYTES_MAX) {
+  if (pagedStringLength(walk.head) > UNSPLIT_STRING_BYTES_MAX) {
     return filled("string", async (value) => {
       for await (const piece of walk.stringPieces()) value.add([piece]);
     });

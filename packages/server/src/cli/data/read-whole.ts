@@ -1,5 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "./line.ts";
 import { bulksOf, type Command, fieldsOf, firstError, isTooLarge, listOf, showsChange, textOf } from "./replies.ts";
 import { type Attempt, addChecked, fieldExpiryCommands, type KeyReplies, type Source, withExpiries } from "./source.ts";
 import { compareIds, type Pending, type StreamSource, stepsOf } from "./stream-steps.ts";
@@ -64,13 +64,13 @@ const collected = (type: ValueType, items: readonly Item[], expiresAtMs: number 
 
 async function readString(source: Source, key: Uint8Array): Promise<Attempt> {
   // One byte more than the limit shows that the string has grown beyond it.
-  const reads = [["GETRANGE", key, "0", String(LEVEL_2_VALUE_BYTES_MAX)]];
+  const reads = [["GETRANGE", key, "0", String(UNSPLIT_STRING_BYTES_MAX)]];
   let found = await readAtomically(source, key, reads);
   // The longest strings exceed the limit that sherd 0.1.0 has for the replies of a transaction.
   if ("status" in found && found.status === "too-large") found = await readAtomically(source, key, reads, "watch");
   if ("status" in found) return found;
   const value = found.replies[0] as Uint8Array;
-  if (value.length > LEVEL_2_VALUE_BYTES_MAX) return { status: "too-large" };
+  if (value.length > UNSPLIT_STRING_BYTES_MAX) return { status: "too-large" };
   return { status: "read", value, expiresAtMs: found.expiresAtMs };
 }
 

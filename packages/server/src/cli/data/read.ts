@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot, RespError } from "@sherd/client";
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { KEY_BYTES_MAX } from "../../core/base/index.ts";
 import {
   BATCH_KEYS_MAX,
   BUSY_COLLECTION_BYTES_MAX,
@@ -13,6 +13,7 @@ import {
   SIZE_SAMPLES,
   SMALL_COLLECTION_BYTES_MAX,
 } from "./limits.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "./line.ts";
 import { LENGTH_COMMAND, readIncrementally } from "./read-incrementally.ts";
 import { readWhole } from "./read-whole.ts";
 import type { DataRecord, Sink } from "./record.ts";
@@ -165,7 +166,7 @@ const INCREMENTAL: Plan = { read: readIncrementally, cost: IN_FLIGHT_BYTES_MAX /
 function planOf(type: ValueType, bytes: number, previous: Attempt | undefined): Plan {
   if (previous?.status === "too-large") return INCREMENTAL;
   if (type === "string")
-    return bytes <= LEVEL_2_VALUE_BYTES_MAX ? { read: readWhole, cost: KEY_COST_BYTES + bytes } : INCREMENTAL;
+    return bytes <= UNSPLIT_STRING_BYTES_MAX ? { read: readWhole, cost: KEY_COST_BYTES + bytes } : INCREMENTAL;
   if (bytes <= SMALL_COLLECTION_BYTES_MAX)
     return { read: readWhole, cost: KEY_COST_BYTES + bytes * MEMORY_EXPANSION_FACTOR };
   // An incremental read never succeeds for a key that is written all the time. A single transaction does, but needs

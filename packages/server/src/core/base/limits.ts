@@ -2,7 +2,9 @@
  * The limits that several folders share. Sizes are in bytes and times in milliseconds, unless the name says otherwise.
  *
  * Some limits depend on the format level (`level.ts`). A limit that is "part of the log format" is checked while an
- * entry is applied. All replicas must use the same value, so it can change only with a new format level.
+ * entry is applied. All replicas must use the same value, so it can change only with a new format level. A name that
+ * starts with LEVEL_1 or LEVEL_2 gives the last level that enforces the limit. Some of those limits also serve as sizes
+ * for buffers and estimates at every level.
  */
 
 const KIB = 1024;
@@ -16,7 +18,8 @@ const MIB = 1024 * KIB;
 export const KEY_BYTES_MAX: number = 16 * KIB;
 /**
  * The maximum length of a value below format level 3, where a value must fit into one log entry, one WAL frame and one
- * row. From level 3 on, longer values are split into pages, and the limits are in `string-limits.ts`.
+ * row. Such rows outlive an upgrade, so at every level this is the longest string that one row may hold. From level 3
+ * on, long values are split into pages, and the limits are in `string-limits.ts`.
  */
 export const LEVEL_2_VALUE_BYTES_MAX: number = 8 * MIB;
 /**
@@ -39,27 +42,26 @@ export const REPLY_OBJECT_BYTES = 112;
 /** The maximum total size of the sources of one BITOP, which blocks the event loop of every replica while it runs. */
 export const LEVEL_2_BITOP_BYTES_MAX: number = 4 * LEVEL_2_VALUE_BYTES_MAX;
 /**
- * The maximum total size of the values that one command or EXEC needs in memory at once. This limit is part of the log
- * format.
+ * The maximum total size of the values that one command or EXEC needs in memory at once. This limit and the next two
+ * are part of the log format. `COMMAND_LIMITS` has their counterparts for level 3.
  */
 export const LEVEL_2_COMMAND_VALUES_BYTES_MAX: number = 64 * MIB;
 /**
- * The maximum number of row lookups by one command or EXEC, from format level 2 on. Repeated lookups count, and each
- * takes about 1 µs. The limit admits every EXEC of level 1, which has at most 73,728 arguments and two lookups per
- * argument. It is part of the log format.
+ * The maximum number of row lookups by one command or EXEC at format level 2. Repeated lookups count, and each takes
+ * about 1 µs. The limit admits every EXEC of level 1, which has at most 73,728 arguments and two lookups per argument.
  */
 export const LEVEL_2_COMMAND_ROWS_MAX: number = 160 * KIB;
 /**
- * The maximum number of bytes that one command or EXEC scans or writes, from format level 2 on. Repeats count, and each
- * byte takes 0.3 to 1.4 ns. This limit is part of the log format; LEVEL_1_TRANSACTION_WORK_MAX explains the value.
+ * The maximum number of bytes that one command or EXEC scans or writes at format level 2. Repeats count, and each byte
+ * takes 0.3 to 1.4 ns. LEVEL_1_TRANSACTION_WORK_MAX explains the value.
  */
 export const LEVEL_2_COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
 /** The maximum size of a command that is logged in one entry. A larger one is logged in parts. */
 export const UNSPLIT_COMMAND_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
 /**
  * The maximum size of the values that are buffered for a client that reads its replies slowly. Further values are
- * dropped, and are read from the store again when the buffer has drained. Two values of LEVEL_2_VALUE_BYTES_MAX fit, so that
- * one can be fetched while the client reads the other.
+ * dropped, and are read from the store again when the buffer has drained. Two of the largest rows fit, so that one can
+ * be fetched while the client reads the other.
  */
 export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (LEVEL_2_VALUE_BYTES_MAX + KIB);
 /**
@@ -89,7 +91,7 @@ export const USERS_BYTES_MAX: number = 256 * KIB;
 /** The number of wrong passwords after which a connection is closed. */
 export const AUTH_FAILURES_MAX = 10;
 
-// --- Transactions, each of which is logged as one command in one entry
+// --- Transactions at format level 1 (`execution/commands/level-1/transaction.ts`)
 /**
  * The maximum number of bytes by which a transaction may grow values beyond the data that it sent, for example with
  * SETRANGE at a large offset. All changes of a transaction are held in memory until it commits.
@@ -103,6 +105,8 @@ export const LEVEL_1_TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 // --- Pub/sub, whose messages exist only in the output buffers of subscribers
 /** The maximum length of a channel name. Longer names would make every pattern match more expensive. */
 export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
+/** The maximum size of a message, which is sent to other nodes in one frame. */
+export const PUBLISHED_BYTES_MAX: number = 8 * MIB;
 
 // --- Key scans
 /** The maximum number of keys in one step of a scan. Reading and converting their rows takes the leader about 4 ms. */

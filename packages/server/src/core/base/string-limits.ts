@@ -1,6 +1,7 @@
 /**
- * The limits of strings and of the elements of collections, from format level 3 on. Lower levels use LEVEL_2_VALUE_BYTES_MAX
- * for both. Every replica checks these limits when it applies a write, so they are part of the log format.
+ * The limits of strings and of the elements of collections, from format level 3 on. Lower levels use
+ * LEVEL_2_VALUE_BYTES_MAX for both. Every replica checks these limits when it applies a write, so they are part of the
+ * log format.
  */
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -7,7 +7,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
- * The maximum number of bytes that the commands of a transaction scan or copy, counting repeats.
+ * The maximum number of bytes that the commands of a transaction scan or copy at format level 1, counting repeats.
  *
  * Every replica applies a transaction without returning to its event loop. A node that is unresponsive for an election
  * timeout (500 ms or more) loses its leaderships, and the new leaders then have to do the same work. A byte was

@@ -1,6 +1,6 @@
 /** The limits of the gRPC port. */
 
-import { LEVEL_2_VALUE_BYTES_MAX, REQUEST_LIMITS, SMALL_SLOT_KEYS } from "../../core/base/index.ts";
+import { REQUEST_LIMITS, SMALL_SLOT_KEYS } from "../../core/base/index.ts";
 import { INPUT_BYTES_EXEMPT } from "../../core/execution/resp/index.ts";
 
 const MIB = 1024 * 1024;
@@ -66,7 +66,7 @@ export const BATCH_IN_FLIGHT_MAX: number = STREAMS_PER_CONNECTION_MAX;
 /** The maximum number of running batches. It is chosen so that all their operations fit into the queue of calls. */
 export const BATCHES_MAX: number = WAITING_MAX / BATCH_IN_FLIGHT_MAX;
 /** The maximum total size of the values in a batch's reply, which is one message. */
-export const BATCH_VALUES_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX;
+export const BATCH_VALUES_BYTES_MAX: number = 8 * MIB;
 /**
  * The approximate number of keys in a Scan message. A scan may add the rest of a small slot, and the keys still fit
  * into one Batch call.

@@ -73,7 +73,7 @@ async function serve(options: FakeNodeOptions = {}): Promise<Served> {
   };
 }
 
-test("a value of the maximum size round-trips in a pipeline with other commands", async () => {
+test("a value of 8 MiB round-trips in a pipeline with other commands", async () => {
   const { connect: open } = await serve();
   const client = open();
   const value = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, "0123456789abcdef");

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, LEVEL_2_VALUE_BYTES_MAX, type Slot, utf8Bytes } from "../../base/index.ts";
+import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, type Slot, utf8Bytes } from "../../base/index.ts";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -12,14 +12,15 @@ import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, typ
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");
 const CELL_BYTES = 4;
-/** The limit follows Redis, which allocates a table cell for every pair of bytes. */
+/** The limit follows Redis, which allocates a table cell for every pair of bytes. It is part of the log format. */
+const TABLE_BYTES_MAX = 8 * 1024 * 1024;
 const TABLE_TOO_LARGE = err(
-  `Insufficient memory, transient memory for LCS exceeds ${LEVEL_2_VALUE_BYTES_MAX} bytes; ` +
-    `the product of both lengths may be ${LEVEL_2_VALUE_BYTES_MAX / CELL_BYTES}`,
+  `Insufficient memory, transient memory for LCS exceeds ${TABLE_BYTES_MAX} bytes; ` +
+    `the product of both lengths may be ${TABLE_BYTES_MAX / CELL_BYTES}`,
 );
 
 const cellsOf = (left: number, right: number): number => (left + 1) * (right + 1);
-const isTooLarge = (cells: number): boolean => cells * CELL_BYTES > LEVEL_2_VALUE_BYTES_MAX;
+const isTooLarge = (cells: number): boolean => cells * CELL_BYTES > TABLE_BYTES_MAX;
 
 interface Options {
   len: boolean;
@@ -110,7 +111,7 @@ export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
     replies: ["bulk", "integer", "map"],
     cost: {
       workAtMost: ([left = 0, right = 0]) =>
-        Math.min(cellsOf(left, right), LEVEL_2_VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
+        Math.min(cellsOf(left, right), TABLE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
     },
     check(args) {
       const options = optionsOf(args);

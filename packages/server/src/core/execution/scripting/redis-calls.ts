@@ -3,9 +3,9 @@ import {
   BumpAllocator,
   CHANNEL_BYTES_MAX,
   databaseOf,
-  LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   type Level,
+  PUBLISHED_BYTES_MAX,
   requestLimitsAt,
   type Slot,
   u32At,
@@ -319,9 +319,9 @@ export class RedisCalls implements CallHandler {
 
 /** Other nodes would drop a message that exceeds these limits. */
 const isTooLargeToPublish = ([channel, message]: readonly Uint8Array[]): boolean =>
-  (channel as Uint8Array).length > CHANNEL_BYTES_MAX || (message as Uint8Array).length > LEVEL_2_VALUE_BYTES_MAX;
+  (channel as Uint8Array).length > CHANNEL_BYTES_MAX || (message as Uint8Array).length > PUBLISHED_BYTES_MAX;
 const TOO_LARGE_TO_PUBLISH = err(
-  `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${LEVEL_2_VALUE_BYTES_MAX}; nothing was published`,
+  `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${PUBLISHED_BYTES_MAX}; nothing was published`,
 );
 
 const mayBlock = ({ name, blocks }: CommandSpec): boolean =>

@@ -1,5 +1,8 @@
-import { assert, LEVEL_2_REPLY_BYTES_MAX, latin1, REPLY_OBJECTS_MAX, smallCopy, utf8 } from "../../base/index.ts";
+import { assert, latin1, REPLY_OBJECTS_MAX, smallCopy, utf8 } from "../../base/index.ts";
 import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
+
+/** The maximum total size of the statuses, errors and verbatim strings in a script's reply. */
+export const REPLY_TEXT_BYTES_MAX: number = 16 * 1024 * 1024;
 
 const CR = 0x0d;
 
@@ -24,7 +27,7 @@ export function isParsable(resp: Uint8Array): boolean {
     if (type === "$" || type === "=")
       for (at += 1; at < end; at += 1) length = length * 10 + (resp[at] as number) - 0x30;
     if (type === "=") textBytes += length;
-    if (elements > REPLY_OBJECTS_MAX || textBytes > LEVEL_2_REPLY_BYTES_MAX) return false;
+    if (elements > REPLY_OBJECTS_MAX || textBytes > REPLY_TEXT_BYTES_MAX) return false;
     at = end + 2 + (type === "$" || type === "=" ? length + 2 : 0);
   }
   return true;

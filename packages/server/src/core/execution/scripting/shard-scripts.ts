@@ -41,7 +41,7 @@ import {
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
 import { RedisCalls, RUN_ABORTED, type ScriptEffect } from "./redis-calls.ts";
-import { isParsable, parseScriptReply } from "./reply-parser.ts";
+import { isParsable, parseScriptReply, REPLY_TEXT_BYTES_MAX } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
 
@@ -52,7 +52,7 @@ const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const REPLY_TOO_LARGE = err(
-  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${LEVEL_2_REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
+  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${REPLY_TEXT_BYTES_MAX} bytes of statuses and errors; nothing was done`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one reply of `list`. The reply ends with the script that reaches the limit. */

@@ -7,10 +7,10 @@ import {
   groupId,
   type Index,
   isHexId,
-  LEVEL_2_VALUE_BYTES_MAX,
   type Level,
   type NodeId,
   nodeId,
+  PUBLISHED_BYTES_MAX,
   type ReplicaId,
   replicaId,
   smallBytes,
@@ -28,9 +28,6 @@ import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
 import { MessageTag } from "./tags.ts";
-
-/** The maximum size of a Pub/Sub message, which is sent to other nodes in one frame. */
-const PUBLISHED_BYTES_MAX = LEVEL_2_VALUE_BYTES_MAX;
 
 /**
  * A message about membership changes. Leaders send `reports` to the controller, which runs on the meta group's leader.

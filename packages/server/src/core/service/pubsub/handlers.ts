@@ -3,7 +3,6 @@ import {
   CHANNEL_BYTES_MAX,
   Glob,
   keyOfMapKey,
-  LEVEL_2_REPLY_BYTES_MAX,
   latin1,
   latin1Bytes,
   type Slot,
@@ -42,8 +41,10 @@ export interface PubSubClient extends Receiver {
   subscriber: Subscriber | undefined;
 }
 
+/** The maximum total size of the names in a reply to PUBSUB CHANNELS. */
+const CHANNEL_NAMES_BYTES_MAX = 16 * MIB;
 const TOO_MUCH = err(
-  `the channel names are more than ${LEVEL_2_REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
+  `the channel names are more than ${CHANNEL_NAMES_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
 );
 const TOO_EXPENSIVE = err(
   "there are too many channels to search for this pattern; use a pattern with * only at the start or end",
@@ -129,7 +130,7 @@ function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
       if (glob.steps > CHANNELS_STEPS_MAX) return TOO_EXPENSIVE;
       if (!glob.matches(name)) continue;
       bytes += name.length;
-      if (bytes > LEVEL_2_REPLY_BYTES_MAX) return TOO_MUCH;
+      if (bytes > CHANNEL_NAMES_BYTES_MAX) return TOO_MUCH;
       items.push(bulk(latin1Bytes(name)));
     }
     return { type: "array", items };

@@ -1,4 +1,3 @@
-import { LEVEL_2_REPLY_BYTES_MAX } from "../../../base/index.ts";
 import { bulk } from "../replies.ts";
 import { NIL_ARRAY, type Reply } from "../types.ts";
 
@@ -6,7 +5,7 @@ import { NIL_ARRAY, type Reply } from "../types.ts";
  * The maximum number of entries per reply, regardless of COUNT. A consumer group has to record each delivered entry.
  */
 export const REPLY_ENTRIES_MAX = 10_000;
-const REPLY_ENTRIES_BYTES_MAX: number = LEVEL_2_REPLY_BYTES_MAX / 2;
+const REPLY_ENTRIES_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /**
  * Collects the entries of one or more streams for a reply, up to a limit. Stopping early is safe, because a reader
