@@ -83,8 +83,8 @@ function headlines(results: Results): string {
     "",
     table(["", "sherd", "Valkey", "etcd"], rows),
     "",
-    'The rows "one connection" have one request in flight, and the other rows 64 requests or pipelines. Valkey has no read leases, so its figure',
-    'for "GET with read leases" is a second measurement of its ordinary GET.',
+    'The "one connection" rows have one request in flight. All other rows have 64 requests, or 64 pipelines, in flight. Valkey has no read',
+    'leases, so its figure for "GET with read leases" is a second measurement of its ordinary GET.',
     "",
     `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(failover ? gapsOf(failover) : []))} (the median of ${failover?.kills.length} kills).`,
   ].join("\n");

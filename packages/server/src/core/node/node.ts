@@ -131,8 +131,10 @@ export class Node implements NodeApi {
   coordinate(request: Request): void {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
-    if (group !== undefined) this.components.routing.route(group, request, request.args);
-    else request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
+    if (group !== undefined) return this.components.routing.route(group, request, request.args);
+    // A shard escalates EVALSHA if it lacks the script. NOSCRIPT makes the client send the script's text, which the
+    // shard can run without the coordinator.
+    request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 
   costOf(request: Request): number {

@@ -40,7 +40,11 @@ const Command = {
   payloadsAdded: 23,
 } as const;
 
-/** A flag in an entry's kind, which means that the payload is in the `PayloadStore`. */
+/**
+ * The data of a large entry is an external payload: it stays outside WebAssembly memory, in the `PayloadStore`, and the
+ * Raft core gets only a placeholder with its id and length. This flag in an entry's kind marks such an entry.
+ * `proposeExternal` and `stepExternal` are the variants of `propose` and `step` that carry placeholders.
+ */
 const EXTERNAL_PAYLOAD_FLAG = 0x80;
 
 const NO_GROUP = groupId(0);

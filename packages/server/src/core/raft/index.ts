@@ -3,6 +3,7 @@
  *
  * One `RaftCore` holds all groups of a node. Its methods only append commands to a buffer. (These are calls into the
  * Raft core, not Redis commands.) `exec` runs them and reports the resulting events, with at most one Ready per group.
+ * The data of large entries stays outside WebAssembly memory, in the `PayloadStore`, so that it is not copied.
  *
  * Invariants
  * - The Raft core is a deterministic function of its commands and of `random`, so the simulator runs it unchanged.

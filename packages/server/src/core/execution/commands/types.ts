@@ -108,7 +108,7 @@ export interface CommandSpec {
 
   /**
    * Identifies the command in log entries and in messages between nodes, so it must never be changed or reused. It is 0
-   * for a local command, which the client's node handles without a shard.
+   * for a command that never runs on a shard, such as PING.
    */
   readonly opcode: number;
   /**

@@ -35,8 +35,8 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
  *
  * The layers are base classes and not separate objects, so that a command pays for no forwarding calls.
  *
- * A write never fails and never waits for the disk. The handler must therefore look up all its keys before it writes
- * the first one.
+ * `put`, `editRow` and `delete` never fail and never wait for the disk. The handler must therefore look up all its keys
+ * before it changes the first one.
  */
 export class RowContext extends RowLookups implements CommandContext, SlicedContext {
   /** The version of the rows that the command writes. */
@@ -60,7 +60,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   history: ShardKeyHistory | undefined;
 
   readonly #databases: Databases;
-  /** Set while `change` runs. It names the values in the new rows, whose pages must not be freed. */
+  /** Set while `change` runs. It identifies the values in the new rows, whose pages must not be freed. */
   #retainedValues: ReadonlySet<string> | undefined;
   #isApplyingRemoteChanges = false;
 
@@ -104,6 +104,10 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
+  /**
+   * Row versions are positions in one shard's log, so a key could get the same version again in another shard. WATCH
+   * therefore adds an offset that depends on the slot's epoch, which starts at 1 and increases with each move.
+   */
   versionOffsetOf(slot: Slot): number {
     return versionOffsetOfEpoch(this.pages.ownership?.historyOf(slot)?.epoch ?? 1);
   }
@@ -165,7 +169,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     else edit.applyInPlace(buffer);
   }
 
-  /** The store does not edit a large payload in place, because a reply may share its buffer. */
+  /** The store does not edit a large payload in place, because another row may share its buffer. */
   #editCopy(slot: Slot, key: Uint8Array, edit: RowEdit): void {
     const row = this.keyspace.get(slot, key, false);
     assert(row !== undefined && row !== null, "a row is read before it is edited");

@@ -42,7 +42,8 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
  * command's limits. `CommandContext` documents the methods that command handlers call.
  *
  * A look-up returns null for a key that does not exist, and undefined if the command cannot continue. The handler then
- * returns ABORTED without having written anything. An abort has one of these causes:
+ * returns ABORTED without having written anything. It may look up more keys first, so that all missing rows are fetched
+ * together. An abort has one of these causes:
  * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
  * - An error (`abortError`), which becomes the command's reply. For example, the command has exceeded a limit, or it
  *   needs the cross-shard coordinator.
@@ -53,10 +54,10 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
 export class RowLookups extends CommandBudget implements PageBudget {
   /** The format level whose rules the command follows. */
   level: Level = LEVEL_1;
-  /** The seed of the command's random numbers. A write uses its position in the log, and a read brings its own seed. */
+  /** The seed of the command's random numbers. A write derives it from its LSN, and a read brings its own. */
   seed = 0;
   readonly pages: ShardPages;
-  /** The locks that a cross-shard batch holds on this shard. The caller sets this field after `RowContext.begin`. */
+  /** The locks that a two-phase commit holds on this shard. The caller sets this field after `RowContext.begin`. */
   locks: LockCheck | undefined;
 
   /** Expiry times are compared with this time. It is the log time, or in a read the leader's clock if that is later. */
@@ -75,7 +76,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
    * database's number in the store, which differs from the client's number after SWAPDB.
    */
   readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
-  /** The physical database whose key list the command needs and `keyLists` lacks. */
+  /** The physical database whose keys must be listed, because the command needs them and `keyLists` lacks them. */
   databaseToList: number | undefined;
 
   /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
@@ -86,14 +87,14 @@ export class RowLookups extends CommandBudget implements PageBudget {
   protected readonly counts: Counts;
 
   // A command that writes a row has nearly always just read it. The last `get` or `exists` is therefore remembered,
-  // which saves the write a second look-up.
+  // which saves `put` and `editRow` a second look-up.
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
   /** What `Keyspace.get` returned. It is undefined after `exists`, which reads no row. */
   #lastRow: Row | null | undefined = undefined;
   /** What `Keyspace.expiryOf` returned, if the last look-up was `exists`. */
   #lastExpiresAtMs: number | undefined = undefined;
-  /** The address of that row in the store's memory. */
+  /** The address of `#lastRow` in the store's memory. */
   protected lastRowAddress = 0;
 
   constructor(
@@ -247,12 +248,12 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return expiresAtMs > 0 && expiresAtMs <= this.nowMs;
   }
 
-  // --- What a later write of the key needs
+  // --- What a later `put` or `delete` of the key needs
 
   /**
-   * A write cannot abort, so the look-up before it must make sure that the write has all that it needs. To replace or
-   * delete a value other than a plain string, the write needs the old row. If that row is not in memory, this method
-   * records a cache miss and returns false.
+   * `put` and `delete` cannot abort, so the look-up before them must make sure that all they need is in memory. To
+   * replace or delete a value other than a plain string, they need the old row. If that row is not in memory, this
+   * method records a cache miss and returns false.
    *
    * A value with pages or field TTLs is always stored with an expiry time, which is NEVER_MS if its key has no TTL
    * (see `placeholder-expiry.ts`). So only a row with an expiry time needs this check.
@@ -281,7 +282,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return isSameKey ? this.#lastRow : undefined;
   }
 
-  /** Every write must call this or `takeLastLookup`, because it may make the remembered row outdated. */
+  /** Every method that changes a row must call this or `takeLastLookup`, because the remembered row may be outdated. */
   forgetLastLookup(): void {
     this.#lastKey = undefined;
   }
@@ -289,8 +290,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- The causes of an abort
 
   /**
-   * The command needs something that is not in memory. A cache miss takes precedence over an error, because the run
-   * has continued without its rows, and only a run with all rows gives the same result on every replica.
+   * The command needs something that is not in memory. A handler may go on after a miss, to find more missing rows. An
+   * error that it then hits might not occur on other replicas, so the miss takes precedence over `abortError`.
    */
   get hasCacheMiss(): boolean {
     return this.missingRows.length > 0 || this.databaseToList !== undefined;

@@ -89,8 +89,8 @@ export class Applier {
   }
 
   /**
-   * Hands the remaining entries to a new state machine. This happens when the replica's rows are corrupt, and the
-   * replica continues only as a voter.
+   * Hands the remaining entries to a new state machine. This happens when the replica's rows are corrupt. The replica
+   * then becomes vote-only: it votes and keeps its log, but never leads or serves requests.
    */
   continueWith(stateMachine: StateMachine): Applier {
     const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals);
@@ -143,7 +143,7 @@ export class Applier {
 
   readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
 
-  /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
+  /** Returns false if the entry is only partly applied, because a command waits for rows or the time slice has ended. */
   #applyEntry(entry: Entry): boolean {
     const { group } = this.#replica;
     // An entry may take several calls, but its proposal is looked up only in the first.
@@ -169,8 +169,8 @@ export class Applier {
     const { commandsApplied } = applied;
     try {
       const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
-      // `missing` is undefined if the entry is complete, and otherwise lists the rows that the next command needs. If
-      // it is empty and no command has finished, a long command has been suspended at the end of the time slice.
+      // `missing` is undefined if the whole entry has been applied, and otherwise lists the rows that the next command
+      // needs. If it is empty and no command has finished, a long command was suspended at the end of the time slice.
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;

@@ -20,7 +20,7 @@ import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.t
 const NOT_BEGUN: ErrorReply = {
   type: "error",
   kind: "CLUSTERDOWN",
-  text: "The store could not begin the write in time: it had no effect",
+  text: "The shard could not begin the write in time: it had no effect",
 };
 
 /**
@@ -168,7 +168,7 @@ export class Proposals {
   // --- Outcomes
 
   /**
-   * Whether the outcome of some proposed writes is unknown, so that no later write may overtake them. This includes
+   * Whether the outcome of some proposed writes is unknown. If so, no later write may overtake them. This includes
    * `#submitted`, because the Raft core may report a new leader before it reports that it has dropped that proposal.
    */
   get hasWritesInDoubt(): boolean {
@@ -216,8 +216,8 @@ export class Proposals {
   }
 
   /**
-   * The proposal has been applied or lost, so it can lengthen no value any more. Large writes bypass the builder, so
-   * their bytes were never counted.
+   * The proposal has been applied or lost, so it can no longer make a value longer. Large writes bypass the builder,
+   * so their bytes were never counted.
    */
   #stopCountingBytes(proposal: Proposal): void {
     if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);

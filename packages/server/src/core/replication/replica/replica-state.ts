@@ -63,9 +63,9 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   /**
-   * The WAL may drop the entries up to this index. The engine can lose the end of its own log without an error (see
-   * `EngineWatcher`), so only rows in SSTables count. A corrupt replica keeps every entry after the point at which its
-   * rows were discarded.
+   * The WAL may drop the entries up to this index. Only rows in SSTables count, because the engine takes a corrupt
+   * record in its own log for a torn write, and silently drops all that follows (see `EngineWatcher`). A corrupt
+   * replica keeps every entry after the point at which its rows were discarded.
    */
   get releasable(): Index {
     return this.keyspace.corruption === undefined ? this.#inTables : (walKeptAfter(this.keyspace) ?? this.#inTables);

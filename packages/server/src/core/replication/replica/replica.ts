@@ -128,7 +128,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /**
    * Hands waiting requests to the Raft core. The node calls this once per event-loop iteration, before it runs the
-   * core.
+   * Raft core.
    */
   submitToRaft(): void {
     this.requests.submitToRaft();

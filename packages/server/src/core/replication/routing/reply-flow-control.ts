@@ -7,8 +7,8 @@ const KIB = 1024;
 const MIB = 1024 * 1024;
 
 /**
- * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. One value of
- * the largest size fits.
+ * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. A reply with
+ * the largest row fits.
  */
 export const REPLIES_QUEUE_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
 

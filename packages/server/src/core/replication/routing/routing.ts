@@ -26,8 +26,9 @@ import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 /**
- * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice LEVEL_2_REPLY_BYTES_MAX. A
- * reply can exceed LEVEL_2_REPLY_BYTES_MAX, because those levels do not count the status replies that scripts return.
+ * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice
+ * LEVEL_2_REPLY_BYTES_MAX. A reply can exceed LEVEL_2_REPLY_BYTES_MAX, because those levels do not count the status
+ * replies that scripts return.
  */
 const WHOLE_REPLY_BYTES_MAX: number = 1.5 * LEVEL_2_REPLY_BYTES_MAX;
 const NOT_FORWARDED = err(

@@ -405,8 +405,8 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get a longer timeout. The extra time counts only up to the moment at
-    // which the shard last had a leader, so it does not prolong the wait for a missing leader.
+    // Large writes and writes to the coordinator get a longer timeout. It is extended at most by the time from the
+    // write's arrival until the shard last had a leader, so that the wait for a missing leader is not prolonged.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (delayedNowMs - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

@@ -55,7 +55,7 @@ export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
  */
 export const INFLIGHT_PER_NODE_MAX = 8_192;
 
-/** The number of arguments that precede the wrapped command in `SHERD.ONCE session sequence ackedBelow COMMAND ...`. */
+/** The number of words before the wrapped command in `SHERD.ONCE session number acknowledged-below COMMAND ...`. */
 const ONCE_ARGS = 4;
 
 /** An opcode identifies a command in Raft entries. A command that never runs on a shard, such as PING, has none. */
@@ -222,8 +222,8 @@ export class CommandIntake {
     const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
     if ("kind" in sessionHeader) return this.#reject(spec, given, sessionHeader);
     const inner = findCommand(parser.source, parser.argStart(ONCE_ARGS), parser.argEnd(ONCE_ARGS));
-    // Among the local commands, only EXEC can be wrapped. An unknown command gets its own error later, and a subcommand
-    // may turn out to run on a shard.
+    // Among the commands without an opcode, only EXEC can be wrapped. An unknown command gets its own error later, and
+    // a subcommand may turn out to run on a shard.
     const isAllowed =
       inner === undefined || inner.opcode !== NO_OPCODE || inner.subcommands !== undefined || inner.name === "exec";
     return isAllowed

@@ -319,7 +319,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Like `#schedule`, but also makes sure that there is a next iteration. Use this outside an iteration, or at its end.
+   * Like `#schedule`, but also requests an iteration of the node's `EventLoop`, which runs only on request. Use this
+   * outside an iteration, or at its end.
    */
   #scheduleIteration(): void {
     this.#schedule();

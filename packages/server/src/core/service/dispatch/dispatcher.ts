@@ -117,7 +117,8 @@ export class Dispatcher {
       return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slotOrError;
     if (client.redirect || !isCrossSlotError(slotOrError)) return slotOrError;
     // The keys are in several shards. A command such as MGET or MSET is split by shard, unless it is a write that must
-    // be atomic. A split read can be atomic too, and is faster than the coordinator.
+    // be atomic. A read that must be atomic is still split, because that is faster than the coordinator. The shards
+    // then confirm in a second round that its keys have not changed (`atomic-read.ts`).
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
     const route = this.#routeToCoordinator(spec, args, database, client, slotOrError);
     return route instanceof CoordinatorRoute && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;

@@ -5,7 +5,8 @@
  * - `Hash`, the slow path, can make any change. A write uses it if the fast path declines, which happens before
  *   anything has changed.
  *
- * Both throw to abort the command if a page is not in memory, and to reply with WRONGTYPE (`../abort.ts`).
+ * Both throw in two cases (`../abort.ts`): a page is not in memory, which aborts the command, or the key has another
+ * type, which gives WRONGTYPE.
  */
 
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
