@@ -106,7 +106,7 @@ export class HandshakeValidator {
     const conflicts = this.#registry.directoryConflicts(hello);
     this.#otherIncarnation.delete(sender.id);
     if (conflicts.count === 0) return "same";
-    // One incarnation cannot survive the loss of this many directories.
+    // A cluster cannot survive the loss of this many directories, so they suggest another incarnation.
     const hasTooManyConflicts = conflicts.count > wipedNodesMax(members);
     const isSelfBootstrapped = this.#isBootstrapped();
     const isSenderBootstrapped = hello.levels?.isBootstrapped === true;

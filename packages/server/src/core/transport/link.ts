@@ -66,7 +66,7 @@ export class Link {
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
   #pingedMs = 0;
-  /** The message that says that this node's event loop runs again, if backpressure has kept it from being sent. */
+  /** A message that backpressure has held back. It tells the peer that this node's event loop is running again. */
   #unsentBusyEnd: Uint8Array | undefined;
   /** True if the link has been given messages since the last `Peers.writeQueued`. */
   dirty = false;

@@ -74,7 +74,7 @@ export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 const OK = 0;
 const CORRUPT = 1;
 
-/** The results of imports that LevelDB distinguishes (`Refusal` in env.cc). */
+/** The error results that a file operation can return to LevelDB (`Refusal` in env.cc). */
 const MISSING = -1;
 const UNREADABLE = -2;
 const REFUSED = -3;
@@ -158,8 +158,8 @@ export class Database {
   }
 
   /**
-   * Copies a piece of a batch into the module. A buffer that waited for the rest of its batch would reach V8's old
-   * generation, and stay in memory long after the write.
+   * Copies a piece of a batch into the module. If its buffer waited for the rest of the batch instead, it would reach
+   * V8's old generation, and stay in memory long after the write.
    */
   copyPiece(piece: Uint8Array): CopiedPiece {
     const at = this.#exports.malloc(piece.length) >>> 0;

@@ -69,7 +69,7 @@ export function freeBytesIn(path: string): number {
     const { bavail, bsize } = statfsSync(path);
     return bavail * bsize;
   } catch (error) {
-    // The next write tells what is wrong with the directory, and names the file.
+    // If the directory is unusable, the next write reports that, with the name of the file.
     if ((error as NodeJS.ErrnoException).syscall === "statfs") return 0;
     throw error;
   }

@@ -182,7 +182,7 @@ export class EntryEncoder {
   /** Returns the entry's bytes, which then belong to the caller, and empties the encoder. */
   finish(logTimeMs: number): Uint8Array {
     const out = this.#out;
-    // A large entry takes the grown buffer with it, which saves a copy and keeps the encoder small.
+    // For a large entry, the caller gets the buffer itself. That saves a copy and keeps the encoder small.
     const isLarge = out.length > REUSED_BUFFER_BYTES_MAX;
     out.patchU32(TIME_OFFSET, logTimeMs % 2 ** 32);
     out.patchU32(TIME_OFFSET + 4, Math.floor(logTimeMs / 2 ** 32));

@@ -154,7 +154,7 @@ export class WriteQueue {
     this.#running = undefined;
     this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
     running.job.written(engineLogNumber);
-    // The next job can start, and a flush may have filled the cache beyond its limit.
+    // Another iteration must start the next job, and evict rows if a flush has filled the cache beyond its limit.
     this.#env.requestIteration();
   }
 

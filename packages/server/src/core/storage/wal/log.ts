@@ -47,8 +47,8 @@ export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * A vote-only replica, whose rows were corrupt, still acknowledges entries but never flushes them, so the WAL cannot
- * drop them. The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's
+ * A vote-only replica, whose rows were corrupt, still acknowledges entries. It never flushes, so the WAL cannot drop
+ * them. The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's
  * other replicas keep their disk space.
  */
 const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;

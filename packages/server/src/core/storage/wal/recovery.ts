@@ -26,7 +26,7 @@ import { GroupState } from "./group.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
 /**
- * The number of unused segment files that a start keeps; it deletes the rest. A running node deletes files only while
+ * Recovery keeps this many unused segment files, and deletes the others. A running node deletes files only while
  * its WAL is quiet.
  */
 const LOG_FREE_SEGMENTS_MAX = 4;
