@@ -182,7 +182,10 @@ export class ByteWriter {
 const doubleBytes = new Uint8Array(8);
 const double = new DataView(doubleBytes.buffer);
 
-/** Thrown when the input ends in the middle of a field. Callers convert it to the coded error of their format. */
+/**
+ * Thrown when the input ends in the middle of a field. Callers convert it to the error that they report for malformed
+ * data, such as a `SherdError`.
+ */
 export class ShortInput extends Error {
   override readonly name = "ShortInput";
 }

@@ -13,7 +13,10 @@ export type ClusterId = Brand<string, "ClusterId">;
  * original.
  */
 export type DirectoryId = Brand<string, "DirectoryId">;
-/** The u32 id of a Raft group. Group 0 is the meta group, and all others are shards. */
+/**
+ * The u32 id of a Raft group. Group 0 is the meta group, and all others are shards. The coordinator's group counts as a
+ * shard without slots.
+ */
 export type GroupId = Brand<number, "GroupId">;
 /** The id of a member of a Raft group, from 1 to 2^53-1. Ids are never reused, within or across groups. */
 export type ReplicaId = Brand<number, "ReplicaId">;

@@ -11,9 +11,10 @@
  *
  * Invariants
  * - This folder imports nothing from other folders.
- * - Every limit is a named constant with a documented reason. It is defined next to the code that it limits, or here if
- *   several folders share it.
- * - Every error that a user can encounter has a code and advice in `errors.ts`.
+ * - Every limit is a named constant. It is defined next to the code that it limits, or here if several folders share
+ *   it.
+ * - Every `SherdError` has a code and advice in `errors.ts`. Ordinary error replies, such as WRONGTYPE, are not listed
+ *   there.
  *
  * This folder does no I/O, reads no clock, and knows nothing about shards.
  */

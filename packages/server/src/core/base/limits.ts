@@ -65,11 +65,11 @@ export const UNSPLIT_COMMAND_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * 
  */
 export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (LEVEL_2_VALUE_BYTES_MAX + KIB);
 /**
- * The number of bytes read from all clients of a port in one event-loop iteration, which takes 2 to 10 ms. Above it,
- * sockets are paused and then resumed in round-robin order.
+ * The number of bytes read from all clients of a port in one iteration of the Node.js event loop. Handling that much
+ * takes 2 to 10 ms. Above this limit, sockets are paused and then resumed in round-robin order.
  */
 export const INPUT_ITERATION_BYTES_MAX: number = 4 * MIB;
-/** The number of paused sockets that are resumed per event-loop iteration. */
+/** The number of paused sockets that are resumed per iteration of the Node.js event loop. */
 export const INPUT_ITERATION_SOCKETS_MAX = 32;
 
 // --- Client connections
@@ -114,10 +114,14 @@ export const SCAN_STEP_KEYS_MAX = 1_000;
 /** The maximum size of the rows that one step of a scan reads, if the step needs their values. */
 export const SCAN_STEP_BYTES: number = 1 * MIB;
 /**
- * A scan returns a slot with at most this many keys in one step, so that its next cursor needs no state on the server.
+ * If a slot has at most this many keys, a scan returns them all in one step, so that the next cursor needs no state on
+ * the server.
  */
 export const SMALL_SLOT_KEYS = 128;
-/** The maximum length of a pattern for the elements of a collection, and for keys below format level 3. */
+/**
+ * The maximum length of a pattern that matches the elements of a collection. Below format level 3, it also limits the
+ * patterns that match keys.
+ */
 export const PATTERN_BYTES_MAX: number = 8 * KIB;
 
 // --- Log entries and the Raft core
@@ -149,7 +153,7 @@ export const COORDINATED_MS_MAX = 60_000;
 export const LEADERLESS_HOLD_MS = 3_000;
 /**
  * The longest election timeout. When a shard loses its leader, even a request that has already waited for
- * LEADERLESS_HOLD_MS waits this long for the next one.
+ * LEADERLESS_HOLD_MS waits this long for the next leader.
  */
 export const LEADER_CHANGE_MS: number = 2 * TICK_MS * ELECTION_TICKS;
 /** If a WAL write takes longer than this on a disk that is otherwise idle, the node transfers its leaderships. */
@@ -177,7 +181,10 @@ export const FLUSH_AGE_MS = 60_000;
 export const FLUSH_EXPIRED_AGE_MS = 5_000;
 /** Replaces FLUSH_EXPIRED_AGE_MS while clients listen for expired keys, with notifications or CLIENT TRACKING. */
 export const FLUSH_EXPIRY_EVENTS_AGE_MS = 1_000;
-/** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
+/**
+ * The maximum size of the row cache. Cached rows have 31-bit addresses that cover 16 GiB, and the rows that are being
+ * flushed must fit into that space too.
+ */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 /**
  * When a row is fetched only for its metadata, such as its type or TTL, a value up to this size is cached too. A larger
@@ -186,8 +193,8 @@ export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 export const SMALL_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
  * The maximum size of the rows that are in memory beyond the cache's limit, because they are in use or cannot be
- * evicted yet. Above it, only the fetch with the highest priority proceeds (see `Fetches`). That fetch adds at most
- * LEVEL_2_COMMAND_VALUES_BYTES_MAX for a command, or ENTRY_COST_MAX for an entry.
+ * evicted yet. Above it, only the fetch with the highest priority proceeds (see `Fetches`). That fetch adds at most the
+ * values of one command (`COMMAND_LIMITS.valuesBytesMax`), or, at format level 1, those of one entry (ENTRY_COST_MAX).
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
 /**
@@ -200,6 +207,7 @@ export const DISK_RESERVE_BYTES: number = 128 * MIB;
 export const DISK_CHECK_MS = 1_000;
 
 // --- Sessions, which store the replies to writes so that a retried write takes effect only once
+/** The maximum number of unacknowledged replies that a shard stores for one session of a node. */
 export const SESSION_REPLIES_MAX = 1_024;
 /**
  * The size limit for a session's stored replies. It is checked before a reply is added, and that reply can be as large
@@ -233,6 +241,7 @@ export const PEER_FRAME_BYTES_TARGET: number = 1 * MIB;
 export const UNSHARED_MESSAGE_BYTES_MIN: number = 2 * PEER_FRAME_BYTES_TARGET;
 /** The maximum number of bytes queued for one peer. Above it, Raft messages are dropped, and Raft retransmits them. */
 export const PEER_QUEUE_BYTES_MAX: number = 64 * MIB;
+/** The maximum number of seeds: the configured addresses at which a node looks for other nodes. */
 export const SEEDS_MAX = 64;
 export const NODE_HOST_BYTES_MAX = 255;
 /**

@@ -33,11 +33,11 @@ export interface NodeApi {
   readonly mapIsCurrent: boolean;
   /** Returns the shard that owns the slot, or undefined if this node knows no owner. */
   shardOf(slot: Slot): GroupId | undefined;
-  /** Increases whenever a slot gets another owner, which changes the result of `shardOf`. It is 0 until then. */
+  /** Starts at 0, and increases whenever a slot gets a new owner, which changes the result of `shardOf`. */
   readonly ownerChanges: number;
   /** Returns the leader of the group as far as this node knows. The answer may be out of date. */
   leaderOf(group: GroupId): LeaderHint | undefined;
-  /** Returns true if the node is this one, or is connected to it. */
+  /** Returns true if `node` is this node, or if this node has a connection to `node`. */
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
   isVoteOnly(node: NodeId, group: GroupId): boolean;

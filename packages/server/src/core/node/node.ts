@@ -33,8 +33,8 @@ import type { TickListener } from "./tick-schedule.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
 /**
- * The reply to a cross-shard request near the end of an upgrade. The shards reach format level 3, and begin to ask for
- * the coordinator, shortly before the coordinator has been created.
+ * The reply to a cross-shard request near the end of an upgrade. The shards begin to escalate requests when they reach
+ * format level 3, but the coordinator is created only shortly afterwards.
  */
 const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
 

@@ -16,7 +16,10 @@ type Schedulable = Pick<
 export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestIteration" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
-  /** A member of `#runnable`. Every request wakes its replica, and this field saves most of the hash look-ups. */
+  /**
+   * The replica that was last added to `#runnable`. Every request wakes its replica, so comparing with this field
+   * avoids most look-ups in the set.
+   */
   #lastWoken: Schedulable | undefined = undefined;
   /** True between `submitToRaft` and `applyAndServe`. A replica that is woken then needs no further iteration. */
   #willApplyInThisIteration = false;

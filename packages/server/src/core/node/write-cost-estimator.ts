@@ -42,8 +42,8 @@ interface EnlargedValue {
  * because commands on collections are not estimated. An example of an expensive write is a COPY of a long string.
  *
  * The estimate uses the value lengths that the local replica knows, and takes an unknown length to be 0. An estimate
- * that is too low affects only the fairness among clients, because the shard's leader limits the cost of each entry
- * with upper bounds of its own.
+ * that is too low affects only the fairness among clients. The shard's leader makes its own estimate to limit the cost
+ * of each entry (see ENTRY_COST_MAX).
  */
 export class WriteCostEstimator implements FutureLengths {
   readonly #deps: WriteCostEstimatorDependencies;
@@ -64,8 +64,9 @@ export class WriteCostEstimator implements FutureLengths {
   }
 
   #commandCost(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
-    // A command's growth is the length that it can give a value beyond the bytes in its arguments. Few commands have
-    // any, and nothing else depends on the format level, so the others skip the lookup of the level.
+    // A command's growth is how much longer than its arguments it can make a value, as SETRANGE at a large offset does.
+    // Only the growth depends on the format level, so the level is looked up only for the few commands that have
+    // growth.
     const level = spec.cost.growth === undefined ? LEVEL_NEWEST : this.#levelOf(slot);
     const readBytes = estimatedCostOf(spec, slot, args, this, level);
     const growth = growthOf(spec, args, level);
@@ -110,7 +111,10 @@ export class WriteCostEstimator implements FutureLengths {
     return this.#enlarged.size === 0 ? known : Math.max(known, this.#enlargedLengthOf(latin1(key)));
   }
 
-  /** Implements `FutureLengths`. Only the leader's upper bounds account for values that move to another key. */
+  /**
+   * Implements `FutureLengths`, and does nothing: this estimate ignores that a write such as RENAME moves a value to
+   * another key. Only the leader's `ValueLengthBounds` tracks that.
+   */
   moves(): void {}
 
   /** Returns the remembered length of the value, or 0. Also deletes the lengths that have been kept long enough. */

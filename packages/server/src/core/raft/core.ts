@@ -147,7 +147,8 @@ export class WasmRaftCore implements RaftCore {
   }
 
   step(group: GroupId, message: Uint8Array): void {
-    // `#command` resets the group's idle ticks. A heartbeat is no activity, so the count is restored afterwards.
+    // `#command` resets the group's idle ticks. A heartbeat does not count as activity, so the count is restored
+    // afterwards.
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
     const withPlaceholders = this.#payloads.isLarge(message.length)
       ? this.#payloads.extractPayloads(message)

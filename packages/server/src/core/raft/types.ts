@@ -143,7 +143,8 @@ export interface RaftEvents {
   /** The round will never be confirmed, for example because the replica is not the leader. The reads can be retried. */
   onReadDropped(group: GroupId, context: number, reason: DropReason): void;
   /**
-   * The role, leader or term changed. This event precedes all that result from the change. `leader` is 0 if unknown.
+   * The role, leader or term changed. This event is delivered before any event that results from the change. `leader`
+   * is 0 if unknown.
    */
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void;
   /**
@@ -177,6 +178,7 @@ export interface RaftCoreOptions {
   readonly uncommittedBytesMax: number;
   /** The maximum size of the committed entries that one `exec` delivers for one group. */
   readonly committedBytesMax: number;
+  /** The maximum total size of the unapplied entries of all groups. */
   readonly nodeBytesMax: number;
   /** Entry payloads of at least this size stay outside the Raft core's memory. */
   readonly externalPayloadBytesMin: number;

@@ -3,14 +3,14 @@ import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../co
 /** Chunks below this size hold small commands, and are not counted. */
 const COUNTED_CHUNK_BYTES_MIN = 8 * 1024;
 
-/** A socket that `InputThrottle` can pause until a later event-loop iteration. */
+/** A socket that `InputThrottle` can pause until a later iteration of the Node.js event loop. */
 export interface ThrottledSocket {
   throttle(): void;
   unthrottle(): void;
 }
 
 /**
- * Limits the input that a port reads in one iteration of Node's event loop. Without a limit, libuv reads up to 32
+ * Limits the input that a port reads in one iteration of the Node.js event loop. Without a limit, libuv reads up to 32
  * chunks of 64 KiB from each socket per iteration, so 200 clients that send large values would delay all other clients
  * by half a second.
  *

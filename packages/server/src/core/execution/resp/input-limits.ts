@@ -4,7 +4,7 @@ import type { RequestLimits } from "../../base/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** The maximum length of an inline command, including its line ending. */
+/** The maximum length of an inline command, not counting its final LF. */
 export const INLINE_BYTES_MAX: number = 64 * KIB;
 /**
  * The parser skips an argument that is too long, so that the connection stays usable. An argument above this size is a

@@ -44,8 +44,8 @@ export class LocalMap implements CurrentMap {
   }
 
   /**
-   * See `NodeApi.mapIsCurrent`. Only the meta group records a node's boot counter, so a map that has the current one
-   * was committed after this process started.
+   * See `NodeApi.mapIsCurrent`. A node's boot counter counts its starts, and only the meta group writes it into the
+   * map. A map with this node's current boot counter was therefore committed after this process started.
    */
   get isCurrent(): boolean {
     const known = this.#current.nodes.get(this.#self.id);

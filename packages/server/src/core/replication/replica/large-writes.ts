@@ -19,7 +19,10 @@ import type { PendingRequest } from "./types.ts";
 
 /** The maximum number of parts that are proposed but not applied. An ordinary write waits behind at most these. */
 const PARTS_IN_FLIGHT_MAX = 4;
-/** The limit for the size of the large writes that wait in one replica. The senders' input limits keep it far lower. */
+/**
+ * The maximum total size of the large writes that wait in one replica. The senders' input limits keep the actual size
+ * far lower.
+ */
 const WAITING_BYTES_MAX: number = 3 * ASSEMBLED_BYTES_MAX;
 
 const TOO_MANY = errorReply("CLUSTERDOWN", "Too many large writes wait for the shard: this one had no effect");

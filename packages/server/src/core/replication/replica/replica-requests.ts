@@ -30,7 +30,10 @@ export class ReplicaRequests {
   readonly #readQueue: ReadIndexQueue = new ReadIndexQueue();
   readonly #readServer: ReadServer;
   readonly #lease: ReadLease;
-  /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
+  /**
+   * The Raft core has reached its limit of uncommitted bytes or is transferring leadership, so nothing is proposed
+   * before the next tick.
+   */
   #isPausedUntilTick = false;
 
   constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
@@ -40,8 +43,9 @@ export class ReplicaRequests {
     this.#readServer = new ReadServer(node, replica, this);
     const appliedLengthOf: AppliedLengthOf = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
-      // Only format level 1 needs a safe bound on the length, because it loads all rows of an entry at once. Later
-      // levels load rows command by command, so an unknown length may count as 0.
+      // The value's length is used to estimate the cost of a write. Only format level 1 needs a safe upper bound,
+      // because it loads all rows of an entry at once. Later levels load rows command by command, so an unknown length
+      // may count as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;

@@ -63,8 +63,8 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   /**
-   * The WAL may drop the entries up to this index. Only rows in SSTables count, because the engine takes a corrupt
-   * record in its own log for a torn write, and silently drops all that follows (see `EngineWatcher`). A corrupt
+   * The WAL may drop the entries up to this index. Only rows in SSTables count, because the engine treats a corrupt
+   * record in its own log as a torn write, and silently drops all later records (see `EngineWatcher`). A corrupt
    * replica keeps every entry after the point at which its rows were discarded.
    */
   get releasable(): Index {

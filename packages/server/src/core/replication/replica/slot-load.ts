@@ -4,12 +4,12 @@ import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { type HotKey, HotKeys } from "./hot-keys.ts";
 import { SlotCounters, type SlotCounts } from "./slot-counters.ts";
 
-/** About what RESP adds to a string, and the size of a reply such as OK. */
+/** The approximate overhead of a string in RESP. It also serves as the size of a short reply such as OK. */
 const FRAMING_BYTES = 6;
 /** Recent commands lose half their weight in this time. */
 const HALF_LIFE_MS = 15_000;
 const DECAY_INTERVAL_MS = 5_000;
-/** Keys are counted only until this long after someone last asked for the hot ones. */
+/** Commands are counted per key for this long after each call of `hotKeys`. */
 const HOT_KEYS_MS = 15_000;
 
 interface Request {
@@ -23,7 +23,10 @@ interface Request {
  */
 export class SlotLoad {
   readonly #counters: SlotCounters = new SlotCounters();
-  /** The time over which the recent commands were counted, up to the last decay. It decays by the same factor. */
+  /**
+   * The time over which commands were counted, as of the last decay. It is the divisor of `commandsPerSecond`, so it
+   * decays by the same factor as the counts.
+   */
   #spanMs = 0;
   #decayedAtMs: number | undefined;
   #hotKeys: HotKeys | undefined = undefined;

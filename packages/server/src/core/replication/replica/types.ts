@@ -20,7 +20,8 @@ import type { MoveLimits } from "./move-limits.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
 /**
- * A follower's current term, which it sends with a forwarded read. The follower takes it after the read has arrived.
+ * A follower's current term, which it sends with a forwarded read. The follower looks the term up after the read has
+ * arrived.
  */
 export interface TermConfirmation {
   readonly replica: ReplicaId;
@@ -49,7 +50,7 @@ export interface Request {
    */
   readonly sessionHeader?: SessionHeader | undefined;
   /**
-   * Links the writes of one connection: after a shard has refused one of them, it refuses the later ones too (see
+   * Links the writes of one connection: after a shard has escalated one of them, it escalates the later ones too (see
    * `PipelineOrderFeature`). It is undefined or NO_PIPELINE for a request without an order.
    */
   readonly pipelineId?: number | undefined;
@@ -114,7 +115,7 @@ export interface NodeServices {
    * round.
    */
   nextNumber(): number;
-  /** Routes requests again that had no effect here. They keep their order and go before any later request. */
+  /** Reroutes requests that had no effect here. They keep their order and go before any later request. */
   reroute(group: GroupId, items: readonly PendingRequest[]): void;
   createStateMachine(keyspace: Keyspace): StateMachine;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;

@@ -27,7 +27,7 @@ export class ValueLengthBounds implements FutureLengths {
   /** The value of `cumulativeBytes` when the last write arrived that may move values between keys. */
   #movedAt = -1;
 
-  /** `cumulativeBytes` returns the bytes and the `growth` of all writes so far. It never decreases. */
+  /** `cumulativeBytes` returns the total size of all writes so far, plus their `growthOf`. It never decreases. */
   constructor(appliedLengthOf: AppliedLengthOf, cumulativeBytes: () => number) {
     this.#appliedLengthOf = appliedLengthOf;
     this.#cumulativeBytes = cumulativeBytes;

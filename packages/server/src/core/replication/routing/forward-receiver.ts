@@ -102,7 +102,7 @@ export function validateForward(
 
 /**
  * Whether the slot that the sender gave agrees with the slot that this node has computed from the keys. For a request
- * with keys in several slots, only the shards must be equal: an EXEC with watched keys may be sent with another slot
+ * with keys in several slots, only the shards must be equal: an EXEC with watched keys may be sent with a slot other
  * than that of its first key.
  */
 const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>

@@ -10,7 +10,8 @@
  *    it when it has the memory (`ReplySender` and `ReplyReceiver`).
  *
  * Invariants
- * - Writes that arrive in order for a shard take effect in that order, whichever routes they take.
+ * - Writes that arrive in order for a shard take effect in that order, whichever routes they take. The exception is a
+ *   large write (`isLargeRequest`), which later writes may overtake.
  * - A forwarded write takes effect at most once (`session-forwarder.ts`). A retryable error means that the write had no
  *   effect.
  * - The requests that wait for a route are limited in number and size, and they fail when they have waited too long.

@@ -12,7 +12,10 @@ const MIB = 1024 * 1024;
  */
 export const REPLIES_QUEUE_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
 
-/** Replies of at least this size queue behind each other. Smaller ones may overtake them. */
+/**
+ * In this file, a reply is large if it has at least this size. Large replies are sent in order, and small ones may
+ * overtake them.
+ */
 export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;
 /** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
 export const REPLIES_SMALL_QUEUE_BYTES_MAX: number = REPLIES_QUEUE_BYTES_MAX + 4 * MIB;
@@ -37,9 +40,9 @@ interface Waiting {
 
 /**
  * Flow control for the replies to forwarded commands. Replies can be megabytes long and share their links with Raft
- * messages, so they wait here while a link has a few megabytes queued. Small replies overtake large ones, or one client
- * with large reads would delay all clients of the same node. The overtaking is limited, so that large replies do not
- * starve. Waiting replies refer to their values, which are copied only when they are sent.
+ * messages, so they wait here while a link has a few megabytes queued. Small replies overtake large ones, because one
+ * client with large reads would otherwise delay all clients of the same node. The overtaking is limited, so that large
+ * replies do not starve. Waiting replies refer to their values, which are copied only when they are sent.
  *
  * If too many bytes are waiting, a further reply is discarded:
  * - For a read, the other node is told so, and sends the read again when its client can take the reply.

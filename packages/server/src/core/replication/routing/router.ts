@@ -25,7 +25,7 @@ import { noLeaderError } from "./no-leader.ts";
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
-/** The reason that a client is given when its write has waited in vain for a higher format level. */
+/** The reason in the error for a write that has timed out while waiting for a higher format level. */
 const NOT_YET = "the newest level is not in force yet";
 
 /**
@@ -202,7 +202,8 @@ export class Router {
     const replica = this.#dependencies.replicas.get(group);
     const role = this.#roleOf(replica);
     const routes = this.#routesFor(group, request);
-    // The common case names its property, because a computed look-up in the table costs V8 a hash probe.
+    // The common case is written out, because V8 reads `routes.leader` directly but needs a hash look-up for
+    // `routes[role]`.
     const route = role === "leader" ? routes.leader : routes[role];
     switch (route) {
       case "local":

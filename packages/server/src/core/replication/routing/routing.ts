@@ -26,9 +26,9 @@ import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 /**
- * Below format level 3 a reply must fit into one frame of the peer protocol, whose limit is twice
- * LEVEL_2_REPLY_BYTES_MAX. A reply can exceed LEVEL_2_REPLY_BYTES_MAX, because those levels do not count the status
- * replies that scripts return.
+ * The largest reply that is forwarded in one message. Below format level 3 a reply must fit into one frame of the peer
+ * protocol, whose limit is twice LEVEL_2_REPLY_BYTES_MAX. A reply can exceed LEVEL_2_REPLY_BYTES_MAX, because levels 1
+ * and 2 do not count the status replies that scripts return.
  */
 const WHOLE_REPLY_BYTES_MAX: number = 1.5 * LEVEL_2_REPLY_BYTES_MAX;
 const NOT_FORWARDED = err(
@@ -149,7 +149,7 @@ export class Routing {
     this.#router.route(group, request, args);
   }
 
-  /** Routes requests again that had no effect at the local replica. They go before all later requests. */
+  /** Reroutes requests that had no effect at the local replica. They go before all later requests. */
   reroute(group: GroupId, items: readonly PendingRequest[]): void {
     if (items.length > 0) this.#router.requeue(group, items);
   }

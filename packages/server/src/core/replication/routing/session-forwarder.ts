@@ -105,8 +105,9 @@ const NO_SLOT = 0 as Slot;
  * A node has up to three sessions with a group:
  * - One is for ordinary writes.
  * - One is for large writes, which are sent one at a time. Ordinary writes need not wait behind them.
- * - One is for log operations, in the coordinator's group only. The coordinator logs those at once, while it queues
- *   client requests. In a shared session the operations would arrive in the log out of order, and be rejected.
+ * - One is for log operations, in the coordinator's group only. The coordinator proposes those at once, but queues
+ *   client requests. In a shared session, an operation would overtake the queued requests, and be rejected as out of
+ *   order.
  */
 export class SessionForwarder {
   readonly #dependencies: ForwardDependencies;
@@ -168,7 +169,7 @@ export class SessionForwarder {
     else this.#onLargeReply(attempt.session, attempt.write, response, offer);
   }
 
-  /** Sends the group's writes again if their node is no longer the reachable leader. */
+  /** Sends the group's writes again if the node that they were sent to no longer leads or cannot be reached. */
   retarget(group: GroupId): void {
     this.#retarget(this.#sessions.get(group));
     this.#retarget(this.#largeWriteSessions.get(group));
@@ -188,7 +189,7 @@ export class SessionForwarder {
 
   /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs: number): void {
-    // Setting the clock back extends all the timeouts below.
+    // The timeouts below are checked against this earlier time, which extends them all.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
       this.#expire(session, delayedNowMs);
@@ -405,8 +406,9 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get a longer timeout. It is extended at most by the time from the
-    // write's arrival until the shard last had a leader, so that the wait for a missing leader is not prolonged.
+    // Large writes and writes to the coordinator get a longer timeout. The extra time must not prolong the wait for a
+    // missing leader, so it is limited to the time between the write's arrival and the last moment at which the shard
+    // had a leader.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (delayedNowMs - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

@@ -78,7 +78,7 @@ interface HeldLocal {
  *
  * Commands start in the order of their arrival. A command that must wait is held, and no later command is parsed
  * meanwhile. A read waits for the writes in flight to its shard, a write waits for the reads in flight to its shard,
- * and a local command waits for all earlier commands. The connection retries the held command at the end of the
+ * and most local commands wait for all earlier commands. The connection retries the held command at the end of the
  * event-loop iteration.
  *
  * The ACL rules are checked when a command is parsed. A held command is checked again if the rules have changed.

@@ -311,7 +311,7 @@ export class Connection extends Client implements ScheduledWork {
     return this.#shared.nowMs - this.activeMs >= SHUTDOWN_IDLE_MS;
   }
 
-  /** Has `onIterationEnd` called at the end of the current or the next event-loop iteration. */
+  /** Schedules a call of `onIterationEnd` for the end of the current or the next event-loop iteration. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;

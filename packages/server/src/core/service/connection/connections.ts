@@ -10,8 +10,8 @@ import type { ClientSocket } from "./requests/index.ts";
 import { SharedState } from "./state/index.ts";
 
 /**
- * All connections of a node, on both RESP ports. This class opens them, and notifies them of event-loop iterations,
- * ticks and new cluster maps.
+ * All connections of a node, on the RESP port and the cluster port. This class opens them, and notifies them of
+ * event-loop iterations, ticks and new cluster maps.
  */
 export class Connections extends SharedState {
   readonly reaper: ClientReaper = new ClientReaper(this);
@@ -61,8 +61,9 @@ export class Connections extends SharedState {
   }
 
   /**
-   * Applies changed ACL rules from each client's next command on. A client whose user was deleted or disabled is
-   * disconnected. A client that connected before the users were loaded is treated as if it had connected now.
+   * Handles a change of the ACL users. The new rules take effect with each client's next command. A client whose user
+   * was deleted or disabled is disconnected. A client that connected before the users were loaded is treated as if it
+   * had connected now.
    */
   #onMap(): void {
     const { isAwaitingUsers } = this.access;

@@ -26,7 +26,7 @@
  * Invariants
  * - A connection's commands to one shard take effect in the order in which the client sent them (`requests/index.ts`
  *   explains how).
- * - Everything that a client can make the node buffer is bounded: arguments, commands, the partial input of all
+ * - Everything that the node buffers for a client is bounded: arguments, commands, the partial input of all
  *   connections, commands in flight, and unread replies. At a limit, the client gets an error, is paused, or is
  *   disconnected.
  * - A client that writes a whole pipeline before it reads never deadlocks. The node either buffers the input or

@@ -57,9 +57,9 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script that uses keys of other shards is escalated, and then runs later. Making it a barrier keeps commands to
-    // those shards from overtaking it. A write in a session needs no barrier, because its client takes care of the
-    // order.
+    // A script that uses keys of other shards is escalated, and then runs later. Commands to those shards must not
+    // overtake it, so it is marked as a barrier: while it is in flight, the connection sends nothing to another shard.
+    // A write in a session needs no barrier, because its client takes care of the order.
     if (request.scriptId !== NOT_A_SCRIPT && request.sessionHeader === undefined) {
       request.isBarrier = this.#dispatcher.mayLeaveShard(request.scriptId);
     }

@@ -1,6 +1,6 @@
 /**
- * checks: the checks that reject a command before it starts, whatever the data: authentication, ACL rules, the selected
- * database, and unknown commands.
+ * checks: the checks that reject a command before it starts, regardless of the stored data: authentication, ACL rules,
+ * the selected database, and unknown commands.
  *
  * Invariants
  * - A rejected command has had no effect. If it may have been part of a transaction, the transaction is aborted.

@@ -69,7 +69,7 @@ export function checkPermission(
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 
-/** Checks a request again that was built earlier, because the ACL rules may have changed since. */
+/** Repeats the ACL check of a request, because the rules may have changed since the request was built. */
 export function recheckPermission(
   request: InFlightRequest,
   client: Client,

@@ -10,7 +10,7 @@ import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
  *
  * A client therefore starts with one read in flight. The window is the number of replies of the estimated size that fit
  * into the buffer. Each reply halves the estimate, or raises it to that reply's size. With small replies, the window
- * reaches thousands after four round trips.
+ * reaches about 2,000 after three round trips.
  */
 export class ReadWindow {
   #inFlight = 0;

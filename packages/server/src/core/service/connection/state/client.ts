@@ -89,7 +89,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   authFailures = 0;
   /** The client sent MONITOR. */
   isMonitor = false;
-  /** The monotonic time at which input last arrived. */
+  /** The monotonic time of the last activity: input arrived or left the backlog, or a large reply was being sent. */
   activeMs: number;
   /** The numbers of bytes and commands received. */
   inputBytes = 0;

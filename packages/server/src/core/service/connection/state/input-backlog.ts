@@ -3,8 +3,8 @@ const MIB = 1024 * KIB;
 /** The maximum backlog of one authenticated client. This is the default of Redis' `client-query-buffer-limit`. */
 export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
 /**
- * Any stalled client may have a backlog of this size at once, and it is exempt from the node's total limit. An
- * unauthenticated client gets no more.
+ * A backlog may reach this size as soon as its client stalls, and these bytes do not count toward the node's total
+ * limit. For an unauthenticated client, this is also the maximum.
  */
 export const BACKLOG_BYTES_EXEMPT: number = 64 * KIB;
 /**
