@@ -29,7 +29,10 @@ const NOT_ASCII = /[\u0080-\uffff]/;
 /** An upper bound on the text's size in UTF-8. */
 const textBytes = (text: string): number => (NOT_ASCII.test(text) ? 3 : 1) * text.length;
 
-/** Returns the size of a simple string or an error prefix beyond that length. A script can return very long ones. */
+/**
+ * Returns by how many bytes a simple string or an error prefix exceeds INCLUDED_TEXT_BYTES. A script can return very
+ * long ones.
+ */
 const longTextBytes = (text: string): number =>
   3 * text.length <= INCLUDED_TEXT_BYTES ? 0 : Math.max(0, textBytes(text) - INCLUDED_TEXT_BYTES);
 
@@ -94,7 +97,8 @@ export function itemCountOf(reply: Aggregate): number {
 }
 
 /**
- * The items of an aggregate, in which keys and values alternate. A packed reply is decoded only as far as it is read.
+ * The items of an aggregate, in which keys and values alternate. A packed reply, whose items are already encoded as
+ * RESP (`Packed`), is decoded only as far as it is read.
  */
 export function flatItemsOf(reply: Aggregate): Iterable<Reply> {
   if (reply instanceof Packed) return reply.flatItems();
@@ -108,7 +112,7 @@ function* flatEntries(entries: readonly (readonly [Reply, Reply])[]): Generator<
   }
 }
 
-/** The number of objects that a reply consists of. A packed reply is one. */
+/** The number of objects that a reply consists of. A packed reply counts as one. */
 export function objectCountOf(reply: Reply): number {
   if (reply instanceof Packed || !isAggregate(reply)) return 1;
   let count = 1;

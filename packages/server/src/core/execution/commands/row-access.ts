@@ -17,8 +17,9 @@ export interface RowAccess {
   // --- Lookups
 
   /**
-   * Returns the key's row, or null if the key does not exist or has expired. With `isForUpdate`, the caller promises to
-   * put the payload neither into a reply nor into another row, so that it can stay in `mutablePayloads`.
+   * Returns the key's row, or null if the key does not exist or has expired. With `isForUpdate`, the caller promises
+   * not to use the payload in a reply or in another row. A transaction or script can then go on changing that payload
+   * in place (`mutablePayloads`).
    */
   get(slot: Slot, key: Uint8Array, isForUpdate?: boolean): Row | null | undefined;
   /** Works like `get`, but returns the row without its value. The metadata can be in memory when the value is not. */
@@ -66,7 +67,7 @@ export interface RowAccess {
   /** Returns the number of those keys, including expired keys that have not been deleted yet. */
   keyCount(slot: Slot): number | undefined;
 
-  // --- For single features
+  // --- Methods for special purposes
 
   /**
    * For WATCH: the version of the last SWAPDB of the slot's database, comparable with row versions. It is 0 below

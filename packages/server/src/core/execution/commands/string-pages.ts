@@ -3,8 +3,8 @@
  * long one is split into pages, and its key has a head row of the kind `pagedString` that lists them. These functions
  * hide the difference from commands.
  *
- * If a function returns undefined or false where nothing else is said, pages are not in memory or the command has
- * exceeded a limit. The handler must then return `ABORTED`.
+ * Unless a function's comment says otherwise, the result undefined or false means that pages are not in memory, or that
+ * the command has exceeded a limit. The handler must then return `ABORTED`.
  */
 
 import { coverageProbe, type Slot } from "../../base/index.ts";

@@ -1,8 +1,9 @@
 /**
  * GET, SET and the other commands on the whole value of one string.
  *
- * Each handler first looks its key up. A lookup returns null if the key does not exist, and undefined if the key's row
- * is not in memory. In the second case the handler returns `ABORTED`, and runs again when the row has been fetched.
+ * Each handler first looks its key up. A lookup returns null if the key does not exist, and undefined if the command
+ * cannot continue. In the second case the handler returns `ABORTED`. The usual cause is that the key's row is not in
+ * memory, and the handler then runs again when the row has been fetched.
  */
 
 import { assert, LEVEL_2_VALUE_BYTES_MAX, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
@@ -65,7 +66,8 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
 }
 
 /**
- * Validates the arguments of SET. Below format level 3, values are shorter, and conditions such as IFEQ do not exist.
+ * Validates the arguments of SET. Below format level 3, the maximum length of a value is lower, and conditions such as
+ * IFEQ do not exist.
  */
 function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditions: boolean): Reply | undefined {
   const error = valueTooLong(args[1] as Uint8Array, bytesMax);
@@ -180,7 +182,8 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const key = args[0] as Uint8Array;
       // The old value is not needed. But `put` must know whether the key exists, to count keys and to free old pages.
       if (context.exists(slot, key) === undefined) return ABORTED;
-      // The argument is valid only during this call. That is enough, because `put` copies it.
+      // The argument is valid only during this call. That is enough, because `put` copies it, unless it is a large
+      // value in a buffer that is never overwritten.
       const payload = args[1] as Uint8Array;
       const row = newRow(RowKind.string, NO_TTL, context.version, payload);
       context.put(slot, key, pagedIfLarge(context, slot, key, row));

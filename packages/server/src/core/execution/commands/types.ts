@@ -50,8 +50,8 @@ export const ABORTED: unique symbol = Symbol("aborted");
 export interface CommandContext extends RowAccess, WorkLimits {
   /**
    * The current time for the command. In a write it is log time, the highest leader timestamp in the applied entries,
-   * which is the same on every replica. A read also uses the leader's clock. Handlers must never read a clock
-   * themselves.
+   * which is the same on every replica. In a read it is the leader's clock, or log time if that is later. Handlers must
+   * never read a clock themselves.
    */
   readonly nowMs: number;
   /** The version to store in the rows that the command writes. WATCH compares versions to detect writes. */
@@ -161,8 +161,8 @@ export interface CommandSpec {
   // --- Validation and execution
 
   /**
-   * The types that a successful reply can have. They decide the default of `isReplySelfContained`, and tests verify
-   * them. The list is empty for a command without keys.
+   * The types that a successful reply can have. Tests verify them. For a command on a collection, they also decide the
+   * default of `isReplySelfContained`. The list is empty for a command without keys.
    */
   readonly replies: readonly ReplyType[];
   /** An estimate for admission control. By default, a command is assumed to read the whole values of all its keys. */

@@ -14,7 +14,7 @@ import { BOOTSTRAP, type ConfState } from "../../raft/index.ts";
 /** The system row with the applied position. It is in the same write batch as the data that it describes. */
 const ROW = "applied";
 const FORMAT = 1;
-/** Like format 1, followed by the number of commands that have been applied from the next entry, which is not 0. */
+/** The format for a partly applied entry: format 1, followed by how many of the entry's commands have been applied. */
 const FORMAT_PARTLY_APPLIED = 2;
 
 /**

@@ -29,8 +29,8 @@ const NONE: readonly never[] = [];
 
 const PREFIX = "client-session:";
 /**
- * A sequence number that is further ahead than this belongs to another session with the same id, for example in another
- * cluster.
+ * A sequence number that is more than this above a session's `ackedBelow` is taken to belong to another session with
+ * the same id, for example in another cluster.
  */
 export const SEQUENCE_AHEAD_MAX: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
@@ -55,7 +55,10 @@ export function encodeSessionNumber(value: number): Uint8Array {
 
 export const decodeSessionNumber = (bytes: Uint8Array): number => new ByteReader(bytes).u64();
 
-/** Whether the arguments are `count` u64 numbers below 2^53, which a node may put into an entry. */
+/**
+ * Whether there are `count` arguments, and each is a u64 below 2^53. Session operations must pass this check before
+ * they are logged.
+ */
 export function isSessionNumbers(args: readonly Uint8Array[], count: number): boolean {
   return (
     args.length === count &&
@@ -95,7 +98,10 @@ export class ClientSessions {
   #replyBytes = 0;
   /** A session may have aliases: the id that is derived from its base, and its ids in earlier shards. */
   readonly #byAlias: Map<number, Set<ClientSession>> = new Map();
-  /** Adopted sessions do not count against the limit, so that merging shards leaves room for the clients' new ones. */
+  /**
+   * Adopted sessions do not count against the limit, so that clients can still open sessions after two shards have
+   * merged.
+   */
   #adoptedCount = 0;
 
   static readonly rowPrefix: string = PREFIX;
@@ -172,7 +178,7 @@ export class ClientSessions {
     return lowestId ?? id;
   }
 
-  /** The sessions that another shard can adopt, as their rows. */
+  /** Returns the encoded sessions that another shard can adopt: those whose base is large enough to identify them. */
   rows(): Uint8Array[] {
     return [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
   }
@@ -183,8 +189,8 @@ export class ClientSessions {
    */
   adopt(rows: readonly Uint8Array[], range: SlotRange, logTimeMs: number): void {
     if (this.#sessions.size === 0) this.#clock.reset();
-    // A session counts as recent for only half of its idle time, which allows for a difference between the shards'
-    // clocks.
+    // A session that was opened less than `idleMs` ago cannot have expired in either shard. Only half of that time is
+    // trusted here, because the shards' clocks may differ.
     const adoption = { range, recentAfterMs: logTimeMs - this.#limits.idleMs / 2 };
     const arrived = new Set<number>();
     for (const arriving of rows.map(decodeSession)) {

@@ -74,7 +74,9 @@ export class CommandBudget {
       level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE);
   }
 
-  /** Lowers the limits of a read that has not passed admission control (see `AdmissionLimits.freeReadBytes`). */
+  /**
+   * Lowers the limits of a read that runs without waiting for admission control (see `AdmissionLimits.freeReadBytes`).
+   */
   limitWork(workMax: number): void {
     this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;

@@ -6,7 +6,7 @@ import type { LevelState } from "./level-state.ts";
 import type { Prefetcher } from "./prefetcher.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
 
-/** All of a shard's in-memory state that running a command needs. Simple features get by with `ShardState`. */
+/** All of a shard's in-memory state that running a command needs. Simple features need only `ShardState`. */
 export interface CommandState extends ShardState {
   readonly level: LevelState;
   readonly databases: Databases;
@@ -17,7 +17,7 @@ export interface CommandState extends ShardState {
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
   readonly statistics: KeyspaceStatistics;
   readonly prefetcher: Prefetcher;
-  /** See `LargeReplyLimits.readBytesMax`. */
+  /** The largest reply that this node builds for a read. */
   readonly readBytesMax: number;
   readonly newRestartTracker: () => RestartTracker;
 }

@@ -115,7 +115,7 @@ export function decodeSequence(
 
 /**
  * This value of the u16 count says that a u32 count follows. Only the messages that forward a command need it. In the
- * log, such a long command is split into chunks (`StagingFeature`).
+ * log, such a long command is split into parts (`StagingFeature`).
  */
 const MANY_ARGS = 0xffff;
 
@@ -287,7 +287,7 @@ export class EntryDecoder {
       const opcode = u16At(bytes, at);
       const field = u16At(bytes, at + 2);
       const high = u32At(bytes, at + 8);
-      // The opcode, slot and session take 12 bytes. A session adds 16 for its two sequence numbers.
+      // The opcode, slot and session id take 12 bytes. With a session, two sequence numbers add 16 more.
       at += (u32At(bytes, at + 4) | (high & ~HAS_PIPELINE_ID)) === NO_SESSION ? 12 : 28;
       if ((high & HAS_PIPELINE_ID) !== 0) at += 4;
       const args = u16At(bytes, at);

@@ -41,7 +41,10 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
  */
 export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply | typeof ABORTED;
 
-/** A check that runs before every command and operation of an entry. It is on the hot path and must not allocate. */
+/**
+ * A check that runs before every command and operation of an entry. It is on the hot path, so it must not allocate for
+ * a command that does not concern it.
+ */
 export interface CommandGuard {
   /** Returns a reply to give instead of running the command. It is called again each time the command restarts. */
   before(command: DecodedCommand): Reply | undefined;

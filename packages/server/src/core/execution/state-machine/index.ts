@@ -11,6 +11,11 @@
  *   (internal commands in the Raft log), stored state, and background jobs on the leader (`feature.ts`).
  * - `two-phase/` and `moves/` hold a shard's state and messages for cross-shard commits and for moving slots.
  *
+ * Terms
+ * - A *run* is one attempt to execute a command. After a cache miss, the command *restarts* with a new run.
+ * - A *handover* is the two-phase commit that gives a range of slots to another shard (`features/slot-moves.ts`).
+ * - A *cluster snapshot* is a view of all shards' keys at one point in time. It is not a Raft snapshot.
+ *
  * Invariants
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
  *   setting. The state machine asks the node only for the cluster's initial assignment of slots, which never changes.

@@ -14,7 +14,7 @@ interface Kept {
   readonly sequence: number;
   readonly keptMs: number;
   readonly bytes: number;
-  /** The reply itself until it is saved, and from then on the pieces in its rows. */
+  /** The reply itself, until `save` encodes it. From then on, the encoded pieces, each of which is a system row. */
   contents: Reply | Uint8Array[];
 }
 

@@ -132,7 +132,7 @@ export class KeyCounts {
       counts.keys = 0;
       counts.expiring = 0;
       counts.expiringDirty = true;
-      // The row does not exist at level 1, so it is written only if the count was not 0.
+      // Format level 1 has no FIELD_TTLS_ROW, so that row is written only if its count was not 0.
       if (counts.hashesWithTtls > 0) counts.hashesWithTtlsDirty = true;
       counts.hashesWithTtls = 0;
     }

@@ -14,7 +14,10 @@ const BUCKETS = 16_384;
  */
 const ABSENT_KEYS_PER_MAP = 250_000;
 
-/** FNV-1a, cut to a small integer. A collision only makes a client try again, so the hash needs no seed. */
+/**
+ * FNV-1a, cut to a small integer. A collision only makes a key appear changed, so that a client tries again. The hash
+ * therefore needs no seed.
+ */
 function hashOf(slot: Slot, key: Uint8Array): number {
   let hash = 0x811c_9dc5 ^ databaseOf(slot);
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x0100_0193);
@@ -41,7 +44,10 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "historyOf"> | undefined;
   #deletions: Float64Array | undefined;
-  /** Deletions up to this LSN are not in the table, so every absent key counts as deleted then. */
+  /**
+   * Deletions up to this LSN are not in the table, so any absent key is assumed to have been deleted at this LSN or
+   * later.
+   */
   #anyDeletedAt = 0;
   /**
    * The keys that WATCH has found absent and that have not been written since. It maps a key's hash to the WATCH's LSN.

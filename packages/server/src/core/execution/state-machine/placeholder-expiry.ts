@@ -2,7 +2,7 @@
  * The placeholder expiry time, NEVER_MS. It makes SET and DEL read a row that they would otherwise replace unread.
  *
  * SET and DEL are normally blind writes. The in-memory key index tells them whether the key exists and whether it has
- * an expiry time. Only if it has one do they read the old row, to see whether the key has expired.
+ * an expiry time. They read the old row only if the key has one, to see whether that time has passed.
  *
  * Two kinds of values cannot be replaced blindly, even if their key has no TTL:
  * - A value with pages. Only its head row tells which pages to free.

@@ -90,7 +90,10 @@ export class Prefetcher implements FirstArgumentVisitor {
     if (spec?.keys.first === 1) this.#keyspace.addPrefetchKey(this.#databases.physicalSlotOf(slot), bytes, from, to);
   }
 
-  /** Adds the rows under the command's keys. Only running the command shows which large values and pages it needs. */
+  /**
+   * Adds the missing rows of the command's keys, but requests only their metadata. Which large values and pages the
+   * command needs is known only when it runs.
+   */
   #addMissingRows({ opcode, slot: commandSlot, args }: DecodedCommand, rows: RowToFetch[]): void {
     const spec = this.#commandOf(opcode);
     const isExpiryOperation = operationTraits(opcode)?.hasKey === true;

@@ -37,7 +37,7 @@ export const ReplyTag = {
   roundedDouble: 21,
 } as const;
 
-/** `toFixed` accepts no more. */
+/** The largest number of decimals that `toFixed` accepts. */
 const DECIMALS_MAX = 100;
 
 export function encodeReply(out: ByteWriter, reply: Reply): void {

@@ -6,8 +6,9 @@ import type { RowContext } from "./row-context.ts";
 const KIB = 1024;
 
 /**
- * A command switches to blocking reads once its aborted runs have done this much work. A command on one element never
- * gets that far, so the fetches of many such commands still share engine reads and do not block the event loop.
+ * A command switches to blocking reads once its aborted runs have done this much work. A command on one element of a
+ * collection stays below this. Its rows are thus fetched together with those of other commands, without blocking the
+ * event loop.
  */
 const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
@@ -26,8 +27,8 @@ const READ_MS_MIN = 0.01;
  * cost is quadratic. So after some restarts the command may use blocking reads, which read a missing row from the
  * engine at once and stall the event loop meanwhile.
  *
- * A run may do so for one time slice, which at least doubles with each restart. All aborted runs together therefore
- * cost no more than a constant times the last one, even if none of their rows stays in memory.
+ * A run may use blocking reads for one time slice, which at least doubles with each restart. All aborted runs together
+ * therefore cost no more than a constant times the last one, even if none of their rows stays in memory.
  *
  * Create an instance at a command's first cache miss, and keep it until the command is done.
  */

@@ -143,9 +143,9 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #putHeadRow(slot: Slot, key: Uint8Array, row: Row, oldFieldExpiryMs: number): void {
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
-    // Storing a page marks its id as used. But the copy of a collection can have an id and no pages, so the head row
-    // must mark the id too. Format level 2 does not, which is a bug: it can give the same id to another value. Logged
-    // entries must keep their effect, so the fix applies only from level 3 on.
+    // Storing a page marks its id as used. But the copy of a collection can have an id and no pages, so storing the
+    // head row must mark the id too. Format level 2 has a bug here: it does not mark the id, and so can give it to a
+    // second value. Logged entries must keep their effect, so the fix applies only from level 3 on.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);
@@ -154,8 +154,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   }
 
   /**
-   * Edits a collection's row in place, which is how HSET usually writes. The edit must not change the key's TTL, the
-   * value id or the earliest field expiry, so none of the bookkeeping of `put` is needed.
+   * Edits a head row in place, which is how HSET usually writes. The edit must not change the key's TTL, the value id
+   * or the earliest field expiry, so none of the bookkeeping of `put` is needed.
    */
   editRow(commandSlot: Slot, key: Uint8Array, edit: RowEdit): void {
     const slot = slotFor(commandSlot, key);

@@ -54,7 +54,9 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
 export class RowLookups extends CommandBudget implements PageBudget {
   /** The format level whose rules the command follows. */
   level: Level = LEVEL_1;
-  /** The seed of the command's random numbers. A write derives it from its LSN, and a read brings its own. */
+  /**
+   * The seed of the command's random numbers. For a write it is derived from the LSN. For a read the caller chooses it.
+   */
   seed = 0;
   readonly pages: ShardPages;
   /** The locks that a two-phase commit holds on this shard. The caller sets this field after `RowContext.begin`. */
@@ -144,7 +146,10 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return withoutPlaceholderExpiry(row);
   }
 
-  /** Continues `get` when the value is not in memory. The metadata may be, and may show that no value is needed. */
+  /**
+   * Continues `get` when the value is not in memory. If the row's metadata is in memory, it may show that the value
+   * need not be fetched.
+   */
   #getUncached(slot: Slot, key: Uint8Array): null | undefined {
     const metadata = this.keyspace.metadata(slot, key);
     if (metadata === undefined) {
@@ -235,7 +240,10 @@ export class RowLookups extends CommandBudget implements PageBudget {
 
   // --- Expiry
 
-  /** Checks an expiry time on which the command's reply depends, and records it if the time has passed. */
+  /**
+   * Checks an expiry time on which the command's reply depends. If the time has passed, this sets `hasSeenExpiry`, and
+   * if log time has not reached it yet, also `awaitsLogTime`.
+   */
   isUnexpired(expiresAtMs: number): boolean {
     if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
     this.hasSeenExpiry = true;

@@ -74,8 +74,9 @@ export interface PageBudget {
  * A value with pages has a value id, which its head row holds. Each page is a row that is named by that id and a page
  * number. This class also gives out the ids, and queues unused pages for garbage collection.
  *
- * Format level 2 had a bug that could give one id to two values, which then overwrote or deleted each other's pages.
- * The methods about lost pages and claims deal with such ids (see `btree/value-id.ts`).
+ * Format level 2 had a bug that could give one id to two values, which then overwrote or deleted each other's pages. A
+ * page that was destroyed in this way is *lost*. From level 3 on, an id from level 2 is a *legacy id*. A collection
+ * makes such an id its own by storing a *claim page*, which holds the collection's key (see `btree/value-id.ts`).
  */
 export class ShardPages implements CollectionPages {
   /** The sizes at which values are split into pages, from level 3 on. The simulator lowers them. */
@@ -92,7 +93,7 @@ export class ShardPages implements CollectionPages {
   readonly #recent: RecentPages = new RecentPages();
 
   // The replicated state
-  /** Nothing is stored under this id or a higher one, apart from the ids of the coordinator. */
+  /** Nothing is stored under this id or a higher one, except in the separate range of ids that the coordinator uses. */
   #nextValueId = 1;
   /** The ids from here on were given out at level 3, so each belongs to one value. */
   #firstUnsharedId: number = Number.POSITIVE_INFINITY;
@@ -274,8 +275,8 @@ export class ShardPages implements CollectionPages {
   }
 
   /**
-   * A page of a shared id is lost on all replicas alike. Any other missing page is missing on this replica alone, which
-   * must stop instead of computing a different result.
+   * Under an id from level 2, a page can be lost, and then all replicas lack it. Any other missing page is missing only
+   * on this replica, which must stop instead of computing a different result.
    */
   #assertMayBeLost(valueId: number): void {
     assert(valueId < this.#firstUnsharedId, "every referenced page exists");
@@ -285,8 +286,8 @@ export class ShardPages implements CollectionPages {
    * Whether the running command has stored a claim page for this key, which makes the legacy id its own.
    *
    * The answer does not depend on the cache. A claim page that this command has written is in memory. An older claim
-   * page gives false whether it is cached or not, because it names another key: the caller's key still has a legacy id,
-   * so it has made no earlier claim.
+   * page must hold another key, because this key's id is still unclaimed in its head row. For such a page, the answer
+   * is false whether or not it is cached.
    */
   isClaimedBy(slot: Slot, valueId: number, key: Uint8Array): boolean {
     const claim = this.#keyspace.page(slot, this.#pageName(valueId, CLAIM_PAGE), false);

@@ -196,7 +196,8 @@ export class ShardStateMachine implements StateMachine {
     for (let warmedCommands = 0; this.#hasNextCommand; warmedCommands -= 1) {
       // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
       if (warmedCommands <= 0) warmedCommands = prefetcher.warmCpuCacheForEntry(decoder);
-      // A command that is too large for an entry was logged in parts before, and `runStaged` stands in for it.
+      // A command that is too large for one entry is logged in parts, followed by the operation `runStaged`. That
+      // operation is replaced here by the assembled command.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);
       if (context.notifier.observer !== undefined) context.notifier.writer = this.#nextWriter(replies);
 
@@ -228,8 +229,8 @@ export class ShardStateMachine implements StateMachine {
    * Identifies the client that has sent the next command. With CLIENT TRACKING NOLOOP, that client gets no invalidation
    * for its own write, unless the write has replaced an expired key.
    *
-   * A suspended transaction forgets whether it has seen an expired key. It therefore gets NO_WRITER, which means that
-   * every client is told.
+   * A transaction that continues after a pause no longer knows whether it has seen an expired key. It therefore gets
+   * NO_WRITER, which means that the writer gets the invalidations too.
    */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;
@@ -262,7 +263,10 @@ export class ShardStateMachine implements StateMachine {
     }
   }
 
-  /** Calls the guards like nested middleware: `before` in order, and `after` in reverse order for those that passed. */
+  /**
+   * Calls the guards like nested middleware: first `before` in order, and at the end `after` in reverse order. Only the
+   * guards that have let the command through get `after`.
+   */
   #runWithGuards(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const guards = this.#guards;
     let passed = 0;

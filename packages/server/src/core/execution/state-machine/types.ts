@@ -86,7 +86,7 @@ export interface StateReader {
    * Runs a read. If the result is ABORTED, the read must run again later, and `isBlockedByLock`, `wasPreempted` or
    * `missingRows` gives the reason.
    * - `clockMs` is the node's clock. The read does not see keys that have expired by it or by log time.
-   * - `workMax` limits the work of a read that has not passed admission control.
+   * - `workMax` limits the work of a read that runs without waiting for admission control.
    * - `seed` chooses random elements. It must be the same for every run of one read.
    * - `slices` lets a transaction run in several time slices.
    * - `restarts` comes from `recordCacheMiss`.
@@ -166,7 +166,7 @@ export interface StateMachine {
   readonly databaseToList: number | undefined;
   /**
    * The keys must be those of the current state. They are dropped when the command is done. The caller may stop reading
-   * once the long keys exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
+   * once `longKeyBytesOf(keys)` exceeds LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
    */
   provideKeyList(database: number, keys: readonly ScannedKey[]): void;
   /**
@@ -174,7 +174,10 @@ export interface StateMachine {
    * does.
    */
   rowsToPrefetch(entry: Entry): RowToFetch[];
-  /** Call this after each entry. It returns the entry's orders to pin or release rows for a cluster snapshot. */
+  /**
+   * Call this after each entry. It returns the entry's steps of a cluster snapshot, which tell the replica to keep the
+   * present state of its rows readable, or to release that state.
+   */
   takeClusterSnapshotSteps?(): readonly ClusterSnapshotStep[];
   /** Reports written keys to `tracker` from now on, instead of to the previous one. */
   trackReadyKeys(tracker: ReadyKeyTracker | undefined): void;

@@ -139,8 +139,8 @@ export class BufferedCollection {
     out.u8(trees);
     for (let i = 0; i < trees; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
-    // `out` is reused, and callers keep a payload that fills its whole buffer without copying it
-    // (`canRetainWithoutCopy`). Return a copy in that case.
+    // If a payload fills its whole buffer, callers keep it instead of copying it (`canRetainWithoutCopy`). But `out` is
+    // reused, so return a copy in that case.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }

@@ -6,8 +6,8 @@ import { PageEdit } from "./page-edit.ts";
 import { INNER_PAGE_BYTES, type Shape } from "./shape.ts";
 
 /**
- * The most pending edits. A further edit is applied to a copy of its page. Every read of a page searches the list of
- * edits, so a long list would make the command quadratic.
+ * The maximum number of pending edits. Any further edit is applied at once to a copy of its page. Every read of a page
+ * searches the list of edits, so a long list would make the command quadratic.
  */
 const EDITS_MAX = 8;
 

@@ -69,14 +69,17 @@ export abstract class Cursor<Source extends Pages = Pages> {
   #visitedLeaves = 0;
   /** True while `advanceTo` seeks another leaf. A missing page then starts read-ahead. */
   #readsAhead = false;
-  /** See `ScanPosition.moves`. */
+  /** The number of calls of `next` since the last seek, minus those of `previous`. Read-ahead grows with it. */
   #moves = 0;
   /**
    * Set once an overflow page was not in memory. The command is then aborting, and seeks further elements only to
    * prefetch their pages. Those seeks also queue the overflow pages that hold this part of the element.
    */
   #missedPart: ElementPart | undefined = undefined;
-  /** Like `#missedPart`, after a merge needed a page that was not in memory. Seeks then queue their leaf's siblings. */
+  /**
+   * Set once a merge has needed a sibling page that was not in memory. The command is then aborting, and further seeks
+   * also queue the siblings of their leaves.
+   */
   protected hasMissedSibling = false;
 
   constructor(pages: Source, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
@@ -183,7 +186,8 @@ export abstract class Cursor<Source extends Pages = Pages> {
       const page = this.pageForSearch(number);
       let entry = this.lowerBound(page, key, name);
       const isLeaf = heightOf(page) === 0;
-      // An inner entry is the lower bound of its subtree, so the element is below the last entry that is not greater.
+      // An inner entry is the lower bound of its subtree, so descend into the last entry that is not greater than the
+      // key and name.
       if (!isLeaf && !this.isExactMatch && entry > 0) entry -= 1;
       this.#setPath(depth, number, page, entry);
       if (isLeaf) return this.#finishSeek(this.isExactMatch);
@@ -281,7 +285,7 @@ export abstract class Cursor<Source extends Pages = Pages> {
     return exists;
   }
 
-  /** For a command that is aborting: queues the first missing page that `seek` would need. The cursor stays. */
+  /** For a command that is aborting: queues the first missing page that `seek` would need. The cursor does not move. */
   prefetchPath(key: Uint8Array, name: Uint8Array): void {
     // A comparison with a name of this length never reads an overflow page.
     const start = name.subarray(0, INLINE_NAME_BYTES_MAX);
@@ -336,7 +340,7 @@ export abstract class Cursor<Source extends Pages = Pages> {
   }
 
   /**
-   * `seek` can stop after the last entry of a leaf. This then moves to the next leaf. Returns false if there is none.
+   * If `seek` has stopped after the last entry of a leaf, this moves to the next leaf. Returns false if there is none.
    */
   moveToElement(): boolean {
     const page = this.path[this.depth] as Uint8Array;

@@ -114,8 +114,8 @@ export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as nu
 export function topPagesOf(payload: Uint8Array): UnlinkedPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_VALUE_ID) === 0) return [];
-  // The garbage collector deletes this list from its end, so the value id stays claimed until all other pages
-  // are gone.
+  // The claim page comes first, because the garbage collector deletes the pages from last to first. The value id thus
+  // stays reserved until all other pages are gone.
   const pages: UnlinkedPage[] = hasClaimPage(payload)
     ? [{ page: CLAIM_PAGE, mayHaveLinks: false, hasOverflowPages: false }]
     : [];

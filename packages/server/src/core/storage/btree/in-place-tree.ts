@@ -74,8 +74,8 @@ export class InPlaceTree extends Cursor {
     const entry = this.pathEntries[depth] as number;
     const edit = planRemove(this.shape, number, page, entry, depth === 0);
     if (edit !== undefined || depth === 0) return edit;
-    // The leaf may become underfull if that leads to no merge. This is common in a list: pops shrink the leaf at its
-    // end, while the next leaf is full.
+    // The edit may have been refused only because the leaf would become underfull. That is allowed if no merge would
+    // follow, which is common in a list: pops shrink the first or last leaf, while its sibling is full.
     const underfull = planRemove(this.shape, number, page, entry, true);
     return underfull !== undefined && this.#avoidsMerge(underfull.lengthAfter) ? underfull : undefined;
   }

@@ -16,7 +16,9 @@
  * maps members to scores.
  *
  * The row under a collection's Redis key is its head row (`head-row.ts`). A tree that fits into one leaf is stored in
- * the head row. A larger tree has pages (`page.ts`), and each page is a row of its own.
+ * the head row. A larger tree has pages (`page.ts`), and each page is a row of its own. In this folder, an *entry* is
+ * an item of a page, and never a Raft entry: an element in a leaf, or a pointer to a child in an inner page. A head row
+ * can end with *type-specific data*, such as a stream's last ID.
  *
  * There are two ways to open a collection, and for the same change both produce the same bytes:
  * - `InPlaceCollection`, the fast path, reads a collection and makes changes that need no page split or merge.

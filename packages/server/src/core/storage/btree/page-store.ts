@@ -24,7 +24,7 @@ interface PageReader {
 export interface PageStore extends PageReader {
   /** The sizes above which values are split into pages at the command's format level. */
   readonly paging: Paging;
-  /** Counts work that has no effect on the command's limits, so that the node still notices a long command. */
+  /** The work meter, which tells the peers that the node is busy. Work that is added here is not charged. */
   readonly meter?: { add(bytes: number): void } | undefined;
   /** Returns a value id that has never been used. */
   allocateValueId(): number;

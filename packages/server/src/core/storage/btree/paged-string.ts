@@ -19,7 +19,7 @@ const FIRST_MAP_PAGE = 16;
 const FIRST_DATA_PAGE: number = 2 ** 20;
 const MAP_SHIFT = 12;
 const MAP_MASK: number = 2 ** MAP_SHIFT - 1;
-/** The root map follows the flags, the id, the number of trees and its own length. */
+/** The root map follows the flags, the value id, the next page number, the number of trees and the map's length. */
 const ROOT_AT: number = 1 + ID_AND_NEXT_PAGE_BYTES + 1 + 2;
 const TYPE_DATA_BYTES = 5;
 
@@ -158,7 +158,7 @@ export class PagedString {
     out.reset();
     out.u8(HAS_VALUE_ID | HAS_UNSHARED_ID);
     out.u64(id);
-    // A string allocates no page numbers, and has one root.
+    // The next page number is unused, because a string's page numbers follow from offsets. The number of trees is 1.
     out.u32(0);
     out.u8(1);
     out.u16(this.#root.length);

@@ -3,8 +3,8 @@
  * format level 2, which could give the same value id to several collections. Format level 3 therefore does not trust an
  * id without the flag HAS_UNSHARED_ID, and calls it a legacy id.
  *
- * Collections that share an id overwrite each other's pages if their page numbers collide. Those that have survived use
- * different numbers. Before such a collection writes a page at level 3, it does one of two things
+ * Collections that share an id overwrite each other's pages if their page numbers collide. Any that are still intact
+ * therefore use different page numbers. When such a collection is first changed at level 3, it does one of two things
  * (`commands/collections/unshared-id.ts`):
  * - It claims the id by storing CLAIM_PAGE, and from then on uses page numbers that the other collections cannot have.
  * - It moves to a new id. This is necessary if the id is already claimed, or if another collection has one of the root

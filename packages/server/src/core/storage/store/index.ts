@@ -11,6 +11,12 @@
  * - A write goes from `memory-keyspace.ts` through `memory-database.ts` to `rows/memory-rows.ts`. Later `flush.ts`
  *   takes it to the engine.
  *
+ * Terms
+ * - A flush begins by *freezing* the memtable and the metadata that it will write. Later changes go to the next flush.
+ * - A *prefix record* is a row in the engine that says whose rows a key prefix holds, and whether they are garbage.
+ * - The *expiry index* is a set of rows in the engine that list keys by expiry time. A second such index lists each
+ *   hash under its *field expiry*, which is the earliest expiry time of its fields.
+ *
  * Invariants
  * - A lookup never blocks on the engine, unless its caller has enabled that with `allowBlockingReads`.
  * - A fetch never overwrites a newer row. Rows that change during an engine read stay in memory until it completes.

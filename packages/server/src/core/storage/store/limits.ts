@@ -21,8 +21,8 @@ export const BATCH_MARKERS_KEPT = 4_096;
 export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
 export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
 /**
- * The largest possible chunk. A chunk that is one byte short of full can still get the largest row, which is a client's
- * session with a large stored reply.
+ * The largest possible chunk of a snapshot. A row is added as long as the chunk is below SNAPSHOT_CHUNK_BYTES, so the
+ * chunk can exceed that size by the largest row. That row is a client's session with a large stored reply.
  */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number =
   SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + LEVEL_2_REPLY_BYTES_MAX + 64 * KIB;

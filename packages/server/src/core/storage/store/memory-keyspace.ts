@@ -56,7 +56,10 @@ export class MemoryKeyspace implements Keyspace {
   /** Set while lookups may read a missing row from the engine with a blocking read. */
   #blockingReads: BlockingReadPolicy | undefined;
 
-  /** See `Keyspaces.construct`. */
+  /**
+   * `storedPrefix` is the key prefix under which the engine already has database 0. Without it, the keyspace is empty
+   * and gets a new prefix.
+   */
   constructor(dependencies: DatabaseDependencies, fetches: Fetches, storedPrefix?: PrefixId) {
     this.group = dependencies.group;
     this.replica = dependencies.replica;

@@ -17,10 +17,11 @@ export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 export const NO_ROW = -1;
 
 /**
- * An expiry time that never comes. A collection that has pages but no TTL is stored with it.
+ * An expiry time that never comes. A key without a TTL is stored with it if its value has pages or field TTLs.
  *
- * SET and DEL do not read a key's old row from disk unless the key has an expiry. A row with pages must always be read,
- * so that its pages can be freed. Giving it an expiry achieves that without a second flag in the key index.
+ * SET and DEL do not read a key's old row from disk unless the key has an expiry. But the row of such a value must
+ * always be read, to free its pages and to update the index of field expiries. Giving it an expiry achieves that
+ * without a second flag in the key index.
  */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER;
 
@@ -40,8 +41,8 @@ export interface Row extends RowMetadata {
   /**
    * The value, in the encoding of its type.
    *
-   * `put` copies the payload, unless it is large and fills its own buffer. The store then takes ownership of the
-   * buffer.
+   * `put` normally copies the payload. It keeps a large payload without a copy if that fills its whole buffer, or most
+   * of a buffer in which it is never overwritten (`canRetainWithoutCopy`). The caller must not change it afterwards.
    *
    * `get` returns a view of the store's memory (see `isShared` there). Copy the payload to keep it beyond the current
    * event, because a view of a small value keeps a 256 KiB block alive.
@@ -52,8 +53,9 @@ export interface Row extends RowMetadata {
 type Payload = RowMetadata["payload"];
 
 /**
- * Rows are class instances so that they all have the same hidden class in V8. An object literal would get a new hidden
- * class with the first expiry or version beyond 31 bits, and optimized code would keep creating the deprecated one.
+ * Rows are class instances so that they all have the same hidden class in V8. With object literals, the first expiry or
+ * version beyond 31 bits would make V8 replace the hidden class, and code that is already optimized would keep creating
+ * objects of the old one.
  */
 class RowObject<Bytes extends Payload> implements RowMetadata {
   readonly kind: RowKind;

@@ -4,7 +4,7 @@
  * The comments use three terms:
  * - The *engine* is the storage engine on disk, LevelDB.
  * - *System rows* hold a replica's metadata, such as its sessions and key counts. Clients cannot see them.
- * - An *event* is one callback from the event loop. Nothing else runs until it returns.
+ * - An *event* is one call into core from outside, such as a completed disk write. Nothing else runs until it returns.
  */
 import type {
   DurationHistogram,
@@ -73,7 +73,9 @@ export interface KeyRange {
    * read past the values even if only the keys are wanted.
    */
   readonly valueBytesMax?: number;
-  /** Is told how much work the search of the memtable does. With long keys, that search can take a second. */
+  /**
+   * The work meter, to which the search of the memtable adds its work. With long keys, that search can take a second.
+   */
   readonly meter?: { add(bytes: number): void };
 }
 
@@ -223,7 +225,10 @@ export interface Keyspace {
   editRowInPlace(slot: Slot, key: Uint8Array, length: number, version: number, address: number): Uint8Array | undefined;
   /** Like `editRowInPlace`, but for a page, which has no version. */
   editPageInPlace(slot: Slot, name: Uint8Array, length: number, address: number): Uint8Array | undefined;
-  /** The address in the store's memory of the row that `get` or `page` returned last. See `editRowInPlace`. */
+  /**
+   * The address in the store's memory of the row that `get` or `page` has just returned. Read it at once, because any
+   * other lookup or write can change it. See `editRowInPlace`.
+   */
   readonly lastAddress: number;
   /** Writes a page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
@@ -258,7 +263,7 @@ export interface Keyspace {
   /**
    * Makes `get`, `metadata`, `expiryOf` and `page` read a missing row from the engine with a blocking read, for as long
    * as `policy` allows it. Such rows are not pinned. The caller must turn this off again in the same event, by passing
-   * undefined. A keyspace whose rows come from other nodes lacks this method.
+   * undefined.
    */
   allowBlockingReads?(policy: BlockingReadPolicy | undefined): void;
   /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
@@ -271,8 +276,8 @@ export interface Keyspace {
   /**
    * Records that all log entries up to `index` are applied, and possibly the first commands of the next entry.
    *
-   * This call also tells the store that no command is half done, so that a flush may freeze the keyspace. It must
-   * therefore follow every write of a row within the same event. A flush asserts that it did.
+   * This call also tells the store that no command is half done, so that a flush may freeze the keyspace. An event that
+   * writes rows must therefore call this after its last write. A flush asserts that this has happened.
    */
   setAppliedIndex(index: Index): void;
   /** The index last passed to `setAppliedIndex`. At first it is the index in the engine or in the snapshot, or 0. */
@@ -350,8 +355,8 @@ export interface Store {
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
   /**
    * Flushes, and then keeps the flushed state of the keyspace readable while writes continue. This is the replica's
-   * part of a cluster snapshot. The state is that of the next call of `KeyspaceOwner.onFreeze`. `done` is not called if
-   * the keyspace is dropped first.
+   * part of a cluster snapshot, which is a view of all shards at one point in time. The state is that of the next call
+   * of `KeyspaceOwner.onFreeze`. `done` is not called if the keyspace is dropped first.
    */
   pinRows(keyspace: Keyspace, done: (rows: PinnedRows) => void): void;
   /**

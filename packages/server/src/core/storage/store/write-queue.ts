@@ -115,7 +115,7 @@ export class WriteQueue {
     });
   }
 
-  /** Runs a callback in a later event, after all batches that are already queued. */
+  /** Queues a callback. `runIteration` calls it once all batches that are already queued have been written. */
   addCallback(run: () => void): void {
     this.add({
       begin: () => {

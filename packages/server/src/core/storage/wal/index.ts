@@ -4,8 +4,8 @@
  *
  * From the smallest to the largest, the WAL consists of:
  * - *Records*. A record has new entries of one group, and the group's Raft hard state (term, vote and commit index).
- * - *Frames*. A frame has all records that were appended while the previous write was in flight (group commit). It has
- *   one checksum, and goes to disk in one synchronous write.
+ * - *Frames*. A frame has the records that were appended while the previous write was in flight (group commit), as many
+ *   as fit. It has one checksum, and goes to disk in one synchronous write.
  * - *Segments*. A segment is a file that is filled with frames. Files are zero-filled in advance, and are recycled.
  *
  * Invariants

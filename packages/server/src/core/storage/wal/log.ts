@@ -67,8 +67,8 @@ const LOG_QUIET_MS = 30_000;
  */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * The most bytes that the WAL copies to its end for one group, in order to free an old segment. If a group needs more,
- * the store is flushed first, which releases the applied entries.
+ * The most bytes that the WAL copies to its end for one group, in order to free an old segment. The WAL first requests
+ * a flush of the store, so that the group's applied entries need not be copied.
  *
  * A flush cannot release uncommitted entries, so the limit is the most that a leader may have uncommitted, plus a
  * margin. The margin is for the entries' headers, and for a large entry that an earlier leader has left uncommitted.
@@ -126,7 +126,7 @@ class WriteAheadLog implements Log {
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
-  /** The WAL is quiet from this time on, unless `writtenBytes` exceeds `#quietUpToBytes` first. */
+  /** The time from which the WAL counts as quiet. It is postponed whenever `writtenBytes` exceeds `#quietUpToBytes`. */
   #quietAtMs: number;
   #quietUpToBytes: number;
   #onClosed: (() => void) | undefined;

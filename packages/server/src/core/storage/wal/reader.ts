@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 
 /** A disk read spans a gap of up to this size between a group's entries, instead of being split in two. */
 const LOG_READ_GAP_BYTES = 16 * KIB;
-/** The number of disk reads for one `read` call. More would keep the thread pool from the WAL's writes. */
+/** The maximum number of disk reads for one `read` call. More would delay the WAL's writes in the thread pool. */
 const LOG_READ_SPANS_MAX = 16;
 /** The maximum size of one disk read. A larger entry is read on its own. */
 const LOG_READ_SPAN_BYTES = 1 * MIB;

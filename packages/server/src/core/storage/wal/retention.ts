@@ -7,7 +7,9 @@ import type { EntryReader } from "./reader.ts";
 import type { Segments } from "./segments.ts";
 import type { LogHandler } from "./types.ts";
 
-/** The interval at which a flush is requested again for a group that holds old segments. */
+/**
+ * The interval at which a flush is requested again for a group that *holds* an old segment, that is, still needs it.
+ */
 const FLUSH_REQUEST_REPEAT_MS = 1_000;
 /** A quiet WAL, which is within its limit, repeats the request less often, because each flush creates an SSTable. */
 const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
@@ -17,7 +19,7 @@ export type WriteImage = (state: GroupState, keepAfter: number, entries: readonl
 
 /** A flush that was requested for a group. */
 interface FlushRequest {
-  /** The group's value at the time of the request. */
+  /** The group's `lastIndexInSSTables` at the time of the request. */
   lastIndexInSSTables: number;
   /** The request is not repeated before this time. */
   untilMs: number;
@@ -40,7 +42,8 @@ const droppableIfInSSTables = (state: GroupState): number => state.lastIndexInSS
  * - Up to a higher limit, the pinned entries, which a follower will need after the snapshot that it is receiving.
  * - Beyond that, only the entries whose rows are not in an SSTable yet.
  *
- * A flush that the WAL requests includes that last step: the engine also writes the flushed rows to an SSTable.
+ * When the WAL requests a flush of the store, the engine also writes the flushed rows to an SSTable, so that their
+ * entries can be dropped.
  *
  * All groups share the segments, so an idle group could keep an old segment for ever. Such a group is *rewritten*: its
  * few entries and its hard state are copied to the end of the WAL.
@@ -229,8 +232,8 @@ export class Retention {
       this.#reader.readAll(state, keepAfter + 1, (entries) => {
         this.#rewriting = false;
         // An image record replaces the group's whole log, so it would erase entries that were appended during the read.
-        // An append either changes the last index, or replaces the last entry, in which case the reader returns
-        // nothing. The next tick tries again.
+        // The count of entries detects every such append: if it has added entries, the count is too low, and if it has
+        // replaced entries, the reader returns none. The next tick then tries again.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
         if (current && entries.length === state.last - keepAfter) this.#finishRewrite(state, keepAfter, entries);
         else coverageProbe("log: rewrite abandoned after a concurrent write");

@@ -103,9 +103,9 @@ export interface Log {
    */
   pin(group: GroupId, from: Index | undefined): void;
   /**
-   * Returns true if the WAL is too large because of this group's entries whose rows are not in an SSTable. This
-   * concerns a vote-only replica, whose rows were corrupt: it never flushes, so it must stop appending. See
-   * LOG_VOTE_ONLY_BYTES_MAX.
+   * Returns true if the WAL is too large, and this group keeps it from dropping its oldest segment. The check is for
+   * vote-only replicas. Such a replica never flushes, so the WAL cannot drop its entries, and it must stop appending
+   * once this returns true. See LOG_VOTE_ONLY_BYTES_MAX.
    */
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */

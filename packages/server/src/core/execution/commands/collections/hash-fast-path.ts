@@ -13,8 +13,8 @@ import { HASH } from "./types.ts";
 type Args = readonly Uint8Array[];
 
 /**
- * The fast path for hashes: all reads of fields, and writes that change one field in place. `Hash` is the slow path.
- * One instance serves all commands, and refers to the hash that was opened last.
+ * The fast path for hashes: the common reads, such as HGET and HGETALL, and writes that change one field in place.
+ * `Hash` is the slow path. One instance serves all commands, and refers to the hash that was opened last.
  */
 class FastHash extends InPlaceEditor {
   // --- Writes
@@ -30,8 +30,8 @@ class FastHash extends InPlaceEditor {
   }
 
   /**
-   * Adds a short integer (`parseShortInteger`) to a field that is missing or holds one, and returns the sum. Returns
-   * undefined without a change if the slow path is needed.
+   * Adds `by` to a field, and returns the sum. This works for integers of up to 15 digits (`parseShortInteger`), and a
+   * missing field counts as 0. Returns undefined without a change if the slow path is needed.
    */
   increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);

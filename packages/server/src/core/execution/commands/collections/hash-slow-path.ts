@@ -12,8 +12,8 @@ const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
 
 /**
  * The slow path for hashes. Each field with a TTL is also in a second tree, the expiry index, which is ordered by
- * expiry time. An expired field stays stored until the shard's leader has it deleted in the background. Until then it
- * is invisible to all commands except HLEN.
+ * expiry time. An expired field stays stored until a background job of the shard's leader deletes it. Until then it is
+ * invisible to all commands except HLEN.
  */
 export class Hash extends Collection {
   #expiriesChanged = false;

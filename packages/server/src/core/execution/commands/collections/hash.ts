@@ -5,8 +5,8 @@
  * - `Hash`, the slow path, can make any change. A write uses it if the fast path declines, which happens before
  *   anything has changed.
  *
- * Both throw in two cases (`../abort.ts`): a page is not in memory, which aborts the command, or the key has another
- * type, which gives WRONGTYPE.
+ * Both end a command by throwing (`../abort.ts`). They abort it if a row or page is not in memory, or if it exceeds a
+ * limit. They also throw error replies, such as WRONGTYPE.
  */
 
 import { latin1Bytes, type Slot } from "../../../base/index.ts";

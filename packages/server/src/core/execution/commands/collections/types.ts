@@ -20,7 +20,8 @@ export const HASH_BYTES = 6;
 /** Trees with random access get small leaves, because each change rewrites one leaf. */
 const RANDOM_LEAF_BYTES = 1024;
 /**
- * A list mostly changes at its ends, so its leaves can be larger. A head row with one such leaf is still a small row.
+ * A list mostly changes at its ends, so its leaves can be larger. A head row with one such leaf stays within
+ * SMALL_VALUE_BYTES_MAX, so it is cached whole even if only its metadata was requested.
  */
 const APPENDED_LEAF_BYTES = 4000;
 

@@ -1,7 +1,8 @@
 /**
  * Format level 2 could give several collections the same value id. From level 3 on, these functions keep such a
- * collection from overwriting the pages of another one. `btree/value-id.ts` explains legacy ids and how they are
- * claimed.
+ * collection from overwriting the pages of another one. An id from level 2 is a *legacy id*. A collection *claims* it
+ * by storing a claim page, which makes the id *unshared*: it then belongs to that collection alone. `btree/value-id.ts`
+ * has the details.
  */
 
 import { LEVEL_3, type Slot } from "../../../base/index.ts";
@@ -72,7 +73,8 @@ export function withUnsharedId(value: Original, changes: EncodedChanges, earlier
 
 /**
  * For RENAME within a slot: returns the head row for the new key. The pages normally stay where they are, but a legacy
- * id must be claimed or replaced first. The result and the caller's obligations are those of `copyValue`.
+ * id must be claimed or replaced first. If this returns undefined, the handler must return `ABORTED`. This may be the
+ * command's first write, so the caller must already have looked up all other rows.
  */
 export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
   if (context.level < LEVEL_3 || row.kind === RowKind.string || !hasLegacyId(row.payload)) return row;
@@ -101,7 +103,8 @@ function claimPageOf(key: Uint8Array): Uint8Array {
  */
 function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
   const own = topPagesOf(payload).map(({ page }) => page);
-  // The id of a collection without pages may be allocated again later. Giving it a new id copies nothing.
+  // If the collection has no pages, its id may be allocated again later. It therefore gets a new id, for which nothing
+  // has to be copied.
   if (own.length === 0) return false;
   const others = [CLAIM_PAGE, rootNumber(0), rootNumber(1)].filter((page) => !own.includes(page));
   const exist = others.map((page) => pages.hasPage(slot, idOf(payload), page));

@@ -6,8 +6,8 @@ import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
 
 /**
- * One command, transaction or script emits events up to this size, and further ones are dropped. It is the hard limit
- * of a subscriber's output buffer, so no subscriber could receive more at once.
+ * The maximum total size of the keyspace events of one command, transaction or script. Further events are dropped. This
+ * size is the hard limit of a subscriber's output buffer, so no subscriber could receive more at once.
  */
 export const COMMAND_EVENTS_BYTES_MAX: number = 32 * 1024 * 1024;
 /** The size of an event in addition to its key. */
@@ -34,7 +34,7 @@ export class KeyEvents implements EventRecorder {
   readonly classes: string;
   #running: RunningCommand | undefined;
 
-  /** `classes` is a result of `eventClassesOf`. */
+  /** `classes` has the letters of the enabled event classes, as in `notify-keyspace-events` (see `eventClassesOf`). */
   constructor(classes: string) {
     this.classes = classes;
   }
@@ -79,7 +79,7 @@ export class KeyEvents implements EventRecorder {
 export const recorderFor = (sink: EventSink | undefined): KeyEvents | undefined =>
   sink === undefined || sink.classes === "" ? undefined : new KeyEvents(sink.classes);
 
-/** Observes one handler, and then shows its rule what the handler has done. */
+/** Records what one handler does. The command's `EventRule` then derives the keyspace events from that record. */
 class RunningCommand implements RanCommand {
   readonly args: Args;
   readonly changes: KeyChange[] = [];
@@ -132,7 +132,10 @@ class RunningCommand implements RanCommand {
     return { slot: this.#slot, key, existed: exists, exists };
   }
 
-  /** A key that the handler has not looked up may not be in memory. It counts as existing, and is no miss. */
+  /**
+   * A key that the handler has not looked up may not be in memory. It counts as existing, and so causes no `keymiss`
+   * event.
+   */
   #exists(key: Uint8Array): boolean {
     return (this.#context.presenceOf?.(this.#slot, key) ?? "present") === "present";
   }

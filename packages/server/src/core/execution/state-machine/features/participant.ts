@@ -176,7 +176,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   /**
    * Whether the keys still have the versions that the batch has read. Returns undefined on a cache miss. It looks up
-   * all keys even after a difference, so that the result does not depend on the cache.
+   * all keys even after it has found a changed one, so that the result does not depend on the cache.
    */
   areUnchanged(reads: readonly KeyVersion[]): boolean | undefined {
     const { context, databases, keyspace, limits } = this.#state;
@@ -192,15 +192,19 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   }
 
   /**
-   * Whether a client may have seen a key or field as expired that the batch has seen as unexpired. That is impossible
-   * if all keys were locked before they were fetched, because the batch's time is then at least that of the lock.
+   * Whether a key or field that the batch has seen as unexpired has expired since, so that a client may have seen it as
+   * expired. That is impossible if all keys were locked before the coordinator fetched them. The time by which the
+   * batch judges expiry is then at least the log time of the `lock` operation.
    */
   mayHaveExpired({ validUntilMs, reads }: Prepare): boolean {
     const { context, participant } = this.#state;
     return context.nowMs >= validUntilMs && !reads.every((key) => participant.lockingBatch?.isLocked(key) === true);
   }
 
-  /** Returns the batch's writes that their sessions reject, for example because they have already run. */
+  /**
+   * Checks each write of the batch against its client's session. Returns the writes that must not run, with the reply
+   * that the session gives instead. For example, a write may have run already.
+   */
   answeredWrites({ changes }: Prepare): AnsweredWrite[] {
     return changes.replies.flatMap((write, index) => {
       const reply = this.#sessions.checkForClient(write);

@@ -106,7 +106,10 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : this.#check(command, command.slot, this.#isClientSession(command));
   }
 
-  /** The id under which this shard stores the session. After slots have moved, a client uses the old shard's id. */
+  /**
+   * The id under which this shard stores the session. After slots have moved here, it can differ from the id that the
+   * client sends, which the client got from the slots' old shard.
+   */
   #storedIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
     return isClientSession && this.#level.current >= LEVEL_3
       ? this.#clientSessions.storedIdOf(session, sequence)
@@ -121,8 +124,9 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : this.#nodeSessions.check(session, sequence, ackedBelow, this.#state.context.nowMs);
     if (this.#keptReplies.size === 0) return reply;
     const isUnknown = reply?.type === "error" && reply.kind === SESSION_ERROR.unknown;
-    // Only a client's `ackedBelow` drops kept replies. A forwarding node raises `ackedBelow` before it has fetched a
-    // large reply, and drops the reply later with `takeReply` or `releaseReply`.
+    // An acknowledgement (`ackedBelow`) drops kept replies only if it comes from a client. A forwarding node
+    // acknowledges a command before it has fetched the large reply, and drops that reply later with `takeReply` or
+    // `releaseReply`.
     if (isClientSession && !isUnknown) this.#keptReplies.acknowledge(session, Math.min(ackedBelow, sequence));
     return this.#withKeptReply(reply, session, sequence);
   }
@@ -183,7 +187,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply));
   }
 
-  /** Below level 3 an entry has no flag `isFromClient`, so the session's id has to tell. */
+  /** Below level 3 an entry has no flag `isFromClient`, so this also looks the id up among the clients' sessions. */
   #isClientSession({ isFromClient, session }: DecodedCommand): boolean {
     return isFromClient || this.#clientSessions.has(session);
   }

@@ -118,8 +118,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   /**
-   * Rows that an earlier attempt has left would survive phase 1. That phase may therefore begin only if the shard has
-   * no rows in the range.
+   * Phase 1 does not delete rows that are left over from an earlier attempt at the move. It may therefore begin only if
+   * the shard has no rows in the range.
    */
   #mayBegin({ transfer, range, isCleanup }: TransferStep): boolean {
     const { ownership } = this;

@@ -30,9 +30,9 @@ interface Staged {
 
 /**
  * Assembles a command that is too large for one entry. The leader logs the command in parts, which the shard stages
- * (stores without running anything), and other commands may pass between them. It then logs `runStaged`, which carries
- * the command's slot and session. The parts have no effect of their own, so the command takes effect atomically and
- * once, like any other.
+ * (stores without running anything), and may log other commands between the parts. It then logs `runStaged`, which
+ * carries the command's slot and session. The parts have no effect of their own, so the command takes effect atomically
+ * and once, like any other.
  *
  * A shard stages one command at a time. The parts are system rows, so they survive restarts, snapshots and FLUSHALL.
  */

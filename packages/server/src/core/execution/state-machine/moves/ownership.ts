@@ -22,7 +22,10 @@ import {
 
 export const SLOTS_ROW = "slots";
 
-/** The transfer whose chunks a shard accepts. */
+/**
+ * The progress of the transfer whose chunks the shard accepts. A *transfer* is a numbered series of chunks. It either
+ * copies the rows of a slot range to their new shard, or deletes them at the old one, in which case it is a *cleanup*.
+ */
 export interface Import {
   readonly range: SlotRange;
   chunks: number;
@@ -58,11 +61,14 @@ const outside = (ranges: readonly OwnedRange[], { from, to }: SlotRange): OwnedR
  * The slots that a shard owns. This is replicated state, so a command is refused at the same log position on every
  * replica, whatever their nodes' cluster maps say.
  *
- * Until a shard first takes part in a move, it stores nothing here. It owns the slots of the cluster's first
- * assignment and checks no command, because no node sends it one for other slots.
+ * Until a shard first takes part in a move, it stores nothing here. It owns the slots that it got when the cluster was
+ * created. It does not check the slots of commands, because no node sends it a command for any other slot.
+ *
+ * An owned slot has an *epoch*, which starts at 1 and increases with each move. It also has *seeds*, with which the
+ * members of its collections are hashed. A *recovery* is the reassignment of slots after a lost quorum.
  */
 export class SlotOwnership {
-  /** The latest transfer that has begun here, and its state until it ends or is cancelled. */
+  /** The id of the latest transfer that has begun here. `import` has its progress, until it ends or is cancelled. */
   transfer: BatchId = NO_BATCH;
   import: Import | undefined;
   /** The slots that the shard has given away and still has all rows of. A recovery may give them back. */
@@ -138,7 +144,7 @@ export class SlotOwnership {
 
   get report(): SlotReport {
     if (this.#slots === undefined && this.#reportedSeeds !== this.#firstSeeds()) {
-      // A shard gets its seeds when it leaves format level 1, and one replica may have been asked before that.
+      // A shard gets its seeds when it leaves format level 1. A report that was cached before that is outdated.
       this.#reportedSeeds = this.#firstSeeds();
       this.#report = undefined;
     }
@@ -231,7 +237,7 @@ export class SlotOwnership {
     this.#change().fill(state, from, to + 1);
   }
 
-  /** Begins a new version, and returns the table to edit. */
+  /** Increases the version of the report, and returns the table of slot states for editing. */
   #change(): SlotState[] {
     this.#slots ??= tableOf(this.report);
     this.#version += 1;

@@ -22,7 +22,8 @@ export interface LockCheck {
 }
 
 /**
- * The lock check of reads, which may see keys that the batch has only read. It records the locks that a read has met.
+ * The lock check for read-only commands. It lets them read the locked keys that the batch does not change, and records
+ * which kinds of locks they have met.
  */
 export class ReadLockCheck implements LockCheck {
   readonly #batch: LockingBatch;
@@ -121,8 +122,9 @@ export class LockingBatch implements LockCheck {
   }
 
   /**
-   * The libraries are also blocked while the shard hands slots over. If those are its last slots, it gets no later
-   * changes of the libraries, even before it has applied the handover.
+   * The function libraries are blocked while the batch changes them, and also while it hands slots over. A shard
+   * without slots gets no further changes of the libraries. If the batch takes the shard's last slots, its libraries
+   * can therefore be outdated even before it has applied the handover.
    */
   blocksLibraries(): boolean {
     const changes = this.prepared?.changes;

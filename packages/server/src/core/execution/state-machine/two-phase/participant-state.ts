@@ -19,7 +19,10 @@ export class ParticipantState {
   /** The last batch that was applied, and the version of its rows. */
   applied: BatchId = NO_BATCH;
   appliedVersion = 0;
-  /** The `otherCommits` of the `finish` that applied it. */
+  /**
+   * The other committed batches that some shard may not have applied, as of the `finish` operation for `applied`. A
+   * recovery from a lost quorum needs them if the coordinator's commit records are lost.
+   */
   otherCommits: readonly BatchId[] = [];
   lockingBatch: LockingBatch | undefined;
   isDirty = false;

@@ -1,6 +1,7 @@
 /**
  * An entry of a `KeyTable` has two words: the key's hash code, and a value. There are two kinds of entries:
- * - If the key's row is in memory, the value is the row's address, which is positive. The key is compared in the row.
+ * - If the key's row is in memory, the value is the row's address, which is positive. A lookup compares its key with
+ *   the key in that row.
  * - If the row is only in the engine, the entry is *cold*. Its value is negative, and has 29 further bits of the key's
  *   hash (the fingerprint) and two flags.
  *

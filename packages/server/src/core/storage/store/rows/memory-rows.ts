@@ -44,9 +44,7 @@ export const COLD = -1;
 /** Only the engine knows whether the key exists, because the key index is incomplete. */
 export const UNKNOWN = -2;
 
-/**
- * The engine keeps an index of keys by expiry time. This is an outdated row of it, which the next flush must delete.
- */
+/** An outdated row of the engine's expiry index. The next flush must delete it. */
 export interface StaleExpiry {
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
@@ -87,8 +85,9 @@ export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
  * - `key-index.ts` maps the keys of one database to addresses. It uses the hash table in `key-table.ts`.
  * - `evictor.ts` frees blocks.
  *
- * Rows are copy-on-write, except for `editInPlace`: a change appends a new row and points the key's index entry to it.
- * A flush in flight therefore still finds the old row, and a reply can keep a view of the old payload.
+ * Rows are copy-on-write: a change appends a new row and points the key's index entry to it. A flush in flight
+ * therefore still finds the old row, and a reply can keep a view of the old payload. Only a row that neither of them
+ * needs is edited in place (`editInPlace`).
  *
  * To avoid allocations, the methods take no key. Call `currentKey.set(key)` first, which also hashes the key.
  */
@@ -128,7 +127,10 @@ export class MemoryRows {
     return this.#tables.bytes;
   }
 
-  /** True if the key indexes use at most half of their limit, so that the omitted keys can be loaded again. */
+  /**
+   * True if the key indexes use at most half of their limit, so that there is room to load the keys that were left out
+   * when the indexes were full.
+   */
   get keyIndexHalfEmpty(): boolean {
     return this.#tables.bytes <= this.#keyIndexBytesMax / 2;
   }

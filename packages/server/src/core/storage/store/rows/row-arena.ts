@@ -8,8 +8,8 @@ import { capacityBits, expiryAt, FIRST_WORD, Flag, HEADER_WORDS, payloadAt, size
 const NO_FLUSH = 0;
 /**
  * A payload of at least this share of a block gets its own buffer, because it could leave much of a block unused.
- * Smaller payloads are cheaper in blocks, which are reused: V8 runs a full garbage collection for every 64 MiB of
- * buffers that have lived for a while.
+ * Smaller payloads are stored in blocks, which is cheaper because blocks are reused. New buffers are costly: V8 runs a
+ * full garbage collection for every 64 MiB of long-lived buffers.
  */
 const EXTERNAL_SHARE = 5 / 32;
 
@@ -223,7 +223,7 @@ export class RowArena {
 
   /**
    * Returns the expiry that the engine's expiry index will have for this row's key once the flush in flight has
-   * completed. It is 0 if the index will have none, as for a new expiry in the memtable.
+   * completed. It is 0 if the index will have none, for example because the expiry was set after the last freeze.
    */
   indexedExpiry(address: number): number {
     const { words, flushNumber } = this.#blocks.blockAt(address);
@@ -302,7 +302,8 @@ export class RowArena {
 
   /**
    * Keeps the memtable and all later changes in memory until `endEngineRead`. If a changed row were flushed and evicted
-   * during the read, the read's older result would take its place. Returns the read's flush number.
+   * during the read, the read's older result would take its place. Returns the number of the next flush, for use with
+   * `endEngineRead`.
    */
   beginEngineRead(): number {
     const { activeFlush } = this;
@@ -310,7 +311,10 @@ export class RowArena {
     return activeFlush;
   }
 
-  /** Ends an engine read. `oldest` is the flush number of the oldest read still in flight, if there is one. */
+  /**
+   * Ends an engine read. If other reads are still in flight, `oldest` is what `beginEngineRead` has returned for the
+   * oldest of them.
+   */
   endEngineRead(oldest: number | undefined): void {
     if (this.isFlushed(this.#unevictableFrom)) this.changeCount += 1;
     this.#unevictableFrom = oldest ?? Number.POSITIVE_INFINITY;
