@@ -205,7 +205,7 @@ export class Resharding {
       if (wrong !== undefined) return `the map of ${name} has ${JSON.stringify(wrong)}`;
       for (const { group, stateMachine } of node.replicas()) {
         const ownership = stateMachine.slotSource?.ownership;
-        const foreign = ownership?.hasMoved === true ? ownership.report.foreign : [];
+        const foreign = ownership?.hasTakenPartInMove === true ? ownership.report.foreign : [];
         if (foreign.length > 0) return `shard ${group} on ${name} has not cleaned up ${JSON.stringify(foreign)}`;
       }
     }

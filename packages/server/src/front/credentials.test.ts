@@ -3,7 +3,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { gzipSync } from "node:zlib";
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS } from "../core/base/index.ts";
+import { AUTH_FAILURES_MAX, LEADER_WAIT_MS } from "../core/base/index.ts";
 import { testSecrets } from "../core/execution/acl/testing/rules.ts";
 import { errorReply } from "../core/execution/commands/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
@@ -196,7 +196,7 @@ test("gRPC and HTTP: while the users are loading, calls wait briefly and then ge
   expect(await grpc("Get", "a", basic("alice", "other"))).toBe("UNAVAILABLE");
   expect(node.warnings).toEqual([]);
   node.tick(1_000);
-  node.tick(1_000 + LEADERLESS_HOLD_MS);
+  node.tick(1_000 + LEADER_WAIT_MS);
   expect(await waited).toBe("UNAVAILABLE");
   expect(await grpc("Put", "a")).toBe("UNAVAILABLE");
   expect([...node.rows.keys()]).toEqual([]);

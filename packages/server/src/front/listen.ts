@@ -1,5 +1,5 @@
 import { createServer, type Server, type ServerOpts, type Socket } from "node:net";
-import { LEADERLESS_HOLD_MS, SherdError } from "../core/base/index.ts";
+import { LEADER_WAIT_MS, SherdError } from "../core/base/index.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
 
 /** The address that a server listens on. Port 0 picks a free port, which `Front.port` reports. */
@@ -38,9 +38,9 @@ const BACKLOG = 1024;
 export const CLOSE_SERVE_MS = 1_000;
 /**
  * How long `close` waits for requests in flight, and for clients to read their last replies, before it destroys the
- * sockets. A request that finds no leader fails within LEADERLESS_HOLD_MS.
+ * sockets. A request that finds no leader fails within LEADER_WAIT_MS.
  */
-export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADERLESS_HOLD_MS + 1_000;
+export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADER_WAIT_MS + 1_000;
 
 /** Creates a server that calls `onSocket` for every connection, after the TLS handshake if there is one. */
 export function socketServer(

@@ -105,7 +105,7 @@ export const moveBugs: readonly Bug[] = [
       patched(RowContext, () => ({
         versionOffsetOf() {
           const { ownership } = this.pages;
-          return ownership?.hasMoved === true ? (ownership.report.version % 8) * 2 ** 49 : 0;
+          return ownership?.hasTakenPartInMove === true ? (ownership.report.version % 8) * 2 ** 49 : 0;
         },
       })),
     ...MOVES,

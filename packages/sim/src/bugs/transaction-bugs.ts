@@ -94,9 +94,9 @@ export const transactionLimitsReset: Sabotage = {
       if (!(slices instanceof SlicedTransaction) || !slices.isSuspended) return reply;
       const begin = SlicedTransaction.prototype.beginSlice.bind(slices);
       slices.beginSlice = (rows, scripts) => {
-        const { rowsLeft, valuesLeft, workLeft } = rows;
+        const { lookupsLeft, valuesLeft, workLeft } = rows;
         begin(rows, scripts);
-        Object.assign(rows, { rowsLeft, valuesLeft, workLeft });
+        Object.assign(rows, { lookupsLeft, valuesLeft, workLeft });
       };
       return reply;
     })(commandOf);

@@ -255,7 +255,7 @@ class Watcher implements NodeWatcher {
   }
 
   #checkSlots(group: GroupId, { slotSource, applied }: StateMachine): void {
-    if (slotSource?.ownership.hasMoved !== true) return;
+    if (slotSource?.ownership.hasTakenPartInMove !== true) return;
     const { report } = slotSource.ownership;
     if (this.#reports.get(group) === report) return;
     this.#reports.set(group, report);

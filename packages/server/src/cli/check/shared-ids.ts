@@ -83,7 +83,7 @@ async function suspects(
   const found = new Map<number, Holder[]>();
   let [seen, seenIn] = [new IdSet(), ""];
   for await (const { space, slot, payload } of holdersIn(rows, databases, ownership)) {
-    const scope = ownership.hasMoved ? `${space.database} ${slot}` : "";
+    const scope = ownership.hasTakenPartInMove ? `${space.database} ${slot}` : "";
     if (scope !== seenIn) [seen, seenIn] = [new IdSet(), scope];
     const id = idOf(payload);
     if (!seen.add(id) || (id >= nextId && hasLegacyId(payload))) found.set(id, []);

@@ -2,7 +2,7 @@ import { SLOTS_ROW, SlotOwnership } from "../../core/execution/state-machine/ind
 import type { StoredDatabase, StoredRows } from "../../core/storage/store/index.ts";
 
 /** During a move, a shard has incomplete values in the slots that it does not own. They are not part of the data. */
-export type StoredOwnership = Pick<SlotOwnership, "hasMoved" | "excludes">;
+export type StoredOwnership = Pick<SlotOwnership, "hasTakenPartInMove" | "excludes">;
 
 /** `spaces` must include database 0 of the group, which has its system rows. */
 export async function ownershipOf(

@@ -31,7 +31,7 @@ export const LEVEL_2_REPLY_BYTES_MAX: number = 16 * MIB;
  * The maximum size of a reply from format level 3 on. Each element of a reply counts as its length plus 32 bytes, so
  * this allows 512 MiB of data in two million elements.
  */
-export const REPLY_BYTES_LEVEL_3_MAX: number = 576 * MIB;
+export const REPLY_BYTES_MAX: number = 576 * MIB;
 /**
  * The maximum number of elements in a reply that is built from one JavaScript object per element. HGETALL and LRANGE
  * build theirs without such objects.
@@ -150,10 +150,10 @@ export const REQUEST_MS_MAX = 10_000;
  */
 export const COORDINATED_MS_MAX = 60_000;
 /** How long a request waits for a leader before it fails with CLUSTERDOWN. */
-export const LEADERLESS_HOLD_MS = 3_000;
+export const LEADER_WAIT_MS = 3_000;
 /**
  * The longest election timeout. When a shard loses its leader, even a request that has already waited for
- * LEADERLESS_HOLD_MS waits this long for the next leader.
+ * LEADER_WAIT_MS waits this long for the next leader.
  */
 export const LEADER_CHANGE_MS: number = 2 * TICK_MS * ELECTION_TICKS;
 /** If a WAL write takes longer than this on a disk that is otherwise idle, the node transfers its leaderships. */

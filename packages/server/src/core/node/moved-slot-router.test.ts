@@ -38,7 +38,7 @@ test("a node learns of a handover from its replica, keeps that over an older map
   const { map, replicas, follower, replies } = nodeWithOldMap();
   follower.tick();
   expect([replies, map.ownerChanges]).toEqual([[], 0]);
-  const ownership = { hasMoved: true, report: { owned: [MOVED] } };
+  const ownership = { hasTakenPartInMove: true, report: { owned: [MOVED] } };
   replicas.set(SECOND, { group: SECOND, stateMachine: { slotSource: { ownership } } } as unknown as Replica);
   follower.learnAcquiredSlots();
   map.update({ ...map.current, version: map.current.version + 1 });

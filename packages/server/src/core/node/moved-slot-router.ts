@@ -41,7 +41,7 @@ export class MovedSlotRouter {
     if (map.current.reshard === undefined) return;
     for (const { group, stateMachine } of replicas.values()) {
       const ownership = stateMachine.slotSource?.ownership;
-      if (ownership?.hasMoved !== true || this.#seen.has(ownership.report)) continue;
+      if (ownership?.hasTakenPartInMove !== true || this.#seen.has(ownership.report)) continue;
       this.#seen.add(ownership.report);
       for (const range of ownership.report.owned) map.learnOwner({ ...range, group });
     }

@@ -73,7 +73,7 @@ export class WriteCostEstimator implements FutureLengths {
     if (growth === 0) return readBytes;
     const key = args[0] as Uint8Array;
     // Only the part of the growth that exceeds the current length is new.
-    const bytes = readBytes + Math.max(0, growth - this.longest(slot, key));
+    const bytes = readBytes + Math.max(0, growth - this.maxLengthOf(slot, key));
     if (growth >= this.#deps.admission.limits.expensiveWriteBytes) this.#recordEnlarged(latin1(key), growth);
     return bytes;
   }
@@ -96,14 +96,14 @@ export class WriteCostEstimator implements FutureLengths {
   #transactionCost(commands: TransactionBody, slot: Slot): number {
     const costs = costsIn(commands, this.#levelOf(slot));
     // A later command may read the longest value that an earlier command of the transaction creates.
-    const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.longest(slot, key)));
+    const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.maxLengthOf(slot, key)));
     return workAtMost(costs, lengths) - costs.argumentBytes;
   }
 
   /**
    * Implements `FutureLengths`: returns the length that the key's value is expected to have when the write is applied.
    */
-  longest(slot: Slot, key: Uint8Array): number {
+  maxLengthOf(slot: Slot, key: Uint8Array): number {
     // `slot` belongs to the command's first key. In a cross-shard request, this key may be in another shard.
     const group = this.#deps.shardOf(slotFor(slot, key));
     const replica = group === undefined ? undefined : this.#deps.replicaOf(group);
@@ -115,7 +115,7 @@ export class WriteCostEstimator implements FutureLengths {
    * Implements `FutureLengths`, and does nothing: this estimate ignores that a write such as RENAME moves a value to
    * another key. Only the leader's `ValueLengthBounds` tracks that.
    */
-  moves(): void {}
+  onValueMove(): void {}
 
   /** Returns the remembered length of the value, or 0. Also deletes the lengths that have been kept long enough. */
   #enlargedLengthOf(key: string): number {

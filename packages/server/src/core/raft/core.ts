@@ -129,7 +129,7 @@ export class WasmRaftCore implements RaftCore {
   propose(group: GroupId, proposalId: number, data: Uint8Array): void {
     // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
     assert(data.length > 0, "a proposal is not empty");
-    const large = this.#payloads.isLarge(data.length);
+    const large = this.#payloads.isExternal(data.length);
     const out = this.#command(large ? Command.proposeExternal : Command.propose, group);
     out.u64(proposalId);
     if (large) this.#writeExternalPayload(out, data);
@@ -150,7 +150,7 @@ export class WasmRaftCore implements RaftCore {
     // `#command` resets the group's idle ticks. A heartbeat does not count as activity, so the count is restored
     // afterwards.
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
-    const withPlaceholders = this.#payloads.isLarge(message.length)
+    const withPlaceholders = this.#payloads.isExternal(message.length)
       ? this.#payloads.extractPayloads(message)
       : undefined;
     if (withPlaceholders === undefined) this.#command(Command.step, group).block(message);
@@ -246,7 +246,7 @@ export class WasmRaftCore implements RaftCore {
   #writeEntries(out: ByteWriter, entries: readonly Entry[]): void {
     out.u32(entries.length);
     for (const entry of entries) {
-      if (entry.kind !== EntryKind.normal || !this.#payloads.isLarge(entry.data.length)) {
+      if (entry.kind !== EntryKind.normal || !this.#payloads.isExternal(entry.data.length)) {
         writeEntry(out, entry);
         continue;
       }

@@ -34,7 +34,7 @@ export class PayloadStore {
   }
 
   /** Returns whether a payload of this size is stored here, and so whether a message of this size can contain one. */
-  isLarge(bytes: number): boolean {
+  isExternal(bytes: number): boolean {
     return bytes >= this.#bytesMin;
   }
 
@@ -81,7 +81,7 @@ export class PayloadStore {
       if (fields.tag !== Tag.entries) continue;
       const entry = readEntry(message, fields.valueFrom, fields.to);
       if (entry === undefined || entry.hasContext) return undefined;
-      if (entry.normal && entry.dataTo === fields.to && this.isLarge(entry.dataTo - entry.dataFrom)) {
+      if (entry.normal && entry.dataTo === fields.to && this.isExternal(entry.dataTo - entry.dataFrom)) {
         large.push({ entry, from: fields.from });
       }
     }

@@ -1,4 +1,4 @@
-import { type MemoryBudget, REPLY_BYTES_LEVEL_3_MAX, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX } from "../../base/index.ts";
+import { type MemoryBudget, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX } from "../../base/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -93,7 +93,7 @@ export class ReplyMemory {
 
   /** Writes cannot wait for memory, because they have taken effect. Their replies are bounded by this hard limit. */
   get hardBytesMax(): number {
-    return this.limits.memoryBytesMax + REPLY_BYTES_LEVEL_3_MAX + REPLY_OBJECTS_MAX * REPLY_OBJECT_BYTES;
+    return this.limits.memoryBytesMax + REPLY_BYTES_MAX + REPLY_OBJECTS_MAX * REPLY_OBJECT_BYTES;
   }
 
   take(holder: "client" | "peer", bytes: number): void {

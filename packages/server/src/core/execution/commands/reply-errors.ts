@@ -1,9 +1,9 @@
-import { LEVEL_2_REPLY_BYTES_MAX, REPLY_BYTES_LEVEL_3_MAX } from "../../base/index.ts";
+import { LEVEL_2_REPLY_BYTES_MAX, REPLY_BYTES_MAX } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply } from "./errors.ts";
 
 /** Names a limit on the size of a reply. A limit that is not that of a format level comes from a memory budget. */
 export const replyLimitText = (bytesMax: number): string =>
-  bytesMax === LEVEL_2_REPLY_BYTES_MAX || bytesMax === REPLY_BYTES_LEVEL_3_MAX
+  bytesMax === LEVEL_2_REPLY_BYTES_MAX || bytesMax === REPLY_BYTES_MAX
     ? `${bytesMax} bytes`
     : `${bytesMax} bytes (the most that the node's setting memoryMib allows)`;
 

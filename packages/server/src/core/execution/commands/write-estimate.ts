@@ -14,9 +14,9 @@ import { lastKeyIndex } from "./validate.ts";
 /** Predicts the lengths of values in the future state to which a pending write will be applied. */
 export interface FutureLengths {
   /** Returns an upper bound on the length that the key's value will have then. */
-  longest(slot: Slot, key: Uint8Array): number;
+  maxLengthOf(slot: Slot, key: Uint8Array): number;
   /** Reports that the write may copy or move a value to another key. */
-  moves(): void;
+  onValueMove(): void;
 }
 
 /**
@@ -40,8 +40,8 @@ export function estimatedCostOf(
   if (values.first === 0) return 0;
   let readBytes = 0;
   for (let at = values.first - 1, last = lastKeyIndex(values, args.length); at <= last; at += values.step)
-    readBytes += lengths.longest(slot, args[at] as Uint8Array);
-  if (movesValues(spec, args)) lengths.moves();
+    readBytes += lengths.maxLengthOf(slot, args[at] as Uint8Array);
+  if (movesValues(spec, args)) lengths.onValueMove();
   return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes);
 }
 
@@ -57,7 +57,7 @@ function costOfTransaction(
   const growth = (args[0] as Uint8Array).length + costs.growth;
   let readBytes = 0;
   const longest = costs.values.map(({ key, times }) => {
-    const length = lengths.longest(slot, key);
+    const length = lengths.maxLengthOf(slot, key);
     readBytes += times * length;
     return length;
   });
@@ -68,6 +68,6 @@ function costOfTransaction(
       longest.map((length) => Math.min(LEVEL_2_VALUE_BYTES_MAX, Math.max(length, least) + growth)),
     );
   const most = work(costs.moves ? readBytes : 0);
-  if (costs.moves) lengths.moves();
+  if (costs.moves) lengths.onValueMove();
   return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes) + Math.min(LEVEL_1_TRANSACTION_WORK_MAX, most);
 }

@@ -143,7 +143,7 @@ export class RequestParser {
    * Whether the command has more than 16,384 arguments or about 8 MiB. Those are the limits of format level 2. The
    * thresholds of `isLargeRequest`, above which a request is replicated in parts, are higher.
    */
-  get isLarge(): boolean {
+  get exceedsLevel2Limits(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
     return this.#argCount > argumentsMax || this.receivedBytes > argumentBytesMax;
   }

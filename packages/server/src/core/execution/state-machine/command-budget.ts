@@ -6,7 +6,7 @@ import {
   LEVEL_3,
   type Level,
   mapKeyOf,
-  REPLY_BYTES_LEVEL_3_MAX,
+  REPLY_BYTES_MAX,
   SMALL_VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../admission/index.ts";
@@ -33,7 +33,7 @@ const PAGE_REVISIT_WORK_BYTES = 512;
 export class CommandBudget {
   limits: CommandLimits = NO_LIMITS;
   /** The remaining look-ups. */
-  rowsLeft = 0;
+  lookupsLeft = 0;
   /** The remaining bytes of values that the command may hold in memory. */
   valuesLeft = 0;
   /** The remaining bytes that the command may scan or write. */
@@ -47,7 +47,7 @@ export class CommandBudget {
   protected shardLevel: Level = LEVEL_1;
   /** Once `valuesLeft` is below this, small values and pages are added to `chargedValues` too. */
   #rememberAllBelow = 0;
-  /** The values of `rowsLeft` and `workLeft` at the start of the run. */
+  /** The values of `lookupsLeft` and `workLeft` at the start of the run. */
   #rowsGranted = 0;
   #workGranted = 0;
   /** The argument of the first `abortWith`. */
@@ -61,10 +61,10 @@ export class CommandBudget {
   protected resetBudget(limits: CommandLimits, level: Level): void {
     this.limits = level < LEVEL_3 ? (limits.belowLevel3 ?? limits) : limits;
     const { rowsMax, valuesBytesMax, workBytesMax } = this.limits;
-    this.rowsLeft = rowsMax;
+    this.lookupsLeft = rowsMax;
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
-    this.replyBytesMax = level < LEVEL_3 ? LEVEL_2_REPLY_BYTES_MAX : REPLY_BYTES_LEVEL_3_MAX;
+    this.replyBytesMax = level < LEVEL_3 ? LEVEL_2_REPLY_BYTES_MAX : REPLY_BYTES_MAX;
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
@@ -78,20 +78,20 @@ export class CommandBudget {
    * Lowers the limits of a read that runs without waiting for admission control (see `AdmissionLimits.freeReadBytes`).
    */
   limitWork(workMax: number): void {
-    this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
+    this.lookupsLeft = Math.min(this.lookupsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;
-    this.#rowsGranted = this.rowsLeft;
+    this.#rowsGranted = this.lookupsLeft;
     this.#workGranted = workMax;
   }
 
   /** The work of the run so far, including its look-ups. It is 0 for a run without limits. */
   get usedWorkBytes(): number {
     if (this.limits === NO_LIMITS) return 0;
-    return (this.#rowsGranted - this.rowsLeft) * ROW_WORK_BYTES + this.#workGranted - this.workLeft;
+    return (this.#rowsGranted - this.lookupsLeft) * ROW_WORK_BYTES + this.#workGranted - this.workLeft;
   }
 
   get isWithinLimits(): boolean {
-    return this.workLeft >= 0 && this.valuesLeft >= 0 && this.rowsLeft >= 0;
+    return this.workLeft >= 0 && this.valuesLeft >= 0 && this.lookupsLeft >= 0;
   }
 
   /** Makes the command abort with this error. It exhausts the budget, so that the command stops as at a limit. */
@@ -121,8 +121,8 @@ export class CommandBudget {
 
   protected chargeRow(): boolean {
     this.meter.add(ROW_WORK_BYTES);
-    this.rowsLeft -= 1;
-    return this.rowsLeft >= 0;
+    this.lookupsLeft -= 1;
+    return this.lookupsLeft >= 0;
   }
 
   /** Charges for holding a value in memory. `key` may also be the name of a page. */
@@ -142,7 +142,7 @@ export class CommandBudget {
     this.chargeRow();
     // Only an overflow page, which holds the bytes of a long element, is this large. It counts as memory, but not as
     // work.
-    if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
+    if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.lookupsLeft >= 0;
     if (this.shardLevel >= LEVEL_3) {
       const valuesLeftBefore = this.valuesLeft;
       this.chargeValue(name, bytes);
@@ -150,6 +150,6 @@ export class CommandBudget {
       return this.charge(isFirstVisit ? bytes : PAGE_REVISIT_WORK_BYTES);
     }
     this.workLeft -= bytes;
-    return this.rowsLeft >= 0 && this.workLeft >= 0;
+    return this.lookupsLeft >= 0 && this.workLeft >= 0;
   }
 }

@@ -211,8 +211,8 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
       SLOT,
       args,
       {
-        longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? LEVEL_2_VALUE_BYTES_MAX,
-        moves: () => undefined,
+        maxLengthOf: (at, key) => machine.keyspace.lengthOf(at, key) ?? LEVEL_2_VALUE_BYTES_MAX,
+        onValueMove: () => undefined,
       },
       machine.level,
     );

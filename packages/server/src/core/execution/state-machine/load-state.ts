@@ -45,7 +45,7 @@ export function loadState(
   // Once slots have moved between shards, this shard knows only whether it owns a slot, and not which other shard
   // does. META_GROUP, which owns no slots, then serves as a placeholder for "another shard".
   const shardOf = (slot: Slot) =>
-    ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
+    ownership.hasTakenPartInMove ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
   const scripts = new ShardScripts(
     dependencies && { ...dependencies, shardOf },
     texts,

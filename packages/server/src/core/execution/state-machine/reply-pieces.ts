@@ -4,7 +4,7 @@
  * of a block, never within a header.
  */
 
-import { ByteReader, ByteWriter, REPLY_BYTES_LEVEL_3_MAX, smallBytes, unreachable } from "../../base/index.ts";
+import { ByteReader, ByteWriter, REPLY_BYTES_MAX, smallBytes, unreachable } from "../../base/index.ts";
 import {
   type Aggregate,
   flatItemsOf,
@@ -25,7 +25,7 @@ const AGGREGATE_OF: ReadonlyMap<number, Aggregate["type"]> = new Map(
 /** A short item is never split, so the last item of a piece may make it this much too long. */
 const SPARE_BYTES = 256;
 /** No block is longer than this, so a malformed length cannot exhaust memory. Lua's heap bounds a script's reply. */
-const BLOCK_BYTES_MAX: number = 2 * REPLY_BYTES_LEVEL_3_MAX;
+const BLOCK_BYTES_MAX: number = 2 * REPLY_BYTES_MAX;
 const NO_CHUNKS: readonly Uint8Array[] = [];
 
 /**

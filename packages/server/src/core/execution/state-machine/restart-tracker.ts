@@ -10,7 +10,7 @@ const KIB = 1024;
  * collection stays below this. Its rows are thus fetched together with those of other commands, without blocking the
  * event loop.
  */
-const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
+const BLOCKING_READS_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
 const RESTART_WORK_BYTES = 16 * KIB;
 const SLICE_MS_MIN = 1;
@@ -42,7 +42,7 @@ export class RestartTracker implements BlockingReadPolicy {
   /** The end of the time slice, which starts with the run's first blocking read. */
   #untilMs: number | undefined;
 
-  constructor(clock: Pick<Env, "monotonicMs">, waitFromWorkBytes: number = WAIT_FROM_WORK_BYTES) {
+  constructor(clock: Pick<Env, "monotonicMs">, waitFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES) {
     this.#clock = clock;
     this.#waitFromWorkBytes = waitFromWorkBytes;
   }
@@ -65,7 +65,7 @@ export class RestartTracker implements BlockingReadPolicy {
     return this.#sliceMs === 0 ? undefined : this;
   }
 
-  mayWait(): boolean {
+  mayBlock(): boolean {
     const context = this.#context as RowContext;
     // A run that is going to abort anyway only collects its misses, which the store then fetches together.
     if (context.missingRows.length > 0 || !context.isWithinLimits) return false;

@@ -109,7 +109,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
    * therefore adds an offset that depends on the slot's epoch, which starts at 1 and increases with each move.
    */
   versionOffsetOf(slot: Slot): number {
-    return versionOffsetOfEpoch(this.pages.ownership?.historyOf(slot)?.epoch ?? 1);
+    return versionOffsetOfEpoch(this.pages.ownership?.epochAndSeedsOf(slot)?.epoch ?? 1);
   }
 
   // --- Writes of one key

@@ -119,7 +119,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   get hasRows(): boolean {
-    return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasMoved;
+    return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasTakenPartInMove;
   }
 
   trackReadyKeys(tracker: ReadyKeyTracker | undefined): void {

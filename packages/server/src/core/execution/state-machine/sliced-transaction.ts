@@ -25,7 +25,7 @@ export interface RunState {
   keyMisses: number;
   missingRows: RowToFetch[];
   databaseToList: number | undefined;
-  rowsLeft: number;
+  lookupsLeft: number;
   valuesLeft: number;
   workLeft: number;
   chargedValues: Set<string>;
@@ -74,7 +74,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
       keyMisses: context.keyMisses,
       missingRows: context.missingRows,
       databaseToList: context.databaseToList,
-      rowsLeft: context.rowsLeft,
+      lookupsLeft: context.lookupsLeft,
       valuesLeft: context.valuesLeft,
       workLeft: context.workLeft,
       chargedValues: context.chargedValues,

@@ -30,7 +30,7 @@ export interface ShardLimits {
   // These affect only timing.
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
-  /** Overrides WAIT_FROM_WORK_BYTES. */
+  /** Overrides BLOCKING_READS_FROM_WORK_BYTES. */
   readonly waitFromWorkBytes?: number | undefined;
   /** Overrides CPU_PREFETCH_SHARD_KEYS_MIN. */
   readonly cpuPrefetchShardKeysMin?: number | undefined;

@@ -44,7 +44,7 @@ interface PendingChange {
   resent: boolean;
   /** The version of the users that must be available locally before the change can proceed. */
   awaitedVersion: number | undefined;
-  /** The reply to give once `awaited` has arrived. If it is undefined, the change is attempted again instead. */
+  /** The reply to give once `awaitedVersion` has arrived. If it is undefined, the change is attempted again instead. */
   reply: Reply | undefined;
 }
 

@@ -216,7 +216,7 @@ export class Participants implements Shards {
 
   /**
    * Sends the messages concurrently and waits for all replies. The reply to a failed message is undefined. The wait is
-   * bounded, because the router gives up on a shard that has had no leader for LEADERLESS_HOLD_MS.
+   * bounded, because the router gives up on a shard that has had no leader for LEADER_WAIT_MS.
    */
   *sendAll(
     messages: readonly ShardMessage[],

@@ -174,7 +174,7 @@ export class Applier {
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
-      if (applied.commandsApplied > commandsApplied) this.#queue.progressed();
+      if (applied.commandsApplied > commandsApplied) this.#queue.onCommandApplied();
       const { databaseToList } = this.#stateMachine;
       if (databaseToList !== undefined) this.#queue.waitForKeys(databaseToList);
       if (missing.length > 0) this.#queue.wait(missing);

@@ -88,7 +88,7 @@ test("the rows that a command misses stay pinned until it completes, so they can
   world.queue.wait([key("b")]);
   world.answers.shift()?.();
   expect(world.held).toBe("a b");
-  world.queue.progressed();
+  world.queue.onCommandApplied();
   expect(world.held).toBe("");
   world.queue.wait([key("c")]);
   world.answers.shift()?.();

@@ -112,7 +112,7 @@ export class ApplyQueue {
   }
 
   /** The current command is done, so its rows are unpinned. */
-  progressed(): void {
+  onCommandApplied(): void {
     if (this.#commandRows.pins.length === 0) return;
     release(this.#commandRows);
     this.#commandRows = noPinnedRows();
@@ -120,7 +120,7 @@ export class ApplyQueue {
 
   /** The entry that `next` returned has been applied completely. */
   applied(index: Index): void {
-    this.progressed();
+    this.onCommandApplied();
     const ahead = this.#prefetched.get(index);
     if (ahead !== undefined) {
       release(ahead);

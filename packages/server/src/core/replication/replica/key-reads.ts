@@ -124,7 +124,7 @@ export class KeyReads {
    */
   #ownedUpTo(slot: Slot, toSlot: number): Slot | undefined {
     const ownership = this.#replica.stateMachine.slotSource?.ownership;
-    let end = ownership?.hasMoved === true ? hashSlotOf(slot) : toSlot + 1;
+    let end = ownership?.hasTakenPartInMove === true ? hashSlotOf(slot) : toSlot + 1;
     while (end <= toSlot && ownership?.excludes(end as Slot) === false) end += 1;
     return end > hashSlotOf(slot) ? ((end - 1) as Slot) : undefined;
   }
@@ -176,7 +176,7 @@ export class KeyReads {
 
   get #slotsVersion(): number {
     const ownership = this.#replica.stateMachine.slotSource?.ownership;
-    return ownership?.hasMoved === true ? ownership.report.version : 0;
+    return ownership?.hasTakenPartInMove === true ? ownership.report.version : 0;
   }
 
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */

@@ -33,7 +33,7 @@ export class ValueLengthBounds implements FutureLengths {
     this.#cumulativeBytes = cumulativeBytes;
   }
 
-  longest(slot: Slot, key: Uint8Array): number {
+  maxLengthOf(slot: Slot, key: Uint8Array): number {
     const appliedLength = this.#appliedLengthOf(slot, key, this.#movedAt >= this.#resolvedBytes);
     if (appliedLength === undefined) return LEVEL_2_VALUE_BYTES_MAX;
     // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
@@ -44,7 +44,7 @@ export class ValueLengthBounds implements FutureLengths {
     );
   }
 
-  moves(): void {
+  onValueMove(): void {
     this.#movedAt = this.#cumulativeBytes();
   }
 

@@ -5,7 +5,7 @@ import {
   type GroupId,
   groupId,
   LARGE_REQUEST_LIMITS,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   type NodeId,
   nodeId,
   REQUEST_MS_MAX,
@@ -202,7 +202,7 @@ test("without a leader, unsent writes time out with CLUSTERDOWN and sent writes 
   leader = undefined;
   out.onLinkDown(A);
   write("unsent");
-  now = LEADERLESS_HOLD_MS;
+  now = LEADER_WAIT_MS;
   out.tick();
   expect(replies.size).toBe(0);
   now = REQUEST_MS_MAX;
@@ -214,7 +214,7 @@ test("without a leader, unsent writes time out with CLUSTERDOWN and sent writes 
 
 test("a write that has waited for seconds survives an ordinary election", () => {
   write("a");
-  now = LEADERLESS_HOLD_MS + 1_000;
+  now = LEADER_WAIT_MS + 1_000;
   out.tick();
   leader = undefined;
   now += 100;
@@ -484,7 +484,7 @@ test("a write that every leader gave back had no effect, however often it was se
   expect(sentNames()).toEqual(["w1", "w1"]);
   for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
   leader = undefined;
-  now = LEADERLESS_HOLD_MS;
+  now = LEADER_WAIT_MS;
   out.tick();
   expect(kinds()).toEqual(["CLUSTERDOWN"]);
 });

@@ -4,7 +4,7 @@ import type { PeerLinks } from "../../env/index.ts";
 import { decodeForwardReply } from "../messages/index.ts";
 import {
   REPLIES_HELD_BYTES_MAX,
-  REPLIES_PASSED_BYTES_MAX,
+  REPLIES_OVERTAKING_BYTES_MAX,
   REPLIES_QUEUE_BYTES_MAX,
   REPLIES_SMALL_QUEUE_BYTES_MAX,
   REPLY_LARGE_BYTES_MIN,
@@ -100,9 +100,9 @@ test("a steady stream of small replies does not starve a large one", () => {
     for (let n = 0; n < 4; n += 1) answer(SLOW, id, small);
     answers.pump();
     passed += 4 * small;
-    expect(passed).toBeLessThan(2 * REPLIES_PASSED_BYTES_MAX);
+    expect(passed).toBeLessThan(2 * REPLIES_OVERTAKING_BYTES_MAX);
   }
-  expect(passed).toBeGreaterThan(REPLIES_PASSED_BYTES_MAX / 2);
+  expect(passed).toBeGreaterThan(REPLIES_OVERTAKING_BYTES_MAX / 2);
 });
 
 /** Empties the slow link until no reply is held, and returns the ids in the order in which they were sent. */

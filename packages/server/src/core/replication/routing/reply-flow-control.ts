@@ -20,7 +20,7 @@ export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;
 /** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
 export const REPLIES_SMALL_QUEUE_BYTES_MAX: number = REPLIES_QUEUE_BYTES_MAX + 4 * MIB;
 /** When small replies of this total size have overtaken a large one, the large one is sent next. */
-export const REPLIES_PASSED_BYTES_MAX: number = 16 * MIB;
+export const REPLIES_OVERTAKING_BYTES_MAX: number = 16 * MIB;
 /** The limit for the waiting replies to all peers together. Replies beyond it have to be requested again. */
 export const REPLIES_HELD_BYTES_MAX: number = 128 * MIB;
 
@@ -132,7 +132,7 @@ export class ReplyFlowControl {
     for (;;) {
       const [nextSmall, nextLarge] = [small[smallSent], large[largeSent]];
       const isLargeNext =
-        nextSmall === undefined || (nextLarge !== undefined && waiting.overtakenBytes >= REPLIES_PASSED_BYTES_MAX);
+        nextSmall === undefined || (nextLarge !== undefined && waiting.overtakenBytes >= REPLIES_OVERTAKING_BYTES_MAX);
       const next = isLargeNext ? nextLarge : nextSmall;
       if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
       this.#links.send(to, encodeForwardReply(next.reply), undefined, true);
@@ -149,5 +149,5 @@ export class ReplyFlowControl {
 /** Whether a reply of this size may be sent before all that are waiting. */
 function mayOvertake({ small, large, overtakenBytes }: Waiting, bytes: number): boolean {
   if (small.length > 0 || bytes >= REPLY_LARGE_BYTES_MIN) return false;
-  return large.length === 0 || overtakenBytes < REPLIES_PASSED_BYTES_MAX;
+  return large.length === 0 || overtakenBytes < REPLIES_OVERTAKING_BYTES_MAX;
 }

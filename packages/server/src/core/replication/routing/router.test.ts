@@ -5,7 +5,7 @@ import {
   groupId,
   LARGE_REQUEST_LIMITS,
   LEADER_CHANGE_MS,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   LEVEL_NEWEST,
   type NodeId,
   nodeId,
@@ -225,7 +225,7 @@ test("a command that needs a higher level fails at once if the obstacle is known
   obstacle = undefined;
   route({ ...client("write", { ...SET, level: LEVEL_NEWEST }), complete });
   expect(texts).toHaveLength(1);
-  now = LEADERLESS_HOLD_MS;
+  now = LEADER_WAIT_MS;
   router.tick();
   expect(texts[1]).toMatch(/^SHERD_LEVEL_NOT_YET: the newest level is not in force yet\./);
 });
@@ -271,7 +271,7 @@ test("without a leader a request times out, counted from its first arrival", () 
   route(client("young"));
   const old = client("old", GET);
   router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
-  now = LEADERLESS_HOLD_MS;
+  now = LEADER_WAIT_MS;
   router.tick();
   expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
   expect(router.waiting).toBe(1);
@@ -279,7 +279,7 @@ test("without a leader a request times out, counted from its first arrival", () 
 
 test("an old request that a former leader returns waits for one election", () => {
   replica!.leads = false;
-  now = 2 * LEADERLESS_HOLD_MS;
+  now = 2 * LEADER_WAIT_MS;
   replica!.steppedDownMs = now;
   const old = client("old");
   router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
@@ -295,11 +295,11 @@ test("a request that times out for lack of capacity reports that, and not a miss
   const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
   replica!.accepts = false;
   route({ ...client("here"), complete });
-  now = LEADERLESS_HOLD_MS;
+  now = LEADER_WAIT_MS;
   router.tick();
   replica!.leads = false;
   route({ ...client("nobody leads"), complete });
-  now += LEADERLESS_HOLD_MS;
+  now += LEADER_WAIT_MS;
   router.tick();
   expect(texts).toEqual([
     "The shard's leader has too much to do",

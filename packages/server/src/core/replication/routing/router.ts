@@ -3,7 +3,7 @@ import {
   coverageProbe,
   type GroupId,
   LEADER_CHANGE_MS,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   LEVEL_3,
   LEVEL_NEWEST,
   META_GROUP,
@@ -76,7 +76,7 @@ type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInS
 
 /**
  * Chooses the route of each request from the table `ROUTES`. A request that has no route at present waits in its
- * group's FIFO queue. After LEADERLESS_HOLD_MS it fails with CLUSTERDOWN, which promises that it had no effect. A
+ * group's FIFO queue. After LEADER_WAIT_MS it fails with CLUSTERDOWN, which promises that it had no effect. A
  * request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX.
  */
 export class Router {
@@ -164,7 +164,7 @@ export class Router {
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
-      const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADERLESS_HOLD_MS;
+      const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
       const arrivedBeforeMs = this.#arrivals.nowMs() - timeoutExtensionMs - holdMs;
       const expired = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
       if (expired.length === 0) continue;

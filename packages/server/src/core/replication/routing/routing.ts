@@ -3,7 +3,7 @@ import {
   type GroupId,
   handlingWorkOf,
   isLargeRequest,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_3,
   type NodeId,
@@ -138,7 +138,7 @@ export class Routing {
   }
 
   #trace(): void {
-    this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
+    this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADER_WAIT_MS + REQUEST_MS_MAX;
   }
 
   /** Routes a request that originates on this node. */

@@ -5,7 +5,7 @@ import {
   handlingWorkOf,
   isLargeRequest,
   LEADER_CHANGE_MS,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   type NodeId,
   REQUEST_MS_MAX,
   SESSION_REPLIES_MAX,
@@ -416,7 +416,7 @@ export class SessionForwarder {
     }
     // A write that has queued behind others for seconds must not fail because of an ordinary election.
     if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
-    const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
+    const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADER_WAIT_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
     coverageProbe("forward: write timed out before it was sent");
     const expired = session.writes.filter(

@@ -1,4 +1,4 @@
-import { LEADERLESS_HOLD_MS, META_GROUP, type NodeId, utf8Bytes } from "../../base/index.ts";
+import { LEADER_WAIT_MS, META_GROUP, type NodeId, utf8Bytes } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { NodeInfo } from "../../replication/cluster/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
@@ -41,7 +41,7 @@ export class SentinelPrimary {
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();
     const { id, map, nowMs } = this.#node;
-    if (leader !== undefined || nowMs - (this.#leaderlessSinceMs as number) > LEADERLESS_HOLD_MS) return leader;
+    if (leader !== undefined || nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS) return leader;
     this.#hasNamedItself = true;
     return map.nodes.get(id);
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEADERLESS_HOLD_MS, type NodeId, term } from "../../base/index.ts";
+import { LEADER_WAIT_MS, type NodeId, term } from "../../base/index.ts";
 import type { Shown } from "../connection/testing/fake-client.ts";
 import { hexId } from "../connection/testing/fake-node.ts";
 import { world } from "../connection/testing/world.ts";
@@ -66,7 +66,7 @@ test("during an election a node names itself and corrects that later, but not if
   const { client, down, after, subscriber, address, switched } = sentinel();
   down.add(hexId(2));
   expect(address()).toEqual([HOSTS[0], "6379"]);
-  after(LEADERLESS_HOLD_MS + 1);
+  after(LEADER_WAIT_MS + 1);
   expect(address()).toBe(null);
   expect(field(client.ask("SENTINEL", "MASTER", "mymaster"), "flags")).toContain("s_down");
   expect(client.ask("SENTINEL", "CKQUORUM", "mymaster")).toMatch(/^-NOQUORUM/);

@@ -1,4 +1,4 @@
-import { REPLY_BYTES_LEVEL_3_MAX } from "../../base/index.ts";
+import { REPLY_BYTES_MAX } from "../../base/index.ts";
 import type { ClientBuffers, ClientStatisticsSource } from "../admin/index.ts";
 import type { Counts } from "../statistics/index.ts";
 import type { ClientReaper } from "./client-reaper.ts";
@@ -17,7 +17,7 @@ export class ClientStatisticsView implements ClientStatisticsSource {
     const { fetchedBytes, inputBytes, outputBytes } = shared.budget;
     this.limits = {
       ...infoLimits,
-      limit_reply_bytes: Math.min(REPLY_BYTES_LEVEL_3_MAX, shared.replyMemory.limits.readBytesMax),
+      limit_reply_bytes: Math.min(REPLY_BYTES_MAX, shared.replyMemory.limits.readBytesMax),
       limit_large_replies_bytes: shared.replyMemory.limits.memoryBytesMax,
       limit_fetched_bytes: fetchedBytes,
       limit_unfinished_input_bytes: inputBytes,

@@ -33,11 +33,11 @@ import type { LocalCommands } from "./handlers/index.ts";
 import { LargeCommands } from "./large-commands.ts";
 import type { RequestSender } from "./request-sender.ts";
 import {
-  COORDINATOR,
   InFlightRequest,
   PendingLocalCommand,
   type ReplyQueue,
   RewrittenRequest,
+  TO_COORDINATOR,
 } from "./requests/index.ts";
 import { NOT_ALLOWED_IN_ONCE, parseOnceArguments, SessionCommands } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
@@ -205,7 +205,8 @@ export class CommandIntake {
     const parser = this.#parser;
     // A large command blocks the event loop for a while. The meter tells the peers that this node is busy, so that they
     // do not start an election.
-    if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
+    if (parser.exceedsLevel2Limits)
+      this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }
@@ -242,7 +243,9 @@ export class CommandIntake {
     if (spec?.opcode === NO_OPCODE) spec = shardCommandOf(spec, args);
     const isInMulti = this.#transactions?.isInMulti === true;
     if (!isInMulti) this.#client.tracker?.beginCommand(spec);
-    const tooLarge = parser.isLarge ? this.#largeCommands.checkAndReserve(spec, args, isInMulti) : undefined;
+    const tooLarge = parser.exceedsLevel2Limits
+      ? this.#largeCommands.checkAndReserve(spec, args, isInMulti)
+      : undefined;
     if (tooLarge !== undefined) {
       this.#transactions?.abort();
       return this.#reject(spec, args, tooLarge);
@@ -284,7 +287,7 @@ export class CommandIntake {
       return route === USE_HANDLER ? this.#startLocal(spec, args, undefined) : this.#reject(spec, args, route);
     }
     const slot = typeof route === "number" ? route : route.slot;
-    const group = typeof route === "number" ? this.#node.shardOf(route) : COORDINATOR;
+    const group = typeof route === "number" ? this.#node.shardOf(route) : TO_COORDINATOR;
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
@@ -298,7 +301,8 @@ export class CommandIntake {
     if (request.isWrite) request.sessionHeader = sessionHeader;
     request.scriptId = scriptIdOf(spec, args);
     // A script that has recently needed keys of other shards goes straight to the coordinator.
-    if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.scriptId)) request.group = COORDINATOR;
+    if (group !== TO_COORDINATOR && this.#dispatcher.scripts.skipsShard(request.scriptId))
+      request.group = TO_COORDINATOR;
     return this.#sendOrHold(request);
   }
 

@@ -1,4 +1,4 @@
-import { LEADERLESS_HOLD_MS } from "../../base/index.ts";
+import { LEADER_WAIT_MS } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
 import { allowsSubscriptions } from "./checks/index.ts";
@@ -50,7 +50,7 @@ export class Connections extends SharedState {
   #onTick(nowMs: number): number | undefined {
     this.timer.onTick();
     if (nowMs >= (this.pause.endsMs ?? Number.POSITIVE_INFINITY)) this.unpause();
-    this.#usersDeadlineMs ??= nowMs + LEADERLESS_HOLD_MS;
+    this.#usersDeadlineMs ??= nowMs + LEADER_WAIT_MS;
     if (nowMs >= this.#usersDeadlineMs) this.stopAwaitingUsers();
     if (this.isShuttingDown) this.wakeAll();
     this.waits.tick(nowMs);

@@ -3,7 +3,7 @@ import {
   ENTRY_COST_MAX,
   FORWARDS_INFLIGHT_MAX,
   INPUT_ITERATION_BYTES_MAX,
-  LEADERLESS_HOLD_MS,
+  LEADER_WAIT_MS,
   PARTIAL_COMMAND_CHECK_MS,
   PARTIAL_COMMAND_GROWTH_BYTES_MIN,
   REQUEST_LIMITS,
@@ -47,6 +47,6 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_waiting_bytes: WAITING_BYTES_MAX,
   limit_forwarded_requests: FORWARDS_INFLIGHT_MAX,
   limit_request_ms: REQUEST_MS_MAX,
-  limit_leaderless_ms: LEADERLESS_HOLD_MS,
+  limit_leaderless_ms: LEADER_WAIT_MS,
   limit_wait_ms: WAIT_MS_MAX,
 };

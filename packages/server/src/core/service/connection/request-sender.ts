@@ -7,7 +7,7 @@ import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { recheckPermission } from "./checks/index.ts";
-import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder } from "./requests/index.ts";
+import { EscalatedRequests, type InFlightRequest, type ShardOrder, TO_COORDINATOR } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
@@ -68,7 +68,7 @@ export class RequestSender {
     this.#ownerChanges = ownerChanges;
     // A write with a pipeline id may be escalated, so the coordinator must be able to run it. That excludes log
     // operations such as opening a session, which have no `spec.run`.
-    if (request.isWrite && request.group !== COORDINATOR && request.spec.run !== undefined) {
+    if (request.isWrite && request.group !== TO_COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
     }
@@ -90,7 +90,7 @@ export class RequestSender {
    */
   #rerouteAfterMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
-    if (request.group !== COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;
+    if (request.group !== TO_COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;
     return true;
   }
 
@@ -105,7 +105,7 @@ export class RequestSender {
   }
 
   #send(request: InFlightRequest): void {
-    if (request.group !== COORDINATOR) return this.#node.execute(request);
+    if (request.group !== TO_COORDINATOR) return this.#node.execute(request);
     if (request.isWrite) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
     this.#node.coordinate(request);
   }
@@ -145,7 +145,7 @@ export class RequestSender {
   }
 
   onCompleted(request: InFlightRequest): void {
-    if (request.scriptId !== NOT_A_SCRIPT && request.group !== COORDINATOR)
+    if (request.scriptId !== NOT_A_SCRIPT && request.group !== TO_COORDINATOR)
       this.#dispatcher.scripts.ranOnShard(request.scriptId, request.reply as Reply);
     this.#order.completed(request);
     this.#dispatcher.release(request);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS, utf8Bytes } from "../../base/index.ts";
+import { AUTH_FAILURES_MAX, LEADER_WAIT_MS, utf8Bytes } from "../../base/index.ts";
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/input-limits.ts";
 import { SHUTDOWN_IDLE_MS } from "./connection.ts";
@@ -48,7 +48,7 @@ test("while the meta group stays unreachable, only a previously known password i
   const { node, client, another, after, connections } = justStarted();
   client.send("GET", "a");
   expect(client.take()).toEqual([]);
-  after(LEADERLESS_HOLD_MS);
+  after(LEADER_WAIT_MS);
   expect(client.take()).toEqual([LOADING]);
   for (const command of [["GET", "a"], ["PING"], ["NOSUCH"], ["WATCH", "a"], ["ACL", "SETUSER", "x"], ["INFO"]]) {
     expect(client.ask(...command), command.join(" ")).toEqual(LOADING);
@@ -80,7 +80,7 @@ test("while the meta group stays unreachable, only a previously known password i
 
 test("a client admitted with cached credentials is disconnected if its user turns out to be deleted", () => {
   const { node, client, after } = justStarted();
-  after(LEADERLESS_HOLD_MS);
+  after(LEADER_WAIT_MS);
   expect(client.ask("AUTH", "alice", "pw")).toBe("OK");
   node.mapIsCurrent = true;
   node.changeUsers(
@@ -101,7 +101,7 @@ test("a node that knows that a password is required says so immediately, and acc
 
 test("a transaction that began before the users were loaded runs neither as a whole nor command by command", () => {
   const { node, another, after } = justStarted();
-  after(LEADERLESS_HOLD_MS);
+  after(LEADER_WAIT_MS);
   const [before, within] = [another(), another()];
   before.pipeline(["MULTI"], ["SET", "a", "1"]);
   within.send("MULTI");
@@ -127,7 +127,7 @@ const MAY_RECOVER = expect.stringMatching(/^-ERR expected SURVEY/) as string;
 
 test("a recovery needs no password if the last known users need none, unless the node knows no users", () => {
   const { node, client, after } = justStarted();
-  after(LEADERLESS_HOLD_MS);
+  after(LEADER_WAIT_MS);
   expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(MAY_RECOVER);
   node.map = { ...node.map, nodes: new Map() };
   expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(LOADING);
@@ -146,7 +146,7 @@ test("only a user that may change users may recover the cluster", () => {
     ["+cluster +acl|setuser", MAY_RECOVER],
   ]) {
     const { client, after } = justStarted(`on nopass ~* &* -@all ${rules}`);
-    after(LEADERLESS_HOLD_MS);
+    after(LEADER_WAIT_MS);
     expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(reply);
   }
 });

@@ -1,4 +1,4 @@
-import { REPLY_BYTES_LEVEL_3_MAX } from "../../base/index.ts";
+import { REPLY_BYTES_MAX } from "../../base/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { REPLY_MEMORY_FULL, type Reply } from "../../execution/commands/index.ts";
 
@@ -13,7 +13,7 @@ export class ReplyReservation {
 
   /** Accounts for another part. Returns the error with which the command must fail if the part does not fit. */
   grow(bytes: number, tooLarge: (bytesMax: number) => Reply): Reply | undefined {
-    const bytesMax = Math.min(REPLY_BYTES_LEVEL_3_MAX, this.#memory.limits.readBytesMax);
+    const bytesMax = Math.min(REPLY_BYTES_MAX, this.#memory.limits.readBytesMax);
     if (this.#bytes + bytes > bytesMax) return tooLarge(bytesMax);
     if (!this.#memory.collect(this.#bytes, bytes)) return REPLY_MEMORY_FULL;
     this.#bytes += bytes;

@@ -1,16 +1,16 @@
-import { coverageProbe, type GroupId, LEADERLESS_HOLD_MS, type Slot } from "../../base/index.ts";
+import { coverageProbe, type GroupId, LEADER_WAIT_MS, type Slot } from "../../base/index.ts";
 import { type CommandSpec, errorReply, needsCoordinator, type Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 const STILL_LOCKED = errorReply(
   "TRYAGAIN",
-  `Cross-shard transactions kept keys of the shard locked for ${LEADERLESS_HOLD_MS / 1000} s, so the command had no effect there`,
+  `Cross-shard transactions kept keys of the shard locked for ${LEADER_WAIT_MS / 1000} s, so the command had no effect there`,
 );
 
 /**
  * Sends the internal commands of FLUSHALL, FLUSHDB and SWAPDB to shards. A shard rejects them while a cross-shard
- * transaction holds locks there. They are then retried on each tick, for at most LEADERLESS_HOLD_MS.
+ * transaction holds locks there. They are then retried on each tick, for at most LEADER_WAIT_MS.
  */
 export class ShardOperations {
   readonly #node: NodeApi;
@@ -35,7 +35,7 @@ export class ShardOperations {
     shards: ReadonlyMap<GroupId, Slot>,
     done: (replies: ReadonlyMap<GroupId, Reply>) => void,
   ): void {
-    const untilMs = this.#node.nowMs + LEADERLESS_HOLD_MS;
+    const untilMs = this.#node.nowMs + LEADER_WAIT_MS;
     const replies = new Map<GroupId, Reply>();
     const attempt = (group: GroupId, slot: Slot): void =>
       sendToShard(client, this.#node, spec, slot, args, (reply) => {

@@ -83,11 +83,11 @@ function fillKey(bytes: Uint8Array, at: number, prefix: PrefixId, slot: Slot, ro
 export function fillStoredKey(
   bytes: Uint8Array,
   at: number,
-  { prefix, hasPages }: Pick<KeyIndex, "prefix" | "hasPages">,
+  { prefix, isPageIndex }: Pick<KeyIndex, "prefix" | "isPageIndex">,
   slot: Slot,
   name: string,
 ): void {
-  if (hasPages) fillKey(bytes, at, prefix, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
+  if (isPageIndex) fillKey(bytes, at, prefix, (slot + PAGE_SLOT_OFFSET) as Slot, RowClass.page, name);
   else fillKey(bytes, at, prefix, slot, RowClass.primary, name);
 }
 
@@ -157,7 +157,7 @@ export class RowCodec {
   }
 
   /** Encodes the row at word `at` of an arena block. For a tombstone it builds only the key. */
-  buildFromArena({ prefix, hasPages }: Pick<KeyIndex, "prefix" | "hasPages">, block: Block, at: number): void {
+  buildFromArena({ prefix, isPageIndex }: Pick<KeyIndex, "prefix" | "isPageIndex">, block: Block, at: number): void {
     const { words, bytes } = block;
     const flags = words[at + Word.flags] as number;
     const writer = this.#writer;
@@ -166,7 +166,7 @@ export class RowCodec {
     this.#keyLength = KEY_HEADER_BYTES + length;
     writer.skip(this.#keyLength);
     const { raw } = writer;
-    if (hasPages) fillKeyHeader(raw, 0, prefix, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
+    if (isPageIndex) fillKeyHeader(raw, 0, prefix, slotIn(flags) + PAGE_SLOT_OFFSET, RowClass.page);
     else fillKeyHeader(raw, 0, prefix, slotIn(flags), RowClass.primary);
     for (let i = 0, from = (at + HEADER_WORDS) * 4; i < length; i += 1)
       raw[KEY_HEADER_BYTES + i] = bytes[from + i] as number;

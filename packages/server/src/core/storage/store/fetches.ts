@@ -227,10 +227,10 @@ export class Fetches {
     withValue: boolean,
     policy: BlockingReadPolicy,
   ): boolean {
-    if (!policy.mayWait()) return false;
+    if (!policy.mayBlock()) return false;
     const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
     fillStoredKey(key, 0, keyIndex, slot, latin1(name));
-    const value = this.#engine.getNow(key, () => policy.mayWait());
+    const value = this.#engine.getNow(key, () => policy.mayBlock());
     if (value === "unread") return false;
     const row = value === "absent" ? null : this.#codec.readRow(key, value);
     if (row === undefined) return false;

@@ -156,7 +156,7 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
       });
       memory.currentKey.setText(key);
       memory.put(memory.addKeyIndex(prefixId(3), true), 77, { kind: 1, ...fields });
-      codec.buildFromArena({ prefix: prefixId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
+      codec.buildFromArena({ prefix: prefixId(3), isPageIndex: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
       const [keyBytes, value] = [codec.key.slice(), codec.value.slice()];
       expect(codec.readRow(keyBytes, value)).toEqual({ kind: 1, ...fields });
       // The checksum does not cover the key prefix, because other nodes use other prefixes.

@@ -96,7 +96,7 @@ export class StoredRows {
   ): void {
     const keys = names.map((name) => {
       const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
-      fillStoredKey(key, 0, { prefix, hasPages: true }, slot, name);
+      fillStoredKey(key, 0, { prefix, isPageIndex: true }, slot, name);
       return key;
     });
     const pages: (Uint8Array | undefined)[] = [];

@@ -106,7 +106,7 @@ export interface FetchBudget {
 /** Decides whether a lookup may block until its row has been read from the engine. */
 export interface BlockingReadPolicy {
   /** Called before each blocking read, and every few milliseconds during it. It must not use the store. */
-  mayWait(): boolean;
+  mayBlock(): boolean;
 }
 
 /** What the store needs from the replica that owns a keyspace. */

@@ -24,7 +24,7 @@ export class Hash extends Collection {
     super(context, slot, key, HASH, row);
   }
 
-  #expiryIndex(): Tree {
+  #fieldsByExpiry(): Tree {
     return this.buffered.tree(1);
   }
 
@@ -106,17 +106,18 @@ export class Hash extends Collection {
   #reindexExpiry(field: Uint8Array, oldExpiryMs: number, newExpiryMs: number): void {
     if (oldExpiryMs === newExpiryMs) return;
     this.#expiriesChanged = true;
-    if (oldExpiryMs !== 0 && this.#expiryIndex().seek(expiryKey(oldExpiryMs), field)) this.#expiryIndex().remove();
+    if (oldExpiryMs !== 0 && this.#fieldsByExpiry().seek(expiryKey(oldExpiryMs), field))
+      this.#fieldsByExpiry().remove();
     if (newExpiryMs === 0) return;
     const key = expiryKey(newExpiryMs);
-    this.#expiryIndex().seek(key, field);
-    this.#expiryIndex().insert(key, field, new Uint8Array(0));
+    this.#fieldsByExpiry().seek(key, field);
+    this.#fieldsByExpiry().insert(key, field, new Uint8Array(0));
   }
 
   /** Returns up to `fieldsMax` expired fields, the earliest first. */
   expiredFields(fieldsMax: number): Uint8Array[] {
     const fields: Uint8Array[] = [];
-    const expiries = this.#expiryIndex();
+    const expiries = this.#fieldsByExpiry();
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
       if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_FIELDS_BYTES_MAX) break;
@@ -131,13 +132,13 @@ export class Hash extends Collection {
     eachMember(this, fields, (field) => {
       if (this.seek(field)) this.tree.remove();
     });
-    this.#expiryIndex().removeRange(0, fields.length);
+    this.#fieldsByExpiry().removeRange(0, fields.length);
     this.#expiriesChanged = true;
   }
 
   /** The earliest expiry time among the fields that have not expired yet, or 0 if none of them has a TTL. */
   get nextLiveExpiryMs(): number {
-    const expiries = this.#expiryIndex();
+    const expiries = this.#fieldsByExpiry();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
     if (expired > 0 && expiries.seekAt(expired - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
@@ -154,7 +155,7 @@ export class Hash extends Collection {
 
   /** True if all fields have expired. */
   get isFullyExpired(): boolean {
-    const expiries = this.#expiryIndex();
+    const expiries = this.#fieldsByExpiry();
     const last = this.tree.count - 1;
     return expiries.count > last && expiries.seekAt(last) && expiryAt(expiries.key, 0) <= this.context.nowMs;
   }
@@ -162,12 +163,12 @@ export class Hash extends Collection {
   /** If the command changes TTLs, this also fetches the pages for the field's entry in the expiry index. */
   override prefetch(field: Uint8Array): void {
     if (this.seek(field) && this.#expiriesChanged && this.expiresAtMs !== 0)
-      this.#expiryIndex().seek(expiryKey(this.expiresAtMs), field);
+      this.#fieldsByExpiry().seek(expiryKey(this.expiresAtMs), field);
   }
 
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
-      this.buffered.nextExpiryMs = this.#expiryIndex().seekAt(0) ? expiryAt(this.#expiryIndex().key, 0) : 0;
+      this.buffered.nextExpiryMs = this.#fieldsByExpiry().seekAt(0) ? expiryAt(this.#fieldsByExpiry().key, 0) : 0;
     super.save(expiresAtMs);
   }
 }

@@ -77,7 +77,7 @@ export class SlotOwnership {
    * The slots that a recovery has given to the shard while it had only some of their rows. The shard owns them once a
    * cleanup has deleted those rows.
    */
-  #awaited: readonly OwnedRange[] = [];
+  #ownedAfterCleanup: readonly OwnedRange[] = [];
   readonly #ownsAtFirst: (slot: Slot) => boolean;
   readonly #firstSeeds: () => readonly [number, number];
   /**
@@ -106,7 +106,7 @@ export class SlotOwnership {
     this.transfer = readBatchId(input);
     if (readFlag(input)) this.import = { range: readRange(input), chunks: input.u64() };
     this.released = readList(input, readOwnedRange);
-    this.#awaited = readList(input, readOwnedRange);
+    this.#ownedAfterCleanup = readList(input, readOwnedRange);
   }
 
   /** Writes the row of a shard that owns no slots, whatever the first assignment says. */
@@ -121,7 +121,7 @@ export class SlotOwnership {
   }
 
   /** The shard has taken part in a move, so it may have rows that its key counts do not show. */
-  get hasMoved(): boolean {
+  get hasTakenPartInMove(): boolean {
     return this.#slots !== undefined;
   }
 
@@ -137,7 +137,7 @@ export class SlotOwnership {
   /**
    * Returns the slot's epoch and seeds. Returns undefined before the shard's first move, or if the slot is not owned.
    */
-  historyOf(slot: Slot): Pick<OwnedRange, "epoch" | "seeds"> | undefined {
+  epochAndSeedsOf(slot: Slot): Pick<OwnedRange, "epoch" | "seeds"> | undefined {
     const state = this.#slots?.[hashSlotOf(slot)];
     return typeof state === "object" ? state : undefined;
   }
@@ -201,8 +201,8 @@ export class SlotOwnership {
   endCleanup(range: SlotRange): void {
     this.import = undefined;
     this.#set(range, undefined);
-    this.acquire(within(this.#awaited, range));
-    this.#awaited = outside(this.#awaited, range);
+    this.acquire(within(this.#ownedAfterCleanup, range));
+    this.#ownedAfterCleanup = outside(this.#ownedAfterCleanup, range);
   }
 
   release(range: SlotRange): void {
@@ -225,11 +225,11 @@ export class SlotOwnership {
   reassign(owned: readonly OwnedRange[]): void {
     for (const range of this.report.owned) this.release(range);
     const { foreign } = this.report;
-    this.#awaited = this.released.reduce(
+    this.#ownedAfterCleanup = this.released.reduce(
       (left, complete) => outside(left, complete),
       foreign.flatMap((range) => within(owned, range)),
     );
-    this.acquire(this.#awaited.reduce((left, awaited) => outside(left, awaited), owned));
+    this.acquire(this.#ownedAfterCleanup.reduce((left, awaited) => outside(left, awaited), owned));
     this.#change();
   }
 
@@ -258,7 +258,7 @@ export class SlotOwnership {
       out.u64(this.import.chunks);
     }
     writeList(out, this.released, writeOwnedRange);
-    writeList(out, this.#awaited, writeOwnedRange);
+    writeList(out, this.#ownedAfterCleanup, writeOwnedRange);
     put(SLOTS_ROW, out.copy());
   }
 }

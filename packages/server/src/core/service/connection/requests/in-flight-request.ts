@@ -17,7 +17,7 @@ import type { TrackedRead } from "../../tracking/index.ts";
  * meta group, which is free because clients' commands never go there. The coordinator's own Raft group may not exist
  * yet, so its id cannot be used.
  */
-export const COORDINATOR: GroupId = META_GROUP;
+export const TO_COORDINATOR: GroupId = META_GROUP;
 
 /** An item of a connection's reply queue, which is a linked list. `reply` is undefined until the reply has arrived. */
 export class QueuedReply {
@@ -178,7 +178,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   /** The node calls this with the reply of the shard or of the coordinator. */
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a request is completed once");
-    if (needsCoordinator(reply) && this.group !== COORDINATOR) return this.owner.onEscalated(this);
+    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return this.owner.onEscalated(this);
     this.reply = reply;
     this.owner.onCompleted(this);
   }

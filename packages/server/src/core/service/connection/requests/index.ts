@@ -21,7 +21,7 @@
  */
 export type { ClientSocket } from "./client-socket.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";
-export { COORDINATOR, InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
+export { InFlightRequest, type RequestOwner, TO_COORDINATOR } from "./in-flight-request.ts";
 export { PendingLocalCommand } from "./pending-local-command.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
 export { RewrittenRequest } from "./rewritten-request.ts";

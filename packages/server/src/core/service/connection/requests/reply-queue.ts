@@ -5,7 +5,7 @@ import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { COORDINATOR, InFlightRequest, QueuedReply } from "./in-flight-request.ts";
+import { InFlightRequest, QueuedReply, TO_COORDINATOR } from "./in-flight-request.ts";
 import { PendingLocalCommand } from "./pending-local-command.ts";
 import type { ShardOrder } from "./shard-order.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
@@ -236,9 +236,9 @@ export class ReplyQueue {
   repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
     let item = this.#first;
-    const isCoordinated = item instanceof InFlightRequest && item.group === COORDINATOR;
+    const isCoordinated = item instanceof InFlightRequest && item.group === TO_COORDINATOR;
     while (item instanceof InFlightRequest && item.droppedReplyBytes !== undefined) {
-      if ((item.group === COORDINATOR) !== isCoordinated) return;
+      if ((item.group === TO_COORDINATOR) !== isCoordinated) return;
       bytes += item.droppedReplyBytes;
       if (bytes > CONNECTION_OUTPUT_BYTES_MAX && item !== this.#first) return;
       const { next } = item;

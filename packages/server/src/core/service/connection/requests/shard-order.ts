@@ -1,6 +1,6 @@
 import type { GroupId } from "../../../base/index.ts";
 import type { Reply } from "../../../execution/commands/index.ts";
-import { COORDINATOR, type InFlightRequest } from "./in-flight-request.ts";
+import { type InFlightRequest, TO_COORDINATOR } from "./in-flight-request.ts";
 import { ReadWindow } from "./read-window.ts";
 
 /**
@@ -20,7 +20,7 @@ export class ShardOrder {
   #total = 0;
   /** The number of barriers in flight, and their shard. Requests to the coordinator count as barriers. */
   #barriers = 0;
-  #barrierGroup: GroupId = COORDINATOR;
+  #barrierGroup: GroupId = TO_COORDINATOR;
   readonly #readWindow: ReadWindow = new ReadWindow();
 
   get isIdle(): boolean {
@@ -33,7 +33,7 @@ export class ShardOrder {
     const writes = this.#writes[group] ?? 0;
     const hasRequestsElsewhere = this.#total > reads + writes;
     if (hasRequestsElsewhere) {
-      if (isOrdered || group === COORDINATOR) return false;
+      if (isOrdered || group === TO_COORDINATOR) return false;
       if (this.#barriers > 0 && group !== this.#barrierGroup) return false;
     }
     return isWrite ? reads === 0 : writes === 0 && this.#readWindow.mayStart;
@@ -53,7 +53,7 @@ export class ShardOrder {
   /** Moves a request that is in flight from its shard to the coordinator. */
   moveToCoordinator(request: InFlightRequest): void {
     this.#count(request, -1);
-    request.group = COORDINATOR;
+    request.group = TO_COORDINATOR;
     this.#count(request, 1);
   }
 
@@ -61,7 +61,7 @@ export class ShardOrder {
     const inFlight = isWrite ? this.#writes : this.#reads;
     inFlight[group] = (inFlight[group] ?? 0) + sign;
     this.#total += sign;
-    if (!isBarrier && group !== COORDINATOR) return;
+    if (!isBarrier && group !== TO_COORDINATOR) return;
     this.#barriers += sign;
     if (sign > 0) this.#barrierGroup = group;
   }
@@ -77,7 +77,7 @@ export class ShardOrder {
   /** The shards that the client has written to, for WAIT. */
   get writtenShards(): GroupId[] {
     return [...this.#writes.keys()].filter(
-      (group) => group !== COORDINATOR && this.#writes[group] !== undefined,
+      (group) => group !== TO_COORDINATOR && this.#writes[group] !== undefined,
     ) as GroupId[];
   }
 }

@@ -15,7 +15,7 @@ import {
   latin1Bytes,
   type NodeId,
   nodeId,
-  REPLY_BYTES_LEVEL_3_MAX,
+  REPLY_BYTES_MAX,
   REQUEST_LIMITS,
   type RequestLimits,
   replicaId,
@@ -180,7 +180,7 @@ export class FakeNode implements NodeApi {
       charge: () => true,
       latin1,
       workLeft: LEVEL_2_COMMAND_WORK_BYTES_MAX,
-      replyBytesMax: REPLY_BYTES_LEVEL_3_MAX,
+      replyBytesMax: REPLY_BYTES_MAX,
       scripts: this.#scripts,
     };
   }

@@ -27,7 +27,7 @@ import {
   unknownCommandError,
 } from "../checks/index.ts";
 import type { LocalCommands } from "../handlers/index.ts";
-import { COORDINATOR, type InFlightRequest, PendingLocalCommand } from "../requests/index.ts";
+import { type InFlightRequest, PendingLocalCommand, TO_COORDINATOR } from "../requests/index.ts";
 import { type Client, isExpensive, type SharedState, type TransactionState } from "../state/index.ts";
 import { commandOnAllShards } from "./all-shards.ts";
 import { ExecRequest, runLocalAndMerge } from "./exec-request.ts";
@@ -312,7 +312,7 @@ export class Transactions implements TransactionState {
     if (multi.location === undefined || !needsShard) return runLocalAndMerge(multi.queue, []);
     const isCoordinated =
       multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.scriptId);
-    const group = isCoordinated ? COORDINATOR : node.shardOf(multi.location.slot);
+    const group = isCoordinated ? TO_COORDINATOR : node.shardOf(multi.location.slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     this.#shared.node.meter.add(handlingWorkOf(multi.encoder.bytes));
     const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases);

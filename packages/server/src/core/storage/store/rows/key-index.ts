@@ -15,7 +15,7 @@ export class KeyIndex {
   /** The key prefix under which the engine stores the rows. */
   readonly prefix: PrefixId;
   /** True if the rows are pages rather than keys. */
-  readonly hasPages: boolean;
+  readonly isPageIndex: boolean;
   readonly table: KeyTable;
   /** The index has all keys of the slots below this one. In other slots, a key that it lacks may be in the engine. */
   completeBelowSlot: number;
@@ -29,10 +29,10 @@ export class KeyIndex {
   droppedInFlush: number = NOT_DROPPED;
 
   /** Pass `isComplete` if the engine has no rows under this key prefix, so that the empty index lacks no key. */
-  constructor(number: number, prefix: PrefixId, memory: TableMemory, isComplete: boolean, hasPages: boolean) {
+  constructor(number: number, prefix: PrefixId, memory: TableMemory, isComplete: boolean, isPageIndex: boolean) {
     this.number = number;
     this.prefix = prefix;
-    this.hasPages = hasPages;
+    this.isPageIndex = isPageIndex;
     this.table = new KeyTable(memory);
     this.completeBelowSlot = isComplete ? SLOT_COUNT : 0;
   }

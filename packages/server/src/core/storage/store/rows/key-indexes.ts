@@ -14,9 +14,9 @@ export class KeyIndexes {
     this.#tables = tables;
   }
 
-  add(prefix: PrefixId, isComplete: boolean, hasPages: boolean): KeyIndex {
+  add(prefix: PrefixId, isComplete: boolean, isPageIndex: boolean): KeyIndex {
     this.#lastNumber += 1;
-    const keyIndex = new KeyIndex(this.#lastNumber, prefix, this.#tables, isComplete, hasPages);
+    const keyIndex = new KeyIndex(this.#lastNumber, prefix, this.#tables, isComplete, isPageIndex);
     this.#byNumber.set(keyIndex.number, keyIndex);
     return keyIndex;
   }

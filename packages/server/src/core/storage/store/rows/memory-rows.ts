@@ -140,8 +140,8 @@ export class MemoryRows {
   }
 
   /** Creates an empty index. Pass `isComplete` if the engine has no rows under this key prefix either. */
-  addKeyIndex(prefix: PrefixId, isComplete: boolean, hasPages = false): KeyIndex {
-    return this.#keyIndexes.add(prefix, isComplete, hasPages);
+  addKeyIndex(prefix: PrefixId, isComplete: boolean, isPageIndex = false): KeyIndex {
+    return this.#keyIndexes.add(prefix, isComplete, isPageIndex);
   }
 
   /** Drops a key index, which makes its rows garbage. A flush in flight still writes the rows that it has frozen. */
@@ -288,7 +288,7 @@ export class MemoryRows {
         return undefined;
       const capacityBytes = Math.min(
         capacityBytesMax,
-        length > oldLength ? growCapacity(keyIndex.hasPages, oldLength, length) : oldLength,
+        length > oldLength ? growCapacity(keyIndex.isPageIndex, oldLength, length) : oldLength,
       );
       this.put(keyIndex, slot, this.row(address) as Row, capacityBytes);
       address = this.find(keyIndex, slot);
