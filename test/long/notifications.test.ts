@@ -125,7 +125,7 @@ class Server {
   }
 }
 
-/** Valkey reports a miss for each look-up, also for a second one and for the keys of SORT's patterns. */
+/** Valkey reports a miss for each lookup, also for a second one and for the keys of SORT's patterns. */
 const withoutRepeatedMisses = (events: readonly string[]): string[] =>
   events.filter((event, at) => !event.endsWith("keymiss") || (/ [a-d] /.test(event) && event !== events[at - 1]));
 

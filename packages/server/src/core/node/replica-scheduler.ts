@@ -18,7 +18,7 @@ export class ReplicaScheduler {
   #runnable: Set<Schedulable> = new Set();
   /**
    * The replica that was last added to `#runnable`. Every request wakes its replica, so comparing with this field
-   * avoids most look-ups in the set.
+   * avoids most lookups in the set.
    */
   #lastWoken: Schedulable | undefined = undefined;
   /** True between `submitToRaft` and `applyAndServe`. A replica that is woken then needs no further iteration. */

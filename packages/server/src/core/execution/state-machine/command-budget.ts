@@ -32,7 +32,7 @@ const PAGE_REVISIT_WORK_BYTES = 512;
  */
 export class CommandBudget {
   limits: CommandLimits = NO_LIMITS;
-  /** The remaining look-ups. */
+  /** The remaining lookups. */
   lookupsLeft = 0;
   /** The remaining bytes of values that the command may hold in memory. */
   valuesLeft = 0;
@@ -84,7 +84,7 @@ export class CommandBudget {
     this.#workGranted = workMax;
   }
 
-  /** The work of the run so far, including its look-ups. It is 0 for a run without limits. */
+  /** The work of the run so far, including its lookups. It is 0 for a run without limits. */
   get usedWorkBytes(): number {
     if (this.limits === NO_LIMITS) return 0;
     return (this.#rowsGranted - this.lookupsLeft) * ROW_WORK_BYTES + this.#workGranted - this.workLeft;

@@ -28,7 +28,7 @@ function replyAt(level: number, lines: readonly string[], limits: ShardLimits = 
 test.each([
   ["instructions", script("for i = 1, 31e6 do end return 1"), /ended after 30000000 instructions/, "1"],
   ["Lua's memory", script("local s = 'x' for i = 1, 25 do s = s .. s end return #s"), /too much memory/, "33554432"],
-  ["look-ups", `exists ${"k ".repeat(170_000)}k`, /more than 150994944 bytes/, "0"],
+  ["lookups", `exists ${"k ".repeat(170_000)}k`, /more than 150994944 bytes/, "0"],
 ])("level 3 raises the limit on %s, and level 2 keeps its error", (_, line, refusal, reply) => {
   expect(replyAt(LEVEL_2, [line])).toMatch(refusal);
   expect(replyAt(LEVEL_3, [line])).toBe(reply);

@@ -17,7 +17,7 @@ const GIB = 1024 ** 3;
 
 /** `CommandBudget` counts a command's use of these limits. */
 export interface CommandLimits {
-  /** The number of row look-ups, including repeated ones. */
+  /** The number of row lookups, including repeated ones. */
   readonly rowsMax: number;
   /**
    * The bytes that the command needs in memory at once: the values that it reads and, from level 3 on, also the B+tree

@@ -129,7 +129,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
 };
 
 /**
- * Turns a table that is keyed by operation name into a look-up by opcode, which returns undefined for other commands.
+ * Turns a table that is keyed by operation name into a lookup by opcode, which returns undefined for other commands.
  */
 export function byOpcode<T>(table: Readonly<Record<ShardOperation, T>>): (opcode: number) => T | undefined {
   const names = Object.keys(ShardOpcode) as ShardOperation[];

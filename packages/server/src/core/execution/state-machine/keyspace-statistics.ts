@@ -3,9 +3,9 @@
  * and only grow.
  */
 export class KeyspaceStatistics {
-  /** Look-ups by reads on this node that found their key. */
+  /** Lookups by reads on this node that found their key. */
   hits = 0;
-  /** Look-ups by reads on this node whose key was missing or had expired. */
+  /** Lookups by reads on this node whose key was missing or had expired. */
   misses = 0;
   /**
    * Expired keys that were deleted or replaced by entries that this node proposed. Each is counted once in the cluster.

@@ -9,7 +9,7 @@
  * - A hash with field TTLs. Only its row tells which record to remove from the expiry index.
  *
  * Such a row is stored with the expiry time NEVER_MS, which no clock reaches. The key index then needs no second flag.
- * Command handlers never see the placeholder: `RowContext.put` adds it, and the look-ups remove it.
+ * Command handlers never see the placeholder: `RowContext.put` adds it, and the lookups remove it.
  */
 
 import { NEVER_MS, newRow, type Row, type RowMetadata } from "../../storage/store/index.ts";

@@ -4,7 +4,7 @@ const PAGES = 8;
 /**
  * A small cache of the pages that the running command has read last. A command returns to them to find another element,
  * and to edit what it has found. The cache also has each page's address in the store's memory (`Keyspace.lastAddress`),
- * which saves the edit a look-up. The addresses are valid only during the command.
+ * which saves the edit a lookup. The addresses are valid only during the command.
  */
 export class RecentPages {
   readonly #slots: number[] = new Array<number>(PAGES).fill(0);

@@ -38,10 +38,10 @@ const LOST_PAGE = err(
 export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
- * The reading half of `RowContext`. It looks keys up in memory, hides expired keys, and charges each look-up to the
+ * The reading half of `RowContext`. It looks keys up in memory, hides expired keys, and charges each lookup to the
  * command's limits. `CommandContext` documents the methods that command handlers call.
  *
- * A look-up returns null for a key that does not exist, and undefined if the command cannot continue. The handler then
+ * A lookup returns null for a key that does not exist, and undefined if the command cannot continue. The handler then
  * returns ABORTED without having written anything. It may look up more keys first, so that all missing rows are fetched
  * together. An abort has one of these causes:
  * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
@@ -89,12 +89,12 @@ export class RowLookups extends CommandBudget implements PageBudget {
   protected readonly counts: Counts;
 
   // A command that writes a row has nearly always just read it. The last `get` or `exists` is therefore remembered,
-  // which saves `put` and `editRow` a second look-up.
+  // which saves `put` and `editRow` a second lookup.
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
   /** What `Keyspace.get` returned. It is undefined after `exists`, which reads no row. */
   #lastRow: Row | null | undefined = undefined;
-  /** What `Keyspace.expiryOf` returned, if the last look-up was `exists`. */
+  /** What `Keyspace.expiryOf` returned, if the last lookup was `exists`. */
   #lastExpiresAtMs: number | undefined = undefined;
   /** The address of `#lastRow` in the store's memory. */
   protected lastRowAddress = 0;
@@ -123,7 +123,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     this.#lastKey = undefined;
   }
 
-  // --- Look-ups of one key
+  // --- Lookups of one key
 
   get(commandSlot: Slot, key: Uint8Array): Row | null | undefined {
     const slot = slotFor(commandSlot, key);
@@ -220,7 +220,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return this.keyspace.accessCountOf(key);
   }
 
-  // --- Look-ups of a whole database
+  // --- Lookups of a whole database
 
   keysOf(slot: Slot): readonly ScannedKey[] | undefined {
     if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
@@ -259,7 +259,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- What a later `put` or `delete` of the key needs
 
   /**
-   * `put` and `delete` cannot abort, so the look-up before them must make sure that all they need is in memory. To
+   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. To
    * replace or delete a value other than a plain string, they need the old row. If that row is not in memory, this
    * method records a cache miss and returns false.
    *
@@ -273,7 +273,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return false;
   }
 
-  /** Returns the same as `Keyspace.expiryOf`, from the last look-up if that was for this key. */
+  /** Returns the same as `Keyspace.expiryOf`, from the last lookup if that was for this key. */
   protected storedExpiryOf(slot: Slot, key: Uint8Array): number | undefined {
     if (key !== this.#lastKey || slot !== this.#lastSlot) return this.keyspace.expiryOf(slot, key);
     if (this.#lastRow === null) return NO_ROW;
@@ -281,8 +281,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   }
 
   /**
-   * Returns the stored row that the last look-up found for this key, or null if it found none. Returns undefined unless
-   * that look-up was a `get` of this key. It also forgets the look-up.
+   * Returns the stored row that the last lookup found for this key, or null if it found none. Returns undefined unless
+   * that lookup was a `get` of this key. It also forgets the lookup.
    */
   protected takeLastLookup(slot: Slot, key: Uint8Array): Row | null | undefined {
     const isSameKey = key === this.#lastKey && slot === this.#lastSlot;

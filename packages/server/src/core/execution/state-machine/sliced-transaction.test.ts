@@ -93,7 +93,7 @@ test("a time-sliced EXEC has the same effects and replies as an uninterrupted on
   );
 });
 
-test("keys that other commands read between the time slices of an EXEC do not count as its look-ups", () => {
+test("keys that other commands read between the time slices of an EXEC do not count as its lookups", () => {
   const command = { ...COMMAND_LIMITS, valuesBytesMax: 16 * KIB };
   const log = new Entries().raise();
   log.add(...["a", "b", "c"].map((key) => `set ${key} ${"v".repeat(6 * KIB)}`));

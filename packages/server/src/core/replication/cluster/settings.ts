@@ -47,7 +47,7 @@ export function clusterSettingsOf({
   return all;
 }
 
-/** Equals `clusterSettingsOf(map).orderedPipelines`, without the look-up in the cache. Every command reads it. */
+/** Equals `clusterSettingsOf(map).orderedPipelines`, without the lookup in the cache. Every command reads it. */
 export const hasOrderedPipelines = (map: { readonly settings?: Partial<ClusterSettings> | undefined }): boolean =>
   map.settings?.orderedPipelines ?? DEFAULTS.orderedPipelines;
 

@@ -23,7 +23,7 @@ export function readSlotStats(
     const commandsPerMinute = Math.round(60 * slotLoad.commandsPerSecond({ from: slot, to: slot }, nowMs));
     return { keys, commandsPerMinute, ...slotLoad.countsOf(slot) };
   });
-  // Each slot costs the engine two look-ups per database, so empty slots are not measured.
+  // Each slot costs the engine two lookups per database, so empty slots are not measured.
   const used = slots.filter((slot) => counted[slot - from]?.keys !== 0);
   store.sizes.measure(
     used.map((slot) => ({ keyspace, from: slot, to: slot })),

@@ -202,7 +202,7 @@ export class Router {
     const replica = this.#dependencies.replicas.get(group);
     const role = this.#roleOf(replica);
     const routes = this.#routesFor(group, request);
-    // The common case is written out, because V8 reads `routes.leader` directly but needs a hash look-up for
+    // The common case is written out, because V8 reads `routes.leader` directly but needs a hash lookup for
     // `routes[role]`.
     const route = role === "leader" ? routes.leader : routes[role];
     switch (route) {

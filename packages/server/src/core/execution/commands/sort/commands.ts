@@ -63,7 +63,7 @@ const sorting = (
   mayStore: boolean,
 ): KeyLayout &
   Pick<ShardCommand, "complexity" | "level" | "arity" | "aclCategories" | "derivedKeysIn" | "check" | "run"> => ({
-  complexity: "O(N) for N elements, and one look-up per element for each pattern",
+  complexity: "O(N) for N elements, and one lookup per element for each pattern",
   level: 3,
   arity: -2,
   aclCategories: ["@set", "@sortedset", "@list", "@dangerous"],

@@ -14,7 +14,7 @@ function streamOf(length: number, groups: readonly string[]): Rows {
   return rows;
 }
 
-test("ACKED skips a run of pending entries with few look-ups", () => {
+test("ACKED skips a run of pending entries with few lookups", () => {
   const rows = streamOf(1_000, ["g"]);
   rows.ask("xack s g 777 1000");
   const charge = vi.spyOn(rows, "charge");

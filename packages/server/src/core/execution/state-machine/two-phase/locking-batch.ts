@@ -12,7 +12,7 @@ import type { SessionHeader } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
 import type { BatchId, SlotKey } from "./wire.ts";
 
-/** A command asks this before each look-up while a cross-shard batch holds locks. Slots name physical databases. */
+/** A command asks this before each lookup while a cross-shard batch holds locks. Slots name physical databases. */
 export interface LockCheck {
   blocksKey(slot: Slot, key: Uint8Array): boolean;
   /** Whether a command that lists or counts keys must not run. */
@@ -85,7 +85,7 @@ export class LockingBatch implements LockCheck {
   range: SlotRange | undefined;
   readonly #databases: Databases;
   readonly #latin1: (bytes: Uint8Array) => string;
-  /** The slots of the locked keys. A look-up in any other slot is spared the cost of building the key's name. */
+  /** The slots of the locked keys. A lookup in any other slot is spared the cost of building the key's name. */
   readonly #slots: Set<Slot> = new Set();
   readonly #keys: Map<string, KeyLock> = new Map();
   #isWholeShard = false;

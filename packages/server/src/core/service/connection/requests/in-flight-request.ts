@@ -62,7 +62,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   /** These two are copied from `RequestOwner`, because the client may change them while the request is in flight. */
   readonly redirect: boolean;
   readonly stale: boolean;
-  /** The Raft group of the shard that owns `slot`, or COORDINATOR. */
+  /** The Raft group of the shard that owns `slot`, or TO_COORDINATOR. */
   group: GroupId;
   readonly isWrite: boolean;
   /** Shared by the writes of one connection. A shard that escalates one of them also escalates the later ones. */
