@@ -1,3 +1,4 @@
+import { PendingRead } from "sherd/core/replication/replica";
 import type { Sabotage } from "../node/index.ts";
 
 /** A time-sliced read transaction keeps its earlier results even if the keys have changed since. */
@@ -5,13 +6,13 @@ export const slicedReadNotRestarted: Sabotage = {
   node(node) {
     const { admission } = node;
     const wait = admission.enqueue.bind(admission);
-    admission.enqueue = (turn, ...rest) => {
-      const runTimeSlice = turn.runTimeSlice.bind(turn);
-      turn.runTimeSlice = (workMax) => {
-        if ("partsLsn" in turn) turn.partsLsn = Number.MAX_SAFE_INTEGER;
+    admission.enqueue = (work, ...rest) => {
+      const runTimeSlice = work.runTimeSlice.bind(work);
+      work.runTimeSlice = (workMax) => {
+        if (work instanceof PendingRead) work.slicesLsn = Number.MAX_SAFE_INTEGER;
         return runTimeSlice(workMax);
       };
-      wait(turn, ...rest);
+      wait(work, ...rest);
     };
     return node;
   },

@@ -25,8 +25,8 @@ export const valueBugs: readonly Bug[] = [
     what: "the copy of a collection gets the id of another value, so that the two may share pages",
     make: () => copyReusesId,
     profile: "crashes",
-    commandNames: LISTS,
-    foundBySeed: 31n,
+    commandNames: ["rpush", "copy"],
+    foundBySeed: 1n,
   },
   {
     name: "pages-leaked",
