@@ -48,6 +48,19 @@ test("put, get and delete work, and a missing key reads as null", async () => {
   expect([await client.delete("k"), await client.delete("k")]).toEqual([true, false]);
 });
 
+test.each([[5], [null], [undefined], [{}], [["a"]]])(
+  "the value %j is rejected, and harms no other call",
+  async (value) => {
+    const [client] = await start();
+    const wrong = value as unknown as string;
+    const message = /^Argument 2 of SET must be a string or a Uint8Array/;
+    await expect(client.put("k", wrong)).rejects.toThrow(message);
+    await expect(client.transaction(async (transaction) => transaction.put("k", wrong))).rejects.toThrow(message);
+    await client.put("k", "v");
+    expect(await client.get("k")).toBe("v");
+  },
+);
+
 test("a codec converts values of another type", async () => {
   const [client] = await start();
   const users = client.as(jsonCodec<{ readonly name: string }>());

@@ -3,7 +3,7 @@ import type { CommandResult } from "./connection.ts";
 import { ClientError, type Outcome } from "./errors.ts";
 import type { CallEnd, Hooks } from "./hooks.ts";
 import { CALLS_MAX } from "./limits.ts";
-import { RespError, type RespValue } from "./protocol/index.ts";
+import { checkArguments, RespError, type RespValue } from "./protocol/index.ts";
 import { Call, type Request, type Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
 import { TransactionLock } from "./transaction-lock.ts";
@@ -43,6 +43,9 @@ export class Requests {
   /** Submits a request and resolves with `decode(reply)`. If `decode` throws, the promise rejects with that error. */
   run<T>(request: Request, decode: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
     return new Promise((resolve, reject) => {
+      // A call is encoded only when it is sent, which is too late to reject it without disturbing other calls.
+      checkArguments(request.args);
+      if (request.transaction !== undefined) for (const args of request.transaction) checkArguments(args);
       const onCallEnd = this.#hooks.onCall === undefined ? undefined : this.#notifyCallStart(request);
       const call = new Call(request, options?.timeoutMs ?? this.timeoutMs, (result) => {
         call.cleanup?.();

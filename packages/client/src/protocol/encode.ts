@@ -7,6 +7,21 @@ const DOLLAR = 0x24;
 const DIGIT_ZERO = 0x30;
 
 /**
+ * Throws a TypeError unless every argument is a string or bytes. JavaScript callers can pass anything, and the encoders
+ * rely on the length of each argument.
+ */
+export function checkArguments(args: readonly unknown[]): void {
+  for (let at = 0; at < args.length; at += 1) {
+    const arg = args[at];
+    if (typeof arg === "string" || (ArrayBuffer.isView(arg) && "length" in arg)) continue;
+    const type = arg === null ? "null" : typeof arg;
+    throw new TypeError(
+      `Argument ${at} of ${String(args[0])} must be a string or a Uint8Array, but its type is ${type}. Convert it, or use a codec such as jsonCodec.`,
+    );
+  }
+}
+
+/**
  * Encodes a command as a RESP array of bulk strings, which every server accepts. Strings are encoded as UTF-8.
  *
  * @example
@@ -15,6 +30,7 @@ const DIGIT_ZERO = 0x30;
  * ```
  */
 export function encodeCommand(args: readonly (string | Uint8Array)[]): Uint8Array<ArrayBuffer> {
+  checkArguments(args);
   const parts: Uint8Array[] = [];
   let length = headerBytes(args.length);
   for (const arg of args) {

@@ -1,4 +1,4 @@
-import { encodeCommand } from "./encode.ts";
+import { checkArguments, encodeCommand } from "./encode.ts";
 
 const STAR = 0x2a;
 const DOLLAR = 0x24;
@@ -30,6 +30,7 @@ export class CommandWriter {
 
   /** Encodes a command. The arguments in `prefix` are placed in front of `args`. */
   encode(args: readonly (string | Uint8Array)[], prefix: readonly string[] = []): Uint8Array {
+    checkArguments(args);
     let bytesNeeded = HEADER_BYTES_MAX;
     for (const arg of args) bytesNeeded += arg.length > SHORT_ARG_MAX ? CHUNK_BYTES : arg.length + HEADER_BYTES_MAX;
     for (const arg of prefix) bytesNeeded += arg.length + HEADER_BYTES_MAX;
