@@ -1,5 +1,10 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { FakeServer, OK } from "../../../client/src/testing/fake-server.ts";
+import { dataPaths } from "../daemon/identity.ts";
+import { lockDirectory } from "../platform/disk/index.ts";
 import { register } from "./check.ts";
 import { type GrpcStore, grpcStore, respStore, storeHandler } from "./testing/fake-stores.ts";
 import { type CliResult, runCli } from "./testing/run-cli.ts";
@@ -119,6 +124,19 @@ test("a directory without a node's data is rejected", async () => {
   const { code, err } = await check("--data", "/nowhere");
   expect(err).toContain("SHERD_CONFIG_INVALID: /nowhere is not the data directory of a node.");
   expect(code).toBe(2);
+});
+
+test("the errors for a parent directory and for a running node's directory say what to do", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "sherd-check-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const node = join(parent, "node-1");
+  mkdirSync(dataPaths(node).store, { recursive: true });
+  writeFileSync(dataPaths(node).identity, "");
+  expect((await check("--data", parent)).err).toContain(`node directories in it, such as ${node}.`);
+  const lock = await lockDirectory(node);
+  const { err } = await check("--data", node);
+  await lock.release();
+  expect(err).toMatch(/^SHERD_DATA_IN_USE: Process \d+ uses \S+ Stop the node first/);
 });
 
 test("the error for an invalid option names the option", async () => {

@@ -62,7 +62,15 @@ test("an error of the store is printed unchanged, with exit code 2", async () =>
   const result = await runCli(register, ["get", "k", "--port", `${failing.port}`]);
   await failing.stop();
   expect(result).toMatchObject({ code: 2, out: "" });
-  expect(result.err).toContain("WRONGTYPE it is a list");
+  expect(result.err).toContain("WRONGTYPE it is a list. `sherd get` reads only strings.");
+  expect(result.err).not.toContain("a write");
+});
+
+test("a port that replies in another protocol is reported as the wrong kind of port", async () => {
+  const http = await FakeServer.start(() => "HTTP/1.1 400 Bad Request\r\n\r\n");
+  const { err } = await runCli(register, ["get", "k", "--port", `${http.port}`]);
+  await http.stop();
+  expect(err).toMatch(/^SHERD_UNREACHABLE: .* replied, but it is not a RESP port\. Pass the node's RESP port/);
 });
 
 test("an unreachable store is an error, not a missing key", async () => {

@@ -46,7 +46,7 @@ async function withTarget(
 async function get(target: KeyValueTarget, key: string): Promise<ExitCode> {
   const reply = await replyOf((done) => target.get(utf8Bytes(key), done));
   if (reply.type === "missing") return EXIT.no;
-  if (reply.type !== "value") throw failed("get", key, reply);
+  if (reply.type !== "value") throw failed("get", key, reply, adviceForRead(reply));
   await write(reply.bytes);
   // A newline separates the value from the prompt on a terminal. A pipe or file gets exactly the value.
   if (process.stdout.isTTY) await write(utf8Bytes("\n"));
@@ -65,9 +65,17 @@ async function remove(target: KeyValueTarget, key: string): Promise<ExitCode> {
   return EXIT.ok;
 }
 
-function failed(action: string, key: string, reply: TargetReply): SherdError {
+/** Replaces the default advice of SHERD_OPERATION_FAILED, which is about writes. */
+function adviceForRead(reply: TargetReply): string {
+  return reply.type === "failed" && reply.kind === "WRONGTYPE"
+    ? "`sherd get` reads only strings. Read other types with a Redis client, such as redis-cli."
+    : "Nothing was changed.";
+}
+
+function failed(action: string, key: string, reply: TargetReply, advice?: string): SherdError {
   const text = reply.type === "failed" ? reply.text : `the reply was "${reply.type}"`;
-  return new SherdError("SHERD_OPERATION_FAILED", `${action} of ${describeBytes(utf8Bytes(key))}: ${sentence(text)}`);
+  const detail = `${action} of ${describeBytes(utf8Bytes(key))}: ${sentence(text)}`;
+  return new SherdError("SHERD_OPERATION_FAILED", detail, { advice });
 }
 
 /** Reads a binary value from the stream. Throws as soon as the value is longer than a node accepts. */

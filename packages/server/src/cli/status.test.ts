@@ -1,10 +1,12 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
 import { LEVEL_NEWEST, type Level } from "../core/base/index.ts";
 import { editMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { summarize } from "../daemon/status-summary.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
-import { formatStatus } from "./status.ts";
+import { clusterStatus, formatStatus } from "./status.ts";
 
 const OLDER = LEVEL_NEWEST - 1;
 
@@ -58,4 +60,14 @@ test("status shows the coordinator apart from the shards, and sums the cross-sha
   expect(formatStatus(status)).toContain(
     "Cross-shard requests: 150 (12.5% of all commands). Batches: 48. Requests per batch: 2.5 on average, 9 at most. Retries: 3.",
   );
+});
+
+test("a RESP port is reported as the wrong kind of port", async () => {
+  await using server = createServer((socket) => {
+    socket.on("error", () => socket.destroy());
+    socket.once("data", () => socket.end("-ERR unknown command\r\n"));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const status = clusterStatus({ host: "127.0.0.1", httpPort: (server.address() as AddressInfo).port });
+  await expect(status).rejects.toThrow(/^SHERD_UNREACHABLE: .* not an HTTP port\. Pass the node's HTTP port/);
 });

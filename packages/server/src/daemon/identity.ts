@@ -78,6 +78,19 @@ export const dataPaths = (
   rescue: join(path, "rescue"),
 });
 
+/** The error for a path that is not a node's data directory. It suggests the first few that are directly below it. */
+export function notDataDirectory(path: string): SherdError {
+  const isDirectory = nodeFs.statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  const nodes = (isDirectory ? nodeFs.readdirSync(path).sort() : [])
+    .map((name) => join(path, name))
+    .filter((child) => nodeFs.existsSync(dataPaths(child).identity));
+  const advice =
+    nodes.length === 0
+      ? "Pass the directory of one node, such as DIR/node-1 after `sherd start --data DIR`."
+      : `Pass one of the node directories in it, such as ${nodes.slice(0, 3).join(" or ")}.`;
+  return new SherdError("SHERD_CONFIG_INVALID", `${path} is not the data directory of a node.`, { advice });
+}
+
 export const wasRemoved = (path: string): boolean => nodeFs.existsSync(join(path, REMOVED));
 
 /** Returns whether the directory's node has completed the bootstrap, and so may hold data. */

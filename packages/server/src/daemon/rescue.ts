@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { REQUEST_MS_MAX, SherdError, utf8Bytes } from "../core/base/index.ts";
 import { changeRules, DEFAULT_USER_RULES } from "../core/execution/acl/index.ts";
@@ -11,7 +10,7 @@ import type { NodeAddresses, UserInfo } from "../core/replication/cluster/index.
 import { platformSecrets } from "../platform/secrets.ts";
 import { usingDirectory } from "./data-directory.ts";
 import { writeFileDurably } from "./durable-file.ts";
-import { dataPaths } from "./identity.ts";
+import { dataPaths, notDataDirectory } from "./identity.ts";
 
 /**
  * The user that restores access when all administrator passwords are lost.
@@ -86,11 +85,7 @@ export interface Rescued {
 export async function requestRescue(dataDirectory: string, withinMs: number = RESCUE_MS_MAX): Promise<Rescued> {
   const { identity, runFile, rescue: path } = dataPaths(dataDirectory);
   return usingDirectory(dataDirectory, async () => {
-    if (!existsSync(identity)) {
-      const example = join(dataDirectory, "node-1");
-      const detail = `${dataDirectory} is not the data directory of a node: pass one such as ${example}.`;
-      throw new SherdError("SHERD_CONFIG_INVALID", detail);
-    }
+    if (!existsSync(identity)) throw notDataDirectory(dataDirectory);
     const password = randomBytes(32).toString("hex");
     writeFileDurably(path, platformSecrets.sha256Hex(utf8Bytes(password)));
     const untilMs = performance.now() + withinMs;

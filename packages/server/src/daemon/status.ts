@@ -73,6 +73,11 @@ export interface AskOptions {
  */
 export async function askCluster(host: string, httpPort: number, options: AskOptions = {}): Promise<ClusterStatus> {
   const first = await askNode(host, httpPort, options);
+  if (first instanceof NotHttp) {
+    const advice = "Pass the node's HTTP port (7080 by default) as --http-port, not its RESP or gRPC port.";
+    const detail = `${socketText(host, httpPort)}: ${first.message}.`;
+    throw new SherdError("SHERD_UNREACHABLE", detail, { cause: first, advice });
+  }
   if (first instanceof Error) {
     const code = first instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
     throw new SherdError(code, `${socketText(host, httpPort)}: ${first.message}.`, { cause: first });
@@ -117,10 +122,17 @@ async function askNode(host: string, port: number, options: AskOptions): Promise
     if (shown === undefined) return reply;
     return { ...reply, map: { ...reply.map, membership: { ...membershipOf(reply.map), ...shown } } };
   } catch (error) {
+    // The codes of Node's HTTP parser start with HPE_.
+    const socketError = (error as Error).cause as NodeJS.ErrnoException | undefined;
+    if (socketError?.code?.startsWith("HPE_") === true)
+      return new NotHttp("the port replied, but it is not an HTTP port", { cause: error });
     const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
     return isMalformed ? new Error("the response is not the status of a sherd node") : (error as Error);
   }
 }
+
+/** The server replied in another protocol. */
+class NotHttp extends Error {}
 
 /** Authentication or authorization failed, so a retry would not help. */
 class NotAdmitted extends Error {}

@@ -2,7 +2,8 @@ import { existsSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
 import { StoredRows } from "../../core/storage/store/index.ts";
-import { dataPaths } from "../../daemon/identity.ts";
+import { usingDirectory } from "../../daemon/data-directory.ts";
+import { dataPaths, notDataDirectory } from "../../daemon/identity.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
@@ -26,9 +27,12 @@ const env: Env = platformEnv({
  */
 export async function checkData(directory: string): Promise<boolean> {
   const { store } = dataPaths(directory);
-  if (!existsSync(store))
-    throw new SherdError("SHERD_CONFIG_INVALID", `${directory} is not the data directory of a node.`);
-  const lock = await lockDirectory(directory);
+  if (!existsSync(store)) throw await usingDirectory(directory, () => notDataDirectory(directory));
+  const lock = await lockDirectory(directory).catch((cause: unknown) => {
+    if (!(cause instanceof SherdError && cause.code === "SHERD_DATA_IN_USE")) throw cause;
+    const advice = "Stop the node first: --data checks only the directory of a stopped node.";
+    throw new SherdError(cause.code, cause.detail, { cause, advice });
+  });
   try {
     // A check must not compact or rewrite the tables that it examines.
     const engine: Engine = await openLevelEngine(env, { path: store, startPauseMs: Number.POSITIVE_INFINITY });

@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { MEMORY_BUDGET_BYTES_MIN, META_GROUP, memoryBudget, SherdError } from "../../core/base/index.ts";
@@ -11,7 +11,7 @@ import { type Keyspace, openStore, type Store, StoredRows } from "../../core/sto
 import { type ReadOnlyLog, readLog } from "../../core/storage/wal/index.ts";
 import { engineLimits, storeLimits } from "../../daemon/budget-wiring.ts";
 import { usingDirectory } from "../../daemon/data-directory.ts";
-import { dataPaths, type Identity, identityOf } from "../../daemon/identity.ts";
+import { dataPaths, type Identity, identityOf, notDataDirectory } from "../../daemon/identity.ts";
 import { SavedUsers } from "../../daemon/users.ts";
 import { lockHolder, openPlatformDisk } from "../../platform/disk/index.ts";
 import { IterationScheduler, platformEnv } from "../../platform/env.ts";
@@ -60,20 +60,13 @@ export class StoppedNode {
   /** Adds what must be undone afterwards to `cleanups`, also if it fails. */
   static async open(directory: string, cleanups: (() => Promise<void> | void)[]): Promise<StoppedNode> {
     const path = resolve(directory);
-    if (!existsSync(dataPaths(path).identity)) {
-      const names = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? readdirSync(path) : [];
-      const node = names.find((name) => existsSync(dataPaths(join(path, name)).identity));
-      const advice = node === undefined ? "" : `: pass one such as ${join(directory, node)}`;
-      const detail = `${directory} is not the data directory of a node${advice}.`;
-      throw new SherdError("SHERD_CONFIG_INVALID", detail);
-    }
+    if (!existsSync(dataPaths(path).identity)) throw await usingDirectory(path, () => notDataDirectory(directory));
     // Taking the lock would change the directory, which may also be mounted read-only.
     const holder = await usingDirectory(path, () => lockHolder(path));
-    if (holder !== undefined)
-      throw new SherdError(
-        "SHERD_DATA_IN_USE",
-        `Process ${holder} uses ${path}. A running node is exported without --data.`,
-      );
+    if (holder !== undefined) {
+      const advice = "Stop the node first, or export from the running cluster without --data.";
+      throw new SherdError("SHERD_DATA_IN_USE", `Process ${holder} uses ${path}.`, { advice });
+    }
     const identity = await usingDirectory(path, () => identityOf(path));
     const scheduler = new IterationScheduler();
     const env = platformEnv({ fatal, log: warn, requestIteration: scheduler.request });
@@ -134,7 +127,8 @@ export class StoppedNode {
   /** Throws if the node has been started since `open`, because it may have changed files while they were read. */
   checkStillStopped(): void {
     if (identityOf(this.path).bootCounter === this.identity.bootCounter) return;
-    throw new SherdError("SHERD_DATA_IN_USE", `The node of ${this.path} was started during the export.`);
+    const advice = "Stop the node, and run the export again.";
+    throw new SherdError("SHERD_DATA_IN_USE", `The node of ${this.path} was started during the export.`, { advice });
   }
 }
 

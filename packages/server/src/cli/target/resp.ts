@@ -38,6 +38,11 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
     return connection;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
+    if (error.code === "SHERD_CLIENT_PROTOCOL") {
+      const advice = "Pass the node's RESP port (6379 by default), not its HTTP or gRPC port.";
+      const detail = `${host}:${port}: the port replied, but it is not a RESP port.`;
+      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
+    }
     const { cause } = error;
     const reason = cause instanceof Error || cause instanceof RespError ? cause.message : error.code;
     const detail = `RESP at ${host}:${port}: ${sentence(reason)}`;

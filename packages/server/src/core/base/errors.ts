@@ -137,13 +137,14 @@ export class SherdError extends Error {
   override readonly name = "SherdError";
   readonly code: ErrorCode;
   readonly detail: string;
-  /** The catalogue's advice for the code. */
+  /** What to do. It is the catalogue's advice for the code, unless `options.advice` gives more specific advice. */
   readonly advice: string;
 
-  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown }) {
-    super(`${code}: ${detail} ${errorCatalogue[code]}`, options);
+  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; advice?: string | undefined }) {
+    const advice = options?.advice ?? errorCatalogue[code];
+    super(`${code}: ${detail} ${advice}`, options);
     this.code = code;
     this.detail = detail;
-    this.advice = errorCatalogue[code];
+    this.advice = advice;
   }
 }
