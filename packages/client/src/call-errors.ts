@@ -94,7 +94,8 @@ export class Refused extends ClientError {
 export class TooLarge extends Refused {
   override readonly name = "TooLarge";
   constructor(reply: string, context?: ErrorContext) {
-    super(reply, context, "SHERD_CLIENT_TOO_LARGE");
+    const advice = reply.startsWith("ERR key is ") ? "The call had no effect. Use a shorter key." : undefined;
+    super(reply, { ...context, advice }, "SHERD_CLIENT_TOO_LARGE");
   }
 }
 

@@ -36,7 +36,8 @@ const PORT_DEFAULT = 7_379;
  *
  * @param where - Options, or a URL of the form `sherd://user:password@host:port,host:port/database`. Only one host is
  *   required, and the default port is 7379. The scheme `sherds://` enables TLS.
- * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable or accepts the credentials.
+ * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable, or accepts the credentials and
+ *   the database number.
  * @throws `RangeError` if the URL or an address is malformed.
  * @example
  * ```ts
@@ -48,7 +49,8 @@ export function connect(where: string): Promise<Client>;
 /**
  * Connects to a cluster with the given options, and fetches its slot map.
  *
- * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable or accepts the credentials.
+ * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable, or accepts the credentials and
+ *   the database number.
  * @throws `RangeError` if `addresses` is empty or an address is malformed.
  * @example
  * ```ts

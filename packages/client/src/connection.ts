@@ -218,7 +218,9 @@ export class RespConnection {
 
   /** Closes the connection immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
-    this.#closeWith(this.#error("SHERD_CLIENT_CLOSED", `${this.#name} was disconnected.`, "unknown"));
+    this.#closeWith(
+      this.#error("SHERD_CLIENT_CLOSED", `The application has closed the connection to ${this.#name}.`, "unknown"),
+    );
   }
 
   /** Returns the error to fail with if the connection cannot accept this many more commands and bytes. */

@@ -10,7 +10,7 @@ export const clientErrorCatalogue = {
     "No reply arrived in time, so the connection was closed. A write may or may not have taken effect.",
   SHERD_CLIENT_PROTOCOL: "The server sent invalid RESP. Check that the port is a RESP port.",
   SHERD_CLIENT_BUSY: "Too many commands or bytes are pending. Wait for replies before sending more.",
-  SHERD_CLIENT_CLOSED: "The connection was closed by the application.",
+  SHERD_CLIENT_CLOSED: "Connect again to make further calls.",
   SHERD_CLIENT_REDIRECTS: "The nodes disagree about which of them serves the slot. Try again later.",
   SHERD_CLIENT_NO_SLOTS: "No node returned a slot map. Check the addresses and that the cluster is running.",
   SHERD_CLIENT_UNAVAILABLE: "The call had no effect. Run `sherd status` to check that the shard's nodes are running.",
@@ -44,6 +44,8 @@ export interface ErrorContext {
   readonly shard?: string | undefined;
   /** `host:port` of the node that received the last attempt. */
   readonly node?: string | undefined;
+  /** Replaces the catalogue's advice when the cause calls for more specific advice. */
+  readonly advice?: string | undefined;
 }
 
 /**
@@ -72,7 +74,7 @@ export class ClientError extends Error {
 
   constructor(code: ClientErrorCode, outcome: Outcome, detail: string, context?: ErrorContext) {
     const sentence = /[.!?]$/.test(detail) ? detail : `${detail}.`;
-    super(`${code}: ${sentence} ${clientErrorCatalogue[code]}`, context);
+    super(`${code}: ${sentence} ${context?.advice ?? clientErrorCatalogue[code]}`, context);
     this.code = code;
     this.outcome = outcome;
     this.shard = context?.shard;
@@ -91,4 +93,9 @@ export class ClientError extends Error {
     copy.message = this.message;
     return copy;
   }
+}
+
+/** Returns an error's message without its code and the catalogue's advice, for quoting in another error. */
+export function detailOf({ code, message }: ClientError): string {
+  return message.replace(`${code}: `, "").replace(` ${clientErrorCatalogue[code]}`, "").replace(/\.$/, "");
 }

@@ -1,6 +1,7 @@
 import { RespConnection, type RespConnectionOptions } from "./connection.ts";
-import { ClientError } from "./errors.ts";
+import { ClientError, detailOf } from "./errors.ts";
 import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
+import { RespError } from "./protocol/index.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
 
 /** The options that all connections share. See `RespConnectionOptions`. */
@@ -94,16 +95,23 @@ export class Nodes {
 
   async #fetchMap(): Promise<void> {
     const reasons: string[] = [];
+    let rejection: RespError | undefined;
     for (const address of this.#candidates()) {
       if (this.#closed) break;
-      const ranges = await this.#fetchSlotsFrom(address);
-      if (typeof ranges !== "string") {
-        this.#adopt(ranges);
+      const result = await this.#fetchSlotsFrom(address);
+      if (result instanceof ClientError) {
+        // The errors of a connection name its address.
+        reasons.push(detailOf(result));
+        if (result.cause instanceof RespError) rejection ??= result.cause;
+      } else if (typeof result === "string") {
+        reasons.push(`${addressName(address)}: ${result}`);
+      } else {
+        this.#adopt(result);
         return;
       }
-      reasons.push(`${addressName(address)}: ${ranges}`);
     }
-    throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", reasons.join("; "));
+    const advice = rejection && adviceForHandshake(rejection);
+    throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", reasons.join("; "), { advice });
   }
 
   #adopt(ranges: readonly SlotRange[]): void {
@@ -126,7 +134,7 @@ export class Nodes {
     return [...open, ...this.#all.filter((address) => !names.has(addressName(address)))];
   }
 
-  #fetchSlotsFrom(address: Address): Promise<SlotRange[] | string> {
+  #fetchSlotsFrom(address: Address): Promise<SlotRange[] | ClientError | string> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => {
         this.#timers.delete(timer);
@@ -136,8 +144,14 @@ export class Nodes {
       this.connection(address).send(CLUSTER_SLOTS, (result) => {
         clearTimeout(timer);
         this.#timers.delete(timer);
-        resolve(result instanceof ClientError ? result.message : parseClusterSlots(result, address.host));
+        resolve(result instanceof ClientError ? result : parseClusterSlots(result, address.host));
       });
     });
   }
+}
+
+/** Returns the advice for a node's error reply to the handshake, if the reply shows which option is wrong. */
+function adviceForHandshake({ message }: RespError): string | undefined {
+  if (/DB index/.test(message)) return "Check the database number, which must be from 0 to 15.";
+  return /^(WRONGPASS|NOAUTH)|password/.test(message) ? "Check the username and the password." : undefined;
 }

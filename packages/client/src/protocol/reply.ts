@@ -96,6 +96,8 @@ const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
  *
  * @example
  * ```ts
+ * import { RespReplyParser } from "@sherd/client/protocol";
+ *
  * const parser = new RespReplyParser();
  * parser.push(Buffer.from("+OK\r\n:4")); // ["OK"]
  * parser.push(Buffer.from("2\r\n")); // [42]

@@ -20,6 +20,8 @@ const HEADER_BYTES_MAX = 12;
  *
  * @example
  * ```ts
+ * import { CommandWriter } from "@sherd/client/protocol";
+ *
  * const writer = new CommandWriter();
  * socket.write(writer.encode(["SET", "greeting", "hello"]));
  * ```

@@ -9,7 +9,7 @@ import { LeaderRoutes } from "./leader-routes.ts";
 import { Shard, type ShardRouter } from "./shard.ts";
 
 export const closedError = (): ClientError =>
-  new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
+  new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The application has closed the client.");
 
 const multiSlotName = (name: string): string => `${name} multi-slot`;
 
