@@ -129,6 +129,7 @@ export function errorsPage(catalogue) {
     "| `TRYAGAIN`, `LOADING` | The node cannot run the command just now. The command had no effect. | Retry. |",
     "| `CLUSTERDOWN` | No node is in charge of the key, because an election is running or too many nodes are down. The command had no effect. | Retry. If the error lasts, run [`sherd status`](watch.md). |",
     "| `INDETERMINATE` | The write may or may not take effect. | Read the key to find out, or use a client with [exactly-once writes](../use/clients.md). |",
+    "| `SESSIONFULL` | From `SHERD.ONCE`: the sequence number is 1,024 or more above `acknowledged-below`, or the shard stores too many bytes of unacknowledged replies. The message is the same for both. The command had no effect. | Wait for the replies to earlier writes, then retry with the same number and a higher [`acknowledged-below`](../use/clients.md). |",
     "| `MISCONF` | A disk is nearly full, so writes that add data are rejected. | Free disk space, or delete keys. |",
     "",
     "## Error codes",
