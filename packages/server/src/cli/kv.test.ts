@@ -71,6 +71,7 @@ test("a port that replies in another protocol is reported as the wrong kind of p
   const { err } = await runCli(register, ["get", "k", "--port", `${http.port}`]);
   await http.stop();
   expect(err).toMatch(/^SHERD_UNREACHABLE: .* replied, but it is not a RESP port\. Pass the node's RESP port/);
+  expect((await runCli(register, ["get", "k", "--port", `${grpc.port}`])).err).toMatch(/RESP port .* not its .*gRPC/);
 });
 
 test("an unreachable store is an error, not a missing key", async () => {

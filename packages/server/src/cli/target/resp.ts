@@ -43,6 +43,11 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
       const detail = `${host}:${port}: the port replied, but it is not a RESP port.`;
       throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
     }
+    if (error.code === "SHERD_CLIENT_LOST") {
+      const advice = "Check that it is the node's RESP port (6379 by default), not its gRPC or peer port.";
+      const detail = `${host}:${port}: the port accepted the connection, but closed it without a RESP reply.`;
+      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
+    }
     const { cause } = error;
     const reason = cause instanceof Error || cause instanceof RespError ? cause.message : error.code;
     const detail = `RESP at ${host}:${port}: ${sentence(reason)}`;
