@@ -2,7 +2,7 @@ import { median } from "@sherd/testkit";
 import { type LoadResult, type Results, type Sample, SECTIONS, type Section, type System } from "./results.ts";
 
 /** The median over the rounds, or undefined if the system did not take part. */
-export function medianOf({ rounds }: LoadResult, system: System, field: keyof Sample): number | undefined {
+function medianOf({ rounds }: LoadResult, system: System, field: keyof Sample): number | undefined {
   const values = rounds.flatMap((round) => round[system]?.[field] ?? []);
   return values.length === 0 ? undefined : median(values);
 }

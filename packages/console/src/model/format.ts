@@ -2,7 +2,7 @@ const WHOLE = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const SHORT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** What is shown for a value that is not known. */
-export const UNKNOWN = "–";
+const UNKNOWN = "–";
 
 export const count = (value: number | undefined): string => (value === undefined ? UNKNOWN : WHOLE.format(value));
 

@@ -24,7 +24,7 @@ const RECENT_SLOTS = 64;
 const contains = ({ from, to }: SlotRange, slot: number): boolean => from <= slot && slot <= to;
 const broken = (detail: string): Violation => new Violation("exactly one shard serves each slot", detail);
 
-export const acquiredRangeOf = ({ acquisition }: ShardChanges): SlotRange | undefined =>
+const acquiredRangeOf = ({ acquisition }: ShardChanges): SlotRange | undefined =>
   acquisition && { from: acquisition.slots[0]?.from ?? 0, to: acquisition.slots.at(-1)?.to ?? -1 };
 
 /**

@@ -10,8 +10,7 @@ import { databaseIn, deleteKeys, type Scope, scanScope } from "./scope.ts";
 /** An interrupted load stores at most this much work again. */
 const CHECKPOINT_INTERVAL_MS = 5_000;
 
-export const countOf = ({ byReason }: LeftOut): number =>
-  [...byReason.values()].reduce((sum, { count }) => sum + count, 0);
+const countOf = ({ byReason }: LeftOut): number => [...byReason.values()].reduce((sum, { count }) => sum + count, 0);
 
 /** Throws if the source has something that the target cannot take, unless that is to be skipped. */
 export function mustBeSupported(problems: string, { name, skipsUnsupported }: ReplayOptions): void {

@@ -17,7 +17,7 @@ import {
 
 const ID_BYTES = 16;
 /** The groups, consumers and pending entries of one stream, which are held in memory at about 100 bytes each. */
-export const GROUP_RECORDS_MAX = 5_000_000;
+const GROUP_RECORDS_MAX = 5_000_000;
 /** The fields of one entry, which are held in memory too. No command can add an entry with more. */
 const ENTRY_FIELDS_MAX = 550_000;
 /** No command can create a group or a consumer with a longer name. */

@@ -9,7 +9,7 @@ import { RecentChanges } from "./recent-changes.ts";
 import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type TrackingOptions } from "./tracker.ts";
 
 /** The memory of the tracked keys of a node, if the memory budget allows as much. */
-export const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
+const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
 /**
  * CLIENT TRACKING ON waits at most this long for all leaders to report their changes. While a shard's leader does not
  * report, the shard's keys are invalidated as soon as they are read.

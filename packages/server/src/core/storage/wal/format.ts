@@ -36,7 +36,7 @@ const FRAME_FIRST_LIVE_AT = 28;
 
 export const RECORD_HEADER_BYTES = 49;
 export const REMOVE_RECORD_BYTES = 5;
-export const ENTRY_HEADER_BYTES = 25;
+const ENTRY_HEADER_BYTES = 25;
 
 /** These numbers are stored on disk: never change or reuse one. */
 export const FrameKind = {

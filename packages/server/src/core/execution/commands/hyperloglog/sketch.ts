@@ -24,7 +24,7 @@ const REGISTER_BITS = 6;
 const REGISTER_MASK = 0x3f;
 const DENSE_BYTES = (REGISTERS * REGISTER_BITS) / 8;
 /** A sketch becomes dense when it would exceed this size. It is the default of Redis' `hll-sparse-max-bytes`. */
-export const SPARSE_BYTES_MAX = 3_000;
+const SPARSE_BYTES_MAX = 3_000;
 /** No valid sketch is longer: a sparse one has at most two bytes per register. */
 export const SKETCH_BYTES_MAX: number = HEADER_BYTES + 2 * REGISTERS;
 
