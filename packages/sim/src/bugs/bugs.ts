@@ -130,7 +130,7 @@ export const bugs: readonly Bug[] = [
     what: "a leader serves reads without confirming its leadership",
     make: () => readWithoutRound,
     profile: "network",
-    foundBySeed: 12n,
+    foundBySeed: 5n,
   },
   {
     name: "torn-batch",
@@ -179,7 +179,7 @@ export const bugs: readonly Bug[] = [
     what: "the WAL drops entries whose rows are only in the engine's own log",
     make: () => truncatedBeforeSstable,
     profile: "crashes",
-    foundBySeed: 4n,
+    foundBySeed: 2n,
   },
   {
     name: "read-twice",
@@ -229,7 +229,7 @@ export const bugs: readonly Bug[] = [
     what: "a resumed snapshot transfer sends rows from a different point in time",
     make: snapshotsMixed,
     profile: "tight",
-    foundBySeed: 2n,
+    foundBySeed: 7n,
   },
   {
     name: "older-batch-lost",
@@ -265,7 +265,7 @@ export const bugs: readonly Bug[] = [
     what: "keys that a size-limited engine read did not reach are treated as nonexistent",
     make: () => unreadKeysAbsent,
     profile: "tight",
-    foundBySeed: 2n,
+    foundBySeed: 4n,
   },
   {
     name: "stale-fetch",
@@ -342,14 +342,14 @@ export const bugs: readonly Bug[] = [
     what: "the script cache belongs to the process instead of the shard",
     make: () => scriptsNotReplicated,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "keys-in-memory",
     what: "KEYS in a script returns only the keys that the replica has in memory",
     make: () => keysInMemory,
     profile: "crashes",
-    foundBySeed: 10n,
+    foundBySeed: 31n,
   },
   ...valueBugs,
   ...level3Bugs,
@@ -374,7 +374,7 @@ export const bugs: readonly Bug[] = [
     make: () => transactionLimitsReset,
     profile: "tight",
     commandNames: ["mset"],
-    foundBySeed: 7n,
+    foundBySeed: 10n,
   },
   {
     name: "scan-skips",
@@ -465,7 +465,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 9n,
+    foundBySeed: 19n,
   },
   {
     name: "version-of-entry",

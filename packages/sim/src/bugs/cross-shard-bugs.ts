@@ -172,7 +172,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 2n,
+    foundBySeed: 4n,
   },
   {
     name: "batch-skips-node-session",

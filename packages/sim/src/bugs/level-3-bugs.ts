@@ -60,7 +60,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 16n,
+    foundBySeed: 21n,
   },
   {
     name: "staged-parts-not-stored",

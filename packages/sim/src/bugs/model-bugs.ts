@@ -75,7 +75,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => trimKeepsOneMore,
     profile: "crashes",
     commandNames: COLLECTIONS,
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "failed-script-undone",

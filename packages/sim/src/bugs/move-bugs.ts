@@ -75,7 +75,7 @@ export const moveBugs: readonly Bug[] = [
     what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
     make: () => currentMapAsked,
     ...MOVES,
-    foundBySeed: 7n,
+    foundBySeed: 9n,
   },
   {
     name: "import-survives-flush",

@@ -96,13 +96,13 @@ export const retryBugs: readonly Bug[] = [
     what: "only the oldest of a client's pipelined retries is deduplicated, and the others take effect again",
     make: oldestRetryOnly,
     profile: "default",
-    foundBySeed: 5n,
+    foundBySeed: 8n,
   },
   {
     name: "loaded-replies-mixed",
     what: "a restarted replica loads a client session's replies under the wrong sequence numbers",
     make: () => loadedRepliesMixed,
     profile: "default",
-    foundBySeed: 8n,
+    foundBySeed: 2n,
   },
 ];

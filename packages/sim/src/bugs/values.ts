@@ -68,7 +68,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 9n,
+    foundBySeed: 12n,
   },
   {
     name: "restore-by-local-clock",
@@ -102,7 +102,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    foundBySeed: 5n,
+    foundBySeed: 7n,
   },
   {
     name: "value-version-kept",
@@ -110,7 +110,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => versionKept,
     profile: "crashes",
     commandNames: HASHES,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "page-forgotten",
