@@ -112,7 +112,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "absent-key-unwatched",

@@ -15,6 +15,7 @@ import {
   type CommandSpec,
   type ErrorReply,
   err,
+  errorReply,
   keysOf,
   type Reply,
   type ShardOf,
@@ -199,6 +200,8 @@ export class ForwardedRequest implements Request {
   }
 }
 
+const REFUSAL_NOT_LOGGED = errorReply("CLUSTERDOWN", "The leader could not take the write: this attempt had no effect");
+
 /**
  * Stands in for a command that the leader rejects and that belongs to a session. A session's sequence numbers have no
  * gaps, so the error goes through the log under the command's sequence number. This also guarantees that no other
@@ -225,8 +228,13 @@ export class Refusal implements Request {
     this.#request.complete(reply);
   }
 
+  /**
+   * The refusal has not been logged, for example because this node has stopped leading. A command of one of this node's
+   * own clients has no sender to return to, so that client gets an error after which it retries.
+   */
   returnToSender(): void {
-    this.#request.returnToSender?.();
+    if (this.#request.returnToSender === undefined) this.#request.complete(REFUSAL_NOT_LOGGED);
+    else this.#request.returnToSender();
   }
 }
 

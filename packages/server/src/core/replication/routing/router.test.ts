@@ -202,6 +202,13 @@ test("a leader refuses a client's command at once, and a session's command by pr
   expect(done.slice(1)).toEqual(["forwarded MISCONF", "forwarded given back"]);
 });
 
+test("a local client in a session gets a reply if the leader cannot log the refusal of its write", () => {
+  eligibility.diskFull = true;
+  route({ ...client("once"), sessionHeader: { session: 9, sequence: 4, ackedBelow: 3, isFromClient: true } });
+  router.requeue(GROUP, [{ request: proposed[0]!, args: proposed[0]!.args, arrivedMs: 0 }]);
+  expect(done).toEqual(["once CLUSTERDOWN"]);
+});
+
 test("a write that older replicas would stop at waits for the shard's level, also within a transaction; a read does not", () => {
   const newer: CommandSpec = { ...SET, level: LEVEL_NEWEST };
   const exec: CommandSpec = { ...transactions.write, commandsIn: () => [{ spec: newer, args: client("new").args }] };
