@@ -17,7 +17,7 @@ const SWAP_PROBABILITY = 0.08;
 const KEYSPACE_PROBABILITY = 0.2;
 /** The expected error codes. Those of the first line mean that the command does not fit the data. */
 const ERRORS = new Set([
-  ..."ERR WRONGTYPE INVALIDOBJ NOGROUP BUSYGROUP NOSCRIPT CROSSSLOT EXECABORT".split(" "),
+  ..."ERR WRONGTYPE INVALIDOBJ NOGROUP BUSYGROUP BUSYKEY NOSCRIPT CROSSSLOT EXECABORT".split(" "),
   ..."CLUSTERDOWN TRYAGAIN MISCONF LOADING INDETERMINATE".split(" "),
 ]);
 
