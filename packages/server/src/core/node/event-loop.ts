@@ -76,10 +76,9 @@ interface EventLoopDependencies {
 /**
  * Runs a node's components in a fixed order. One such run is an iteration.
  *
- * Events such as a client's command, a peer's message or a completed WAL write only add to a queue and request an
- * iteration. The iteration then processes everything that has accumulated, so that many commands share one entry, one
- * disk write and one network write (group commit). Periodic work runs in the first iteration after each tick of the
- * timer.
+ * Most events, such as a client's write or a peer's Raft message, only add to a queue and request an iteration. The
+ * iteration then processes everything that has accumulated, so that many commands share one entry, one disk write and
+ * one network write (group commit). Periodic work runs in the first iteration after each tick of the timer.
  */
 export class EventLoop {
   /** A histogram of how long the iterations have taken. */

@@ -143,9 +143,9 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #putHeadRow(slot: Slot, key: Uint8Array, row: Row, oldFieldExpiryMs: number): void {
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
-    // Storing a page marks its id as used. But the copy of a collection can have an id and no pages, so storing the
-    // head row must mark the id too. Format level 2 has a bug here: it does not mark the id, and so can give it to a
-    // second value. Logged entries must keep their effect, so the fix applies only from level 3 on.
+    // A value id is marked as used when a page is stored under it. But the copy of a collection can have a value id and
+    // no pages, so the id is marked here too. Format level 2 does not do that, and so can give the id to a second
+    // value. Old entries must keep their effect when they are replayed, so the fix applies only from level 3 on.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);

@@ -119,7 +119,7 @@ export class Connection extends Client implements ScheduledWork {
   /** A request has its reply. Encodes that reply if it is next in order, and the later replies that waited for it. */
   override onCompleted(request: InFlightRequest): void {
     this.#shared.requestsInFlight -= 1;
-    // A read whose reply is out of order or too large to buffer is repeated later.
+    // A read is repeated later if an earlier read must run again first, or if its reply is too large to buffer.
     if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
     if (request.traced)

@@ -110,7 +110,7 @@ export class RequestSender {
     this.#node.coordinate(request);
   }
 
-  /** Repeats the reads whose replies were dropped, because they were out of order or too large to buffer. */
+  /** Repeats the reads whose replies were dropped (`ReplyQueue.dropReplyIfNeeded` says when that happens). */
   repeatReads(): void {
     this.#client.replies.repeatReads((request) => {
       this.#shared.requestsInFlight += 1;

@@ -20,7 +20,9 @@ export interface FrozenPrefix {
   readonly prefix: PrefixId;
   /** The prefix that the previous flush used, if the database was cleared since then. Its rows become garbage. */
   readonly oldPrefix: PrefixId | undefined;
-  /** True if the engine has no prefix record for this database yet. */
+  /**
+   * True if the engine has no prefix record for this database yet: the row that says which database a prefix holds.
+   */
   readonly isNew: boolean;
   /** The changes to the index of field expiries, by key (latin1). */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;

@@ -5,8 +5,8 @@
  * - `Hash`, the slow path, can make any change. A write uses it if the fast path declines, which happens before
  *   anything has changed.
  *
- * Both end a command by throwing (`../abort.ts`). They abort it if a row or page is not in memory, or if it exceeds a
- * limit. They also throw error replies, such as WRONGTYPE.
+ * Both paths throw if the command cannot continue (`../abort.ts`): if a row or page is not in memory, if the command
+ * exceeds a limit, or if its reply is an error such as WRONGTYPE.
  */
 
 import { latin1Bytes, type Slot } from "../../../base/index.ts";

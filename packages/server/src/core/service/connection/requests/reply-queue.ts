@@ -305,8 +305,8 @@ export class ReplyQueue {
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
     // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
-    // The oldest reply is dropped only if the client has too much unread output, because the read would otherwise be
-    // repeated immediately. Any other reply is kept if nothing else is buffered.
+    // Dropping the oldest reply helps only while the client has too much unread output. At any other time, the read
+    // would be repeated at once. A later reply is kept if nothing else is buffered.
     if (bufferedBytes <= (isOldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
     return bufferedBytes + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
