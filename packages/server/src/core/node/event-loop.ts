@@ -236,8 +236,8 @@ export class EventLoop {
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // A quiescent replica is ticked only once per HINT_TICKS. The group id spreads these calls over the ticks that a
-      // quiescent node still processes.
+      // A quiescent replica is ticked only once per HINT_TICKS. The offset by group id staggers the replicas. It is a
+      // multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node skips the ticks in between.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }

@@ -1,9 +1,9 @@
 /**
  * GET, SET and the other commands on the whole value of one string.
  *
- * Each handler first looks its key up. A lookup returns null if the key does not exist, and undefined if the command
- * cannot continue. In the second case the handler returns `ABORTED`. The usual cause is that the key's row is not in
- * memory, and the handler then runs again when the row has been fetched.
+ * Each handler first looks its key up. A lookup returns null if the key does not exist (`exists` returns false), and
+ * undefined if the command cannot continue. After undefined, the handler returns `ABORTED`. The usual cause is that the
+ * key's row is not in memory, and the handler then runs again when the row has been fetched.
  */
 
 import { assert, LEVEL_2_VALUE_BYTES_MAX, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
@@ -182,8 +182,8 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const key = args[0] as Uint8Array;
       // The old value is not needed. But `put` must know whether the key exists, to count keys and to free old pages.
       if (context.exists(slot, key) === undefined) return ABORTED;
-      // The argument is valid only during this call. That is enough, because `put` copies it, unless it is a large
-      // value in a buffer that is never overwritten.
+      // The argument is valid only during this call, so `put` copies it. A large value needs no copy if it is in a
+      // buffer that is never overwritten.
       const payload = args[1] as Uint8Array;
       const row = newRow(RowKind.string, NO_TTL, context.version, payload);
       context.put(slot, key, pagedIfLarge(context, slot, key, row));

@@ -41,9 +41,9 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
  * The reading half of `RowContext`. It looks keys up in memory, hides expired keys, and charges each lookup to the
  * command's limits. `CommandContext` documents the methods that command handlers call.
  *
- * A lookup returns null for a key that does not exist, and undefined if the command cannot continue. The handler then
- * returns ABORTED without having written anything. It may look up more keys first, so that all missing rows are fetched
- * together. An abort has one of these causes:
+ * A lookup returns null for a key that does not exist (`exists` returns false), and undefined if the command cannot
+ * continue. After undefined, the handler returns ABORTED without having written anything. It may look up more keys
+ * first, so that all missing rows are fetched together. An abort has one of these causes:
  * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
  * - An error (`abortError`), which becomes the command's reply. For example, the command has exceeded a limit, or it
  *   needs the cross-shard coordinator.

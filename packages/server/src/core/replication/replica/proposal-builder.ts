@@ -12,7 +12,7 @@ import type { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
 const KIB = 1024;
-/** An entry is finished once it has reached this size, so its last command may take it far beyond. */
+/** An entry of this size takes no more commands. It can be much larger than this, if its last command is large. */
 export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 /** The maximum number of commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;

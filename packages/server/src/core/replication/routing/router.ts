@@ -77,7 +77,8 @@ type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInS
 /**
  * Chooses the route of each request from the table `ROUTES`. A request that has no route at present waits in its
  * group's FIFO queue. After LEADER_WAIT_MS it fails with CLUSTERDOWN, which promises that it had no effect. A
- * request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX.
+ * request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX. A write
+ * that times out while it waits for a higher format level gets SHERD_LEVEL_NOT_YET instead of CLUSTERDOWN.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;

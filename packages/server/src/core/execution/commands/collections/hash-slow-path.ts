@@ -146,8 +146,8 @@ export class Hash extends Collection {
   }
 
   /**
-   * Tells the context that the reply depends on a field having expired at this time. A read's reply then waits until
-   * log time has passed that time too. The context records this as a side effect of `isUnexpired`.
+   * Tells the context that the reply treats a field as expired. A read must then hold its reply until log time has
+   * reached `expiresAtMs`. `isUnexpired` is called only for its side effect, which is to record this.
    */
   #noteExpired(expiresAtMs: number): void {
     this.context.isUnexpired(expiresAtMs);
