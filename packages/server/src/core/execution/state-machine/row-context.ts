@@ -284,7 +284,10 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     return nextExpiryOf(payload);
   }
 
-  /** The expiry index lists each hash under the earliest expiry time of its fields. 0 means that no field has a TTL. */
+  /**
+   * Updates the store's index of field expiries, which lists each hash under the earliest expiry time of its fields.
+   * A time of 0 means that no field has a TTL.
+   */
   #updateFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     if (beforeMs === afterMs) return;
     this.keyspace.setFieldExpiry(slot, key, beforeMs, afterMs);

@@ -151,7 +151,8 @@ export class Connection extends Client implements ScheduledWork {
    * the client sent after it, so those reads must be repeated.
    */
   override onRetried(request: InFlightRequest): void {
-    // If `mustRepeat` is set, the later reads were marked together with this one, and no command has started since.
+    // If `mustRepeat` is set, this read and the later reads of its shard are already marked for repetition. No command
+    // starts while a read is marked, so there are no new reads to mark.
     if (this.closed || request.isWrite || request.mustRepeat) return;
     this.replies.repeatReadsAfter(request);
     this.#schedule();

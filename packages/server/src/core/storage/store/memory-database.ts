@@ -24,7 +24,10 @@ export interface FrozenPrefix {
    * True if the engine has no prefix record for this database yet: the row that says which database a prefix holds.
    */
   readonly isNew: boolean;
-  /** The changes to the index of field expiries, by key (latin1). */
+  /**
+   * The changes to the index of field expiries, by key (latin1). A field expiry is the earliest expiry time among the
+   * fields of one hash.
+   */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
 }
 

@@ -39,7 +39,7 @@ export class InPlaceEditor extends CollectionReader {
     return tree.planInsert(this.hashCode, member, value);
   }
 
-  /** Applies a command's only edit. `delta` is the change in the number of elements of the collection's first tree. */
+  /** Applies a command's only edit. `delta` is the change in the number of elements: 1, 0 or -1. */
   applyEdit(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();

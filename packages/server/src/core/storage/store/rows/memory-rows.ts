@@ -44,7 +44,10 @@ export const COLD = -1;
 /** Only the engine knows whether the key exists, because the key index is incomplete. */
 export const UNKNOWN = -2;
 
-/** An outdated row of the engine's expiry index. The next flush must delete it. */
+/**
+ * An outdated row of the engine's expiry index, which has one row for each key with an expiry time. The next flush must
+ * delete the outdated row.
+ */
 export interface StaleExpiry {
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
