@@ -60,9 +60,7 @@ type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordere
  */
 type Route = "local" | "localStale" | "remote" | "session" | "return" | "fail" | "wait";
 
-type RoutesByRole = Readonly<Record<ReplicaRole, Route>>;
-
-const ROUTES: Readonly<Record<RequestKind, RoutesByRole>> = {
+const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>> = {
   forwarded: { leader: "local", inDoubt: "return", follower: "return", unavailable: "return", absent: "return" },
   staleRead: { leader: "local", inDoubt: "localStale", follower: "localStale", unavailable: "fail", absent: "remote" },
   // Writes whose outcome is unknown may have to be sent again, and a new write must not overtake them.
@@ -99,9 +97,10 @@ export class Router {
   }
 
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    const queue = this.#queues.get(group);
     const arrivedMs = this.#arrivals.nowMs();
     // A message from the coordinator skips the queue, because queued client requests may be waiting for that message.
-    const maySkipQueue = this.#waiting === 0 || !this.#queues.has(group) || isFromCoordinator(request.spec.opcode);
+    const maySkipQueue = queue === undefined || isFromCoordinator(request.spec.opcode);
     if (maySkipQueue && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       return refuse(request, TOO_MANY);
@@ -202,10 +201,7 @@ export class Router {
   #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const replica = this.#dependencies.replicas.get(group);
     const role = this.#roleOf(replica);
-    const routes = this.#routesFor(group, request);
-    // The common case is written out, because V8 reads `routes.leader` directly but needs a hash lookup for
-    // `routes[role]`.
-    const route = role === "leader" ? routes.leader : routes[role];
+    const route = ROUTES[this.#kindOf(group, request)][role];
     switch (route) {
       case "local":
         return this.#submit(replica as Replica, request, args, arrivedMs);
@@ -239,18 +235,17 @@ export class Router {
     return replica.serves ? "follower" : "absent";
   }
 
-  /** Returns the row of `ROUTES` for the request's kind. */
-  #routesFor(group: GroupId, request: Request): RoutesByRole {
-    if (request.returnToSender !== undefined) return ROUTES.forwarded;
+  #kindOf(group: GroupId, request: Request): RequestKind {
+    if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
-      return request.stale && this.#ownsKeys(group) ? ROUTES.staleRead : ROUTES.unordered;
+      return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
     // The sender keeps the order of its writes if it follows redirections, has its own session, or is the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
-      return ROUTES.unordered;
-    if (!this.#forwarder.hasWritesInFlight(group)) return ROUTES.write;
+      return "unordered";
+    if (!this.#forwarder.hasWritesInFlight(group)) return "write";
     coverageProbe("router: write follows forwarded writes in flight");
-    return ROUTES.nextWrite;
+    return "nextWrite";
   }
 
   /**
