@@ -61,6 +61,12 @@ test.each([[5], [null], [undefined], [{}], [["a"]]])(
   },
 );
 
+test("a plain array of bytes is stored as those bytes", async () => {
+  const [client] = await start();
+  await client.put("k", [104, 105] as unknown as string);
+  expect(await client.get("k")).toBe("hi");
+});
+
 test("a codec converts values of another type", async () => {
   const [client] = await start();
   const users = client.as(jsonCodec<{ readonly name: string }>());

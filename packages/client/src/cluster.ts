@@ -120,6 +120,8 @@ export class ClusterConnections {
 
   /**
    * Sends a command whose keys are all in the slot of `key`. `done` is called exactly once, and always asynchronously.
+   *
+   * @throws TypeError if an argument is neither a string nor bytes. `done` is then not called.
    */
   send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: ResultHandler): void {
     this.#submit(key, this.#writer.encode(args), done);

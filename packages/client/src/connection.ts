@@ -172,7 +172,11 @@ export class RespConnection {
     return new Promise((resolve, reject) => this.#openWaiters.push({ resolve, reject }));
   }
 
-  /** Sends a command. Strings are encoded as UTF-8. `done` is called exactly once, and always asynchronously. */
+  /**
+   * Sends a command. Strings are encoded as UTF-8. `done` is called exactly once, and always asynchronously.
+   *
+   * @throws TypeError if an argument is neither a string nor bytes. `done` is then not called.
+   */
   send(args: readonly (string | Uint8Array)[], done: ResultHandler): void {
     this.sendEncoded(encodeCommand(args), done);
   }

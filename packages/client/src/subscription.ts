@@ -122,15 +122,16 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
 
   /** Connects to the next node and subscribes there. */
   #subscribe(): Promise<CommandResult> {
+    const command = this.#options.patterns === true ? "PSUBSCRIBE" : "SUBSCRIBE";
+    // In RESP3 the server confirms SUBSCRIBE with push messages, not with a reply. The PING after it supplies the
+    // reply. If SUBSCRIBE is rejected, its error reply arrives first.
+    const bytes = Buffer.concat([encodeCommand([command, ...this.#names]), encodeCommand(["PING"])]);
+    // Encoding can throw, so the connection is opened only afterwards.
     const connection = this.#router.routes.open(this.#nextNode(), false, {
       resp: 3,
       onPush: (push) => this.#handlePush(push),
       onClosed: () => this.#handleDisconnect(connection),
     });
-    const command = this.#options.patterns === true ? "PSUBSCRIBE" : "SUBSCRIBE";
-    // In RESP3 the server confirms SUBSCRIBE with push messages, not with a reply. The PING after it supplies the
-    // reply. If SUBSCRIBE is rejected, its error reply arrives first.
-    const bytes = Buffer.concat([encodeCommand([command, ...this.#names]), encodeCommand(["PING"])]);
     return new Promise((resolve) =>
       connection.sendEncoded(bytes, (result) => {
         if (result instanceof RespError) connection.destroy();

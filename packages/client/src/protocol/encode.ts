@@ -14,6 +14,8 @@ export function checkArguments(args: readonly unknown[]): void {
   for (let at = 0; at < args.length; at += 1) {
     const arg = args[at];
     if (typeof arg === "string" || (ArrayBuffer.isView(arg) && "length" in arg)) continue;
+    // The types do not allow a plain array of bytes, but it is encoded correctly, and programs may rely on that.
+    if (Array.isArray(arg) && arg.every((byte) => typeof byte === "number")) continue;
     const type = arg === null ? "null" : typeof arg;
     throw new TypeError(
       `Argument ${at} of ${String(args[0])} must be a string or a Uint8Array, but its type is ${type}. Convert it, or use a codec such as jsonCodec.`,

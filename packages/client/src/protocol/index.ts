@@ -7,7 +7,7 @@
  *
  * This folder does not open connections (see `../`) or interpret commands (see the server's `core/execution/commands`).
  */
-export { checkArguments, encodeCommand } from "./encode.ts";
+export { encodeCommand } from "./encode.ts";
 export { RespError, RespMap, RespProtocolError, RespPush, RespReplyParser, type RespValue } from "./reply.ts";
 export { keySlot, textSlot } from "./slot.ts";
 export { CommandWriter } from "./writer.ts";
