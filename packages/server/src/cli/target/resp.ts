@@ -43,8 +43,10 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
       const detail = `${host}:${port}: the port replied, but it is not a RESP port.`;
       throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
     }
-    if (error.code === "SHERD_CLIENT_LOST") {
-      const advice = "Check that it is the node's RESP port (6379 by default), not its gRPC or peer port.";
+    if (error.code === "SHERD_CLIENT_LOST" && isPlainClose(error.cause)) {
+      const advice =
+        "Check that it is the node's RESP port (6379 by default), not its gRPC or peer port." +
+        (tls === undefined ? "" : " A node also closes the connection if it does not accept the client's certificate.");
       const detail = `${host}:${port}: the port accepted the connection, but closed it without a RESP reply.`;
       throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
     }
@@ -63,6 +65,10 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
     throw new SherdError("SHERD_NOT_ADMITTED", detail + hint, { cause: error });
   }
 }
+
+/** Whether the server has closed or reset the connection without giving a reason, such as a TLS alert. */
+const isPlainClose = (cause: unknown): boolean =>
+  !(cause instanceof Error) || ("code" in cause && (cause.code === "ECONNRESET" || cause.code === "EPIPE"));
 
 /** Tells a rejected AUTH from a rejected SELECT, whose error is an ERR that mentions no credentials. */
 const isAboutCredentials = ({ kind, message }: RespError): boolean => kind !== "ERR" || /auth|password/i.test(message);
