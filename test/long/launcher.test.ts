@@ -25,5 +25,5 @@ test("a node that is killed is brought back; the launcher killed takes its nodes
   await launcher.signal("SIGKILL");
   await eventually("the nodes to end", 60_000, () => (pids.some(isRunning) ? undefined : true));
   const again = await start(data);
-  expect(again.launcher.output).not.toContain("ended");
+  expect(again.launcher.output).not.toMatch(/exited|was killed by/);
 });
