@@ -22,8 +22,8 @@ export class AttemptAborted extends Error {
 const COUNT_GROWTH_FACTOR = 4;
 
 /**
- * Reads one key with many commands over a dedicated connection. It adapts the number of members per request to the size
- * of the replies.
+ * Reads one key with many commands over a dedicated connection. The size of the replies determines how many elements the
+ * next request asks for.
  */
 export class IncrementalReader {
   readonly key: Uint8Array;

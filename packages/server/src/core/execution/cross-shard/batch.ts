@@ -45,9 +45,9 @@ const FIRST_BATCH_VERSION: number = 2 ** 52;
 /** A request stops guessing that uncached keys do not exist when this many of its runs have guessed wrongly. */
 const WRONG_GUESSES_MAX = 4;
 /**
- * After a cache miss, a script continues speculatively to find more missing rows. The lookahead multiplies the limits
- * of that search, and doubles in each pass up to this value. Every pass starts the script from the beginning, so with
- * fixed limits the script's total time would be quadratic.
+ * After a cache miss, a script continues speculatively to find more missing rows. That speculation has limits, which
+ * are multiplied by a factor, the lookahead. The factor doubles with each run of the batch, up to this value. Every run
+ * starts the script from the beginning, so fixed limits would make the script's total time quadratic.
  */
 const LOOKAHEAD_MAX = 128;
 

@@ -556,7 +556,7 @@ test("other writes overtake a large one, which has a session and more time of it
   expect(kinds()).toEqual(["integer", "integer", "integer"]);
 });
 
-test("a large write whose shard has lost its leader fails as soon as any other", () => {
+test("a large write gets no extra time if its shard has no leader", () => {
   write("a".repeat(2_000));
   serve();
   leader = undefined;
