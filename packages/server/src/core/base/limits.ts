@@ -105,7 +105,10 @@ export const LEVEL_1_TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 // --- Pub/sub, whose messages exist only in the output buffers of subscribers
 /** The maximum length of a channel name. Longer names would make every pattern match more expensive. */
 export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
-/** The maximum size of a message, which is sent to other nodes in one frame. */
+/**
+ * The maximum size of a message, which is sent to other nodes in one frame. It decides whether PUBLISH fails in a
+ * script, so it is part of the log format.
+ */
 export const PUBLISHED_BYTES_MAX: number = 8 * MIB;
 
 // --- Key scans

@@ -13,7 +13,7 @@ const LEN_OR_IDX = err("If you want both the length and indexes, please just use
 const NO_STRINGS = err("The specified keys must contain string values");
 const CELL_BYTES = 4;
 /** The limit follows Redis, which allocates a table cell for every pair of bytes. It is part of the log format. */
-const TABLE_BYTES_MAX = 8 * 1024 * 1024;
+export const TABLE_BYTES_MAX: number = 8 * 1024 * 1024;
 const TABLE_TOO_LARGE = err(
   `Insufficient memory, transient memory for LCS exceeds ${TABLE_BYTES_MAX} bytes; ` +
     `the product of both lengths may be ${TABLE_BYTES_MAX / CELL_BYTES}`,

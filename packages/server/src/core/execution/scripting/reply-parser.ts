@@ -1,7 +1,10 @@
 import { assert, latin1, REPLY_OBJECTS_MAX, smallCopy, utf8 } from "../../base/index.ts";
 import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
 
-/** The maximum total size of the statuses, errors and verbatim strings in a script's reply. */
+/**
+ * The maximum total size of the statuses, errors and verbatim strings in a script's reply. It decides whether a script
+ * fails, so it is part of the log format.
+ */
 export const REPLY_TEXT_BYTES_MAX: number = 16 * 1024 * 1024;
 
 const CR = 0x0d;

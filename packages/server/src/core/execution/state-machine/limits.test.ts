@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
 import * as limits from "../../base/index.ts";
+import { TABLE_BYTES_MAX } from "../commands/lcs.ts";
+import { REPLY_ENTRIES_BYTES_MAX } from "../commands/streams/read-reply.ts";
+import { REPLY_TEXT_BYTES_MAX } from "../scripting/reply-parser.ts";
 
 const MIB = 1024 * 1024;
 
@@ -18,6 +21,10 @@ const APPLIED = {
   LEVEL_1_TRANSACTION_WORK_MAX: 144 * MIB,
   WORK_PER_ARGUMENT_BYTES: 2_048,
   LCS_CELL_WORK_BYTES: 16,
+  TABLE_BYTES_MAX: 8 * MIB,
+  REPLY_ENTRIES_BYTES_MAX: 8 * MIB,
+  REPLY_TEXT_BYTES_MAX: 16 * MIB,
+  PUBLISHED_BYTES_MAX: 8 * MIB,
   SESSION_REPLIES_MAX: 1_024,
   SESSION_REPLY_BYTES_MAX: 1 * MIB,
   SESSIONS_PER_GROUP_MAX: 10_000,
@@ -31,7 +38,7 @@ const APPLIED = {
 test("regression: two builds with different limits applied the same EXEC differently", () => {
   const why =
     "Replicas with another limit would have other data after the same entry. Raise PEER_PROTOCOL_VERSION (core/transport/codec.ts) " +
-    "together with it, so that such builds do not speak with each other, and only then change it here. Nodes whose logs hold " +
-    "entries that not all replicas have applied must not be updated over such a change: stop them in peace, all at once";
-  expect(limits, why).toMatchObject(APPLIED);
+    "together with it, so that such builds refuse to connect, and only then change it here. Nodes whose logs hold " +
+    "entries that not all replicas have applied must not be updated over such a change: shut them all down cleanly first";
+  expect({ ...limits, TABLE_BYTES_MAX, REPLY_ENTRIES_BYTES_MAX, REPLY_TEXT_BYTES_MAX }, why).toMatchObject(APPLIED);
 });

@@ -5,7 +5,8 @@ import { NIL_ARRAY, type Reply } from "../types.ts";
  * The maximum number of entries per reply, regardless of COUNT. A consumer group has to record each delivered entry.
  */
 export const REPLY_ENTRIES_MAX = 10_000;
-const REPLY_ENTRIES_BYTES_MAX: number = 8 * 1024 * 1024;
+/** Limits the total size of those entries. It decides what XREADGROUP records, so it is part of the log format. */
+export const REPLY_ENTRIES_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /**
  * Collects the entries of one or more streams for a reply, up to a limit. Stopping early is safe, because a reader
