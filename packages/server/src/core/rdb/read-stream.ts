@@ -1,4 +1,4 @@
-import { bytesEqual, compareBytes, EMPTY_BYTES, LEVEL_2_VALUE_BYTES_MAX } from "../base/index.ts";
+import { bytesEqual, compareBytes, EMPTY_BYTES } from "../base/index.ts";
 import { EntryFlag, invalid, Type } from "./format.ts";
 import type { Decoding, RdbInput } from "./input.ts";
 import { ListpackReader } from "./listpack.ts";
@@ -21,7 +21,7 @@ const GROUP_RECORDS_MAX = 5_000_000;
 /** The fields of one entry, which are held in memory too. No command can add an entry with more. */
 const ENTRY_FIELDS_MAX = 550_000;
 /** No command can create a group or a consumer with a longer name. */
-const NAME_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX;
+const NAME_BYTES_MAX: number = 8 * 1024 * 1024;
 const NO_OWNER = -1;
 
 type Unowned = Omit<PendingEntry, "consumer"> & { consumer: number };

@@ -46,7 +46,7 @@ export interface Forward {
   readonly args: readonly Uint8Array[];
   /** Requests that the reply include the commands that scripts call, for MONITOR. */
   readonly traced?: boolean | undefined;
-  /** Links the writes of one connection: after the shard has refused one of them, it refuses the later ones too. */
+  /** Links the writes of one connection: once the shard has escalated one, it escalates the later ones too. */
   readonly pipelineId?: number | undefined;
   /** The client that must get no invalidation for this write (CLIENT TRACKING NOLOOP). */
   readonly writer?: WriterId | undefined;
@@ -56,9 +56,9 @@ export interface Forward {
 
 /**
  * The leader's response to a forwarded command. It has one of four outcomes:
- * - `reply` is set: the command has run.
+ * - `reply` is set: the command has run, or has been rejected with that error.
  * - `heldReplyBytes` is set: the command has run, and its reply must be fetched.
- * - `declinedReplyBytes` is set: the command is a read, and must be sent again later.
+ * - `declinedReplyBytes` is set: the reply was dropped. The command is safe to repeat, and must be sent again later.
  * - None of them is set: the command was not executed, and the attempt had no effect.
  */
 export interface ForwardReply {

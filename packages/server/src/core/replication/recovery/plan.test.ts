@@ -59,11 +59,11 @@ const plan = (...surveys: NodeSurvey[]): RecoveryPlan =>
     NODES.slice(surveys.length).map(({ name }) => name),
     NEW_ID,
   ) as RecoveryPlan;
-const planGroup = ({ groups }: RecoveryPlan): string => `${groups[1]?.kind} ${groups[1]?.survivor?.replica}`;
+const shardPlanText = ({ groups }: RecoveryPlan): string => `${groups[1]?.kind} ${groups[1]?.survivor?.replica}`;
 
 test("the survivor with the highest last term goes on alone, and the other one is removed", () => {
   const made = plan(survey(0, at(5, 90)), survey(1, at(6, 30)));
-  expect(planGroup(made)).toBe("forced 12");
+  expect(shardPlanText(made)).toBe("forced 12");
   const map = decodeMap(encodeMap(made.map), "the test");
   expect(membersOf(map, SHARD)).toEqual([{ node: NODES[1]?.id, replica: 12 }]);
   expect(map.membership?.removed).toEqual(expect.arrayContaining([1, 2, 11]));
@@ -78,19 +78,19 @@ test("the survivor with the highest last term goes on alone, and the other one i
 
 test("a corrupt replica is never chosen, and a group without rows starts empty", () => {
   const corrupt = { ...at(6, 99), hasRows: false };
-  expect(planGroup(plan(survey(0, corrupt), survey(1)))).toBe("forced 12");
-  expect(planGroup(plan(survey(0, corrupt)))).toBe("empty undefined");
+  expect(shardPlanText(plan(survey(0, corrupt), survey(1)))).toBe("forced 12");
+  expect(shardPlanText(plan(survey(0, corrupt)))).toBe("empty undefined");
 });
 
 test("a group keeps its members if the survivors can elect a leader", () => {
   const made = plan(survey(0), survey(1), survey(2, { hasRows: false }));
-  expect(planGroup(made)).toBe("intact 11");
+  expect(shardPlanText(made)).toBe("intact 11");
   expect(membersOf(made.map, SHARD)).toEqual(replicasOf(1));
 });
 
 test("a majority is not enough if a corrupt replica would refuse its vote, or the configuration is about to change", () => {
-  expect(planGroup(plan(survey(0), survey(1), survey(2, { ...at(5, 21), hasRows: false })))).toBe("forced 11");
-  expect(planGroup(plan(survey(0), survey(1), survey(2, { hasPendingChange: true })))).toBe("forced 11");
+  expect(shardPlanText(plan(survey(0), survey(1), survey(2, { ...at(5, 21), hasRows: false })))).toBe("forced 11");
+  expect(shardPlanText(plan(survey(0), survey(1), survey(2, { hasPendingChange: true })))).toBe("forced 11");
 });
 
 test("the meta group's uncommitted entries count only if they continue the newest map", () => {
