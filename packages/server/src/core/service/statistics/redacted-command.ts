@@ -9,9 +9,8 @@ const SECRET_SETTINGS = /^(requirepass|masterauth|masteruser|tls-key-file-pass|t
  * Returns a command's name and arguments for display, with passwords redacted. `args` excludes the name of the command
  * and, for a subcommand, the name of the subcommand.
  */
-export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]): Uint8Array[] {
-  const [name, ...rest] = spec.name.split("|");
-  const names = [utf8Bytes(name as string), ...(spec.opcode === 0 ? rest.map((word) => utf8Bytes(word)) : [])];
+export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  const names = namesOf(spec);
   switch (spec.name) {
     case "auth":
     case "acl|setuser":
@@ -28,6 +27,19 @@ export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]):
     default:
       return [...names, ...args];
   }
+}
+
+const encodedNames = new WeakMap<CommandSpec, readonly Uint8Array[]>();
+
+/** The result is cached, because an overloaded node logs commands all the time. */
+function namesOf(spec: CommandSpec): readonly Uint8Array[] {
+  let names = encodedNames.get(spec);
+  if (names === undefined) {
+    const words = spec.name.split("|");
+    names = (spec.opcode === 0 ? words : words.slice(0, 1)).map((name) => utf8Bytes(name));
+    encodedNames.set(spec, names);
+  }
+  return names;
 }
 
 const word = (bytes: Uint8Array | undefined): string => (bytes === undefined ? "" : latin1(bytes).toLowerCase());

@@ -62,8 +62,7 @@ export class SlowCommands {
   }
 
   #addTo(log: CommandLog, lengthMax: number, { spec, args, owner }: TimedCommand, value: number): void {
-    const shown = { atSeconds: Math.floor(this.#wallMs() / 1000), value, args: redactedCommand(spec, args) };
-    log.add({ ...shown, address: owner.socket.remoteAddress, name: owner.name }, lengthMax);
+    log.add(redactedCommand(spec, args), value, owner, Math.floor(this.#wallMs() / 1000), lengthMax);
   }
 
   /** Call this after the lengths of the logs have been changed. */
@@ -79,10 +78,9 @@ export class SlowCommands {
     // Such a command is slow only because its client asked it to wait.
     if (spec.flags.includes("skip_slowlog")) return;
     const { slowlogSlowerThanUs, slowlogLength, latencyThresholdMs } = this.#thresholds;
-    const wallMs = this.#wallMs();
     if (reaches(durationUs, slowlogSlowerThanUs)) this.#addTo(this.log, slowlogLength, command, durationUs);
     if (latencyThresholdMs > 0 && durationUs >= latencyThresholdMs * 1_000) {
-      this.latency.add(spec.flags.includes("fast") ? "fast-command" : "command", durationUs / 1000, wallMs);
+      this.latency.add(spec.flags.includes("fast") ? "fast-command" : "command", durationUs / 1000, this.#wallMs());
     }
   }
 
