@@ -219,7 +219,7 @@ export class Boot {
           clockCheckBytes: sizes.clockCheckBytes,
           cpuPrefetchShardKeysMin: 0,
           // Commands read rows synchronously from their first restart on, or in some processes from their third.
-          waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
+          blockingReadsFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,

@@ -279,6 +279,6 @@ test("every command that takes many keys or elements is compared", () => {
 test("without blocking reads, a chain of dependent keys exceeds the bound", () => {
   const fill = all.slice(0, 150).map((at) => `set {ccg}s${at} {ccg}s${at + 1}`);
   const line = script("local key = '{ccg}s0' while key do key = redis.call('GET', key) end");
-  const cold = new Shard(fill, true, { waitFromWorkBytes: Number.POSITIVE_INFINITY }).run(line, "write");
+  const cold = new Shard(fill, true, { blockingReadsFromWorkBytes: Number.POSITIVE_INFINITY }).run(line, "write");
   expect(cold.work).toBeGreaterThan(FACTOR_MAX * new Shard(fill, false).run(line, "write").work + SLACK_BYTES);
 });

@@ -68,7 +68,7 @@ export function loadState(
     libraries: new StoredLibraries(keyspace),
     onScriptEffect: dependencies?.onEffect,
     statistics,
-    newRestartTracker: () => new RestartTracker(env, limits.waitFromWorkBytes),
+    newRestartTracker: () => new RestartTracker(env, limits.blockingReadsFromWorkBytes),
     prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= cpuPrefetchShardKeysMin),
   };
   if (limits.paging !== undefined) state.context.pages.level3Paging = limits.paging;

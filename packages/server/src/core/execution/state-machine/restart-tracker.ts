@@ -34,7 +34,7 @@ const READ_MS_MIN = 0.01;
  */
 export class RestartTracker implements BlockingReadPolicy {
   readonly #clock: Pick<Env, "monotonicMs">;
-  readonly #waitFromWorkBytes: number;
+  readonly #blockingReadsFromWorkBytes: number;
   #context: RowContext | undefined;
   #abortedWorkBytes = 0;
   /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
@@ -42,15 +42,15 @@ export class RestartTracker implements BlockingReadPolicy {
   /** The end of the time slice, which starts with the run's first blocking read. */
   #untilMs: number | undefined;
 
-  constructor(clock: Pick<Env, "monotonicMs">, waitFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES) {
+  constructor(clock: Pick<Env, "monotonicMs">, blockingReadsFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES) {
     this.#clock = clock;
-    this.#waitFromWorkBytes = waitFromWorkBytes;
+    this.#blockingReadsFromWorkBytes = blockingReadsFromWorkBytes;
   }
 
   /** Call when a run has ended with missing rows. */
   recordAbort({ usedWorkBytes }: RowContext): void {
     this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
-    if (this.#abortedWorkBytes < this.#waitFromWorkBytes) return;
+    if (this.#abortedWorkBytes < this.#blockingReadsFromWorkBytes) return;
     this.#sliceMs = Math.max(SLICE_MS_MIN, 2 * this.#sliceMs, usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
   }
 

@@ -31,7 +31,7 @@ export interface ShardLimits {
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
   /** Overrides BLOCKING_READS_FROM_WORK_BYTES. */
-  readonly waitFromWorkBytes?: number | undefined;
+  readonly blockingReadsFromWorkBytes?: number | undefined;
   /** Overrides CPU_PREFETCH_SHARD_KEYS_MIN. */
   readonly cpuPrefetchShardKeysMin?: number | undefined;
 }
