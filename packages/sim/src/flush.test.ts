@@ -28,7 +28,7 @@ test.each(seedsFrom(11n, 1))(
           args: [],
           slot: slot(0) as Slot,
           redirect: false,
-          stale: false,
+          allowStale: false,
           complete,
         });
       });

@@ -15,7 +15,9 @@ function ask(to: SimHost, name: "set" | "get" | "del" | "incr"): { reply: Reply 
     expect(answer.reply).toBeUndefined();
     answer.reply = reply;
   };
-  to.process?.run(() => to.node?.execute({ spec, args, slot: SLOT_OF_K, redirect: false, stale: false, complete }));
+  to.process?.run(() =>
+    to.node?.execute({ spec, args, slot: SLOT_OF_K, redirect: false, allowStale: false, complete }),
+  );
   return answer;
 }
 

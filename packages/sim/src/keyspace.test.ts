@@ -22,7 +22,14 @@ class Troubled extends Scenario {
     const host = this.some();
     const { process } = host;
     process?.run(() => {
-      host.node?.execute({ spec, args, slot: slot(at) as Slot, redirect: false, stale: false, complete: answered });
+      host.node?.execute({
+        spec,
+        args,
+        slot: slot(at) as Slot,
+        redirect: false,
+        allowStale: false,
+        complete: answered,
+      });
     });
   }
 

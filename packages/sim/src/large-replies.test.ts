@@ -22,7 +22,9 @@ function ask(to: SimHost, name: string, ...more: Uint8Array[]): Answer {
     expect(answer.reply).toBeUndefined();
     answer.reply = reply;
   };
-  to.process?.run(() => to.node?.execute({ spec, args, slot: SLOT_OF_K, redirect: false, stale: false, complete }));
+  to.process?.run(() =>
+    to.node?.execute({ spec, args, slot: SLOT_OF_K, redirect: false, allowStale: false, complete }),
+  );
   return answer;
 }
 

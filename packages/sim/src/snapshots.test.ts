@@ -33,7 +33,7 @@ function slowCluster(world: World, shards: number = SHARDS, sabotage?: Sabotage)
 function write(host: SimHost, key: string): void {
   const spec = commandByName(latin1Bytes("set")) as CommandSpec;
   const args = [latin1Bytes(key), new Uint8Array(2 * KIB)];
-  const at = { slot: slot(keySlot(latin1Bytes(key))), redirect: false, stale: false };
+  const at = { slot: slot(keySlot(latin1Bytes(key))), redirect: false, allowStale: false };
   host.process?.run(() => host.node?.execute({ spec, args, ...at, complete: () => {} }));
 }
 

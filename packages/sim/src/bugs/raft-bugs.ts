@@ -92,7 +92,7 @@ export const membershipForgotten: Sabotage = {
 /** Any replica serves reads, as if the client had sent READONLY. */
 export const followerReads: Sabotage = {
   node: (node) =>
-    replaceMethods(node, { execute: (request) => node.execute(replaceMethods(request, { stale: true })) }),
+    replaceMethods(node, { execute: (request) => node.execute(replaceMethods(request, { allowStale: true })) }),
 };
 
 /** The message type `MsgAppendResponse` of raft-rs. */
@@ -149,7 +149,7 @@ export const readsJoined: Sabotage = {
     const waiting = new Map<string, Request[]>();
     return replaceMethods(node, {
       execute(request) {
-        if (request.spec.name !== "get" || request.redirect || request.stale) return node.execute(request);
+        if (request.spec.name !== "get" || request.redirect || request.allowStale) return node.execute(request);
         const key = latin1(request.args[0] as Uint8Array);
         const joined = waiting.get(key);
         if (joined !== undefined) return void joined.push(request);

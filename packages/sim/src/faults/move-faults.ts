@@ -71,7 +71,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
         const send = (spec: CommandSpec, at: Slot, args: Uint8Array[]): void =>
           node?.components.routing.route(
             group,
-            { spec, args, slot: at, redirect: false, stale: false, complete() {} },
+            { spec, args, slot: at, redirect: false, allowStale: false, complete() {} },
             args,
           );
         context.world.trace.event(

@@ -274,7 +274,7 @@ export function observeLinks(
 export function observeReads(node: Node, watcher: NodeWatcher): Node {
   return replaceMethods(node, {
     execute(request) {
-      if (request.stale || request.spec.flags.includes("write")) return node.execute(request);
+      if (request.allowStale || request.spec.flags.includes("write")) return node.execute(request);
       const answered = watcher.onRead(request.slot, request.spec.name, request.shard);
       node.execute(
         replaceMethods(request, {

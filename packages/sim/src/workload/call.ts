@@ -37,7 +37,7 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
     args,
     slot: slotOf(operation.keys[0] as string),
     redirect,
-    stale: false,
+    allowStale: false,
     complete: (reply) => {
       if (completed) throw new Violation("a request gets at most one reply", `#${operation.id} got a second reply`);
       completed = true;

@@ -70,7 +70,7 @@ export interface NodeApi {
   readonly meter: Pick<WorkMeter, "add">;
   /**
    * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. The caller must send a
-   * request here if a shard has answered it with NEEDS_COORDINATOR. `request.redirect` and `request.stale` are ignored.
+   * request here if a shard has answered it with NEEDS_COORDINATOR. `redirect` and `allowStale` are ignored.
    */
   coordinate(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */

@@ -148,7 +148,7 @@ export class Node implements NodeApi {
       spec: this.components.progressCommand,
       ...progressQueryOf(shard),
       redirect: false,
-      stale: false,
+      allowStale: false,
       complete: (reply) => complete(decodeProgress(reply)),
     };
     this.components.routing.route(group, request, request.args);

@@ -31,7 +31,7 @@ const request = (spec: CommandSpec, args: readonly Uint8Array[]): Request => ({
   args,
   slot: slot(1),
   redirect: false,
-  stale: false,
+  allowStale: false,
   complete: () => {},
 });
 

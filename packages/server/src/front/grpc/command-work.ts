@@ -36,7 +36,7 @@ export interface Command {
 }
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
-export const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
+export const GRPC_CLIENT = { redirect: false, allowStale: false, database: 0 } as const;
 const NOT_ONCE = err("`once` supports only commands with keys, and below format level 3 only writes to one shard");
 
 /** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */
@@ -101,7 +101,7 @@ export class CommandWork {
         scriptId,
         sessionHeader,
         redirect: false,
-        stale: false,
+        allowStale: false,
         complete,
       };
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);

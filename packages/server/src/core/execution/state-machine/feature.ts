@@ -103,7 +103,7 @@ export class InternalRequest {
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
   readonly redirect = false;
-  readonly stale = false;
+  readonly allowStale = false;
   /** Called without a reply if the request was not proposed. */
   readonly complete: (reply?: Reply) => void;
 

@@ -57,7 +57,7 @@ export class EmptyShardRemover {
     this.#inFlight.add(group);
     const end = (): void => void this.#inFlight.delete(group);
     const args = [SEAL_CODEC.encode({ mapVersion: version, isSealed })];
-    const request = { spec: SEAL, args, slot: 0 as Slot, redirect: false, stale: false, returnToSender: end };
+    const request = { spec: SEAL, args, slot: 0 as Slot, redirect: false, allowStale: false, returnToSender: end };
     requests.submitWrite(
       {
         ...request,

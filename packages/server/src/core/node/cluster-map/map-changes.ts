@@ -178,7 +178,7 @@ export class MapChanges {
       args,
       slot: 0 as Slot,
       redirect: false,
-      stale: false,
+      allowStale: false,
       complete,
       ...(retried !== undefined && { retried }),
     };

@@ -90,7 +90,7 @@ export class ClusterSnapshotTaker {
       args,
       slot: toSlot(0),
       redirect: false,
-      stale: false,
+      allowStale: false,
       complete: (): void => {},
     };
     for (const group of groups) this.#services.deps.requests().route(group, request, args);

@@ -54,7 +54,7 @@ export class CommitProposal {
     this.#isInFlight = true;
     const args = this.#args;
     const complete = (reply?: Reply): void => this.#onOutcome(reply);
-    const request = { spec: DECIDE, args, slot: NO_SLOT, redirect: false, stale: false, complete };
+    const request = { spec: DECIDE, args, slot: NO_SLOT, redirect: false, allowStale: false, complete };
     this.#replica.requests.submitWrite({ ...request, returnToSender: complete }, args);
   }
 

@@ -340,7 +340,7 @@ export class Participants implements Shards {
       env.requestIteration();
     };
     if (args.some(({ length }) => length > MESSAGE_BYTES_MAX)) return complete(MESSAGE_TOO_LARGE);
-    this.#deps.requests().route(group, { spec, args, slot, redirect: false, stale: false, complete }, args);
+    this.#deps.requests().route(group, { spec, args, slot, redirect: false, allowStale: false, complete }, args);
   }
 }
 

@@ -158,7 +158,7 @@ export class RecoveryRepair {
 
   *#logEndOfRecovery(): Task<void> {
     const args = [RECOVERY_NUMBER_CODEC.encode(this.#recoveryNumber)];
-    const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, stale: false };
+    const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, allowStale: false };
     yield* this.#sendAll([
       (complete) => {
         const returnToSender = (): void =>
@@ -181,7 +181,7 @@ export class RecoveryRepair {
   }
 
   #requestTo(group: GroupId, spec: CommandSpec, argument: Uint8Array): Send {
-    const request = { spec, args: [argument], slot: toSlot(0), redirect: false, stale: false };
+    const request = { spec, args: [argument], slot: toSlot(0), redirect: false, allowStale: false };
     return (complete) => this.#deps.requests().route(group, { ...request, complete }, request.args);
   }
 

@@ -26,7 +26,7 @@ class World extends ServingWorld {
   of(client: number, lines: readonly string[], rest: Partial<Request> = {}): PendingRequest[] {
     return lines.map((line) => {
       const [command, key] = line.split(" ") as [string, string];
-      return this.read(key, rest.stale === true, command, { client, ...rest });
+      return this.read(key, rest.allowStale === true, command, { client, ...rest });
     });
   }
 
@@ -166,7 +166,7 @@ test("an EXEC that reads much runs in time slices, and all its replies come from
 test("a deposed leader returns its queued reads, except those that may be stale", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["bitcount a", "get small"]));
-  world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
+  world.serving.serve(world.of(2, ["bitcount a"], { allowStale: true }), true);
   const given = world.serving.takeLinearizable();
   expect(given.map(({ request }) => request.spec.name)).toEqual(["bitcount", "get"]);
   expect(world.serving.size).toBe(1);
@@ -177,7 +177,7 @@ test("a deposed leader returns its queued reads, except those that may be stale"
 test("a replica that stops returns all reads and unpins their rows", () => {
   const world = new World("a");
   world.forget("a");
-  world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
+  world.serving.serve(world.of(2, ["bitcount a"], { allowStale: true }), true);
   world.fetched();
   expect(world.pinned).toBe(1);
   expect(world.serving.takeAll()).toHaveLength(1);

@@ -29,7 +29,7 @@ class Leader {
 
   submit(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader?: SessionHeader): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
-    const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, stale: false, complete };
+    const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, allowStale: false, complete };
     this.proposals.add(request, args, this.#clocks, LEVEL_3);
   }
 

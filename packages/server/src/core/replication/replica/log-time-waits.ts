@@ -51,7 +51,7 @@ export class LogTimeWaits {
       args: NO_ARGS,
       slot: NO_SLOT,
       redirect: false,
-      stale: false,
+      allowStale: false,
       complete: (reply) => this.#onReply(reply),
       returnToSender: this.#onFailed,
     };

@@ -11,7 +11,7 @@ interface ReadOwner {
 /** The state of a read that `ReadServer` could not answer at once. */
 export class PendingRead implements ScheduledWork {
   readonly read: PendingRequest;
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   /**
    * The applied LSN when the read first waited for anything other than admission. If the read's keys have changed since
    * then, the client's later requests may have run before it (see `Request.retried`).
@@ -39,11 +39,11 @@ export class PendingRead implements ScheduledWork {
   /** The seed for random elements in the reply. */
   readonly seed: number;
 
-  constructor(owner: ReadOwner, read: PendingRequest, stale: boolean, seed: number) {
+  constructor(owner: ReadOwner, read: PendingRequest, allowStale: boolean, seed: number) {
     this.owner = owner;
     this.seed = seed;
     this.read = read;
-    this.stale = stale;
+    this.allowStale = allowStale;
   }
 
   get client(): unknown {

@@ -8,7 +8,7 @@ function add(builder: ProposalBuilder, line: string): void {
   const args = texts.map(latin1Bytes);
   const spec = commandByName(latin1Bytes(name as string)) as CommandSpec;
   builder.add(
-    { spec, args, slot: slot(0), redirect: false, stale: false, complete: () => undefined },
+    { spec, args, slot: slot(0), redirect: false, allowStale: false, complete: () => undefined },
     args,
     {
       monotonicMs: () => 1,

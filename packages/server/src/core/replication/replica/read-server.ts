@@ -97,10 +97,10 @@ export class ReadServer {
   }
 
   /**
-   * Answers the reads, or makes them wait. `stale` reads accept the local state however old it is, and check TTLs
-   * against the local clock.
+   * Answers the reads, or makes them wait. With `allowStale` they accept the local state however old it is, and
+   * check TTLs against the local clock.
    */
-  serve(reads: readonly PendingRequest[], stale: boolean): void {
+  serve(reads: readonly PendingRequest[], allowStale: boolean): void {
     // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
     const nowMs = this.#nowMs();
     const { env, admission } = this.#node;
@@ -112,8 +112,8 @@ export class ReadServer {
         this.#replica.stateMachine.reads.warmCpuCache?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
-      if (isOutOfTime || !this.#tryFastPath(read, stale, nowMs, seed)) {
-        const pending = new PendingRead(this, read, stale, seed);
+      if (isOutOfTime || !this.#tryFastPath(read, allowStale, nowMs, seed)) {
+        const pending = new PendingRead(this, read, allowStale, seed);
         // The time slice is over, so the read waits however cheap it is.
         if (isOutOfTime) this.#waitForAdmission(pending, false);
         else this.#runOrQueue(pending, nowMs);
@@ -195,7 +195,7 @@ export class ReadServer {
   /** Takes back the reads that need a leader, because this replica no longer leads. */
   takeLinearizable(): PendingRequest[] {
     this.#keyReads.blockedClients.onStepDown();
-    return this.#takeAwaitingEntries().concat(this.#takeAwaitingAdmission(({ stale }) => !stale).map(unpin));
+    return this.#takeAwaitingEntries().concat(this.#takeAwaitingAdmission(({ allowStale }) => !allowStale).map(unpin));
   }
 
   takeAll(): PendingRequest[] {
@@ -234,7 +234,7 @@ export class ReadServer {
    * Runs a cheap read, and either answers it or starts to fetch its rows. Returns false, without effect, if the read
    * needs `#runOrQueue`.
    */
-  #tryFastPath(read: PendingRequest, stale: boolean, nowMs: number, seed: number): boolean {
+  #tryFastPath(read: PendingRequest, allowStale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
     const { admission } = this.#node;
     if (isKeyRead(request.spec.opcode) || admission.hasQueuedWork(request.client) || admission.replies.isFull)
@@ -249,16 +249,17 @@ export class ReadServer {
       seed,
       undefined,
       undefined,
-      !stale,
+      !allowStale,
     );
     if (stateMachine.reads.isBlockedByLock) return false;
     // An aborted read was either preempted or has missed rows. A completed one may still have to wait for log time.
-    if (reply === ABORTED ? stateMachine.reads.wasPreempted : stateMachine.reads.awaitsLogTime && !stale) return false;
+    if (reply === ABORTED ? stateMachine.reads.wasPreempted : stateMachine.reads.awaitsLogTime && !allowStale)
+      return false;
     admission.foregroundLoad.reads += 1;
-    if (reply === ABORTED) this.#fetch(new PendingRead(this, read, stale, seed));
+    if (reply === ABORTED) this.#fetch(new PendingRead(this, read, allowStale, seed));
     else {
       stateMachine.reads.completeRead();
-      if (!stale) this.#node.slotLoad.countReply(request, reply);
+      if (!allowStale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;
@@ -309,7 +310,7 @@ export class ReadServer {
       pending.seed,
       isMemoryFull ? undefined : slices,
       pending.restarts,
-      !pending.stale,
+      !pending.allowStale,
     );
     const wasPreempted = reply === ABORTED && stateMachine.reads.wasPreempted;
     if (isMemoryFull && (wasPreempted ? workAllowed < workMax : reply !== ABORTED && replyBytes(reply) > largeBytes)) {
@@ -321,7 +322,7 @@ export class ReadServer {
       this.#waitForUnlock(pending);
     } else if (reply === ABORTED) {
       this.#fetch(pending);
-    } else if (stateMachine.reads.awaitsLogTime && !pending.stale) {
+    } else if (stateMachine.reads.awaitsLogTime && !pending.allowStale) {
       pending.clockMs = clockMs;
       this.#waitForLogTime(pending);
     } else {
@@ -329,7 +330,7 @@ export class ReadServer {
       if (this.#changedSince(pending, pending.firstRunLsn ?? lsn)) request.retried?.();
       stateMachine.reads.completeRead();
       unpin(pending);
-      if (!pending.stale) this.#node.slotLoad.countReply(request, reply);
+      if (!pending.allowStale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;
@@ -413,7 +414,8 @@ export class ReadServer {
     const { request, args } = pending.read;
     // A scan or a count may include any key, so it waits for the cross-shard batch that holds locks when it arrives,
     // but not for later ones. Scans, counts and RANDOMKEY have the opcodes below `keyWait`.
-    const mayMeetLocks = !pending.stale && pending.awaitedBatch === undefined && request.spec.opcode < Opcode.keyWait;
+    const mayMeetLocks =
+      !pending.allowStale && pending.awaitedBatch === undefined && request.spec.opcode < Opcode.keyWait;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.
     pending.clockMs = Math.min(pending.clockMs ?? nowMs, nowMs);
@@ -421,7 +423,7 @@ export class ReadServer {
     this.#keyReads.read(request, args, pending.clockMs, (reply, awaitsLogTime) => {
       // The read has been rerouted meanwhile.
       if (!this.#awaitingCallback.delete(pending)) return;
-      if (awaitsLogTime && !pending.stale) return this.#waitForLogTime(pending);
+      if (awaitsLogTime && !pending.allowStale) return this.#waitForLogTime(pending);
       request.complete(reply);
     });
   }

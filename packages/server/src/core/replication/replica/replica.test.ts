@@ -130,7 +130,7 @@ class World {
       args,
       slot: slot(0),
       redirect: false,
-      stale: false,
+      allowStale: false,
       complete: (reply) => {
         expect(this.replies.has(key)).toBe(false);
         this.replies.set(key, reply);
@@ -391,7 +391,7 @@ test("a queued write does not overtake one that the Raft core drops after report
 test("a leader that steps down can return more reads than a function call can take as arguments", () => {
   const world = new World();
   const args = [latin1Bytes("k")];
-  const request: Request = { spec: SET, args, slot: slot(0), redirect: false, stale: false, complete: () => {} };
+  const request: Request = { spec: SET, args, slot: slot(0), redirect: false, allowStale: false, complete: () => {} };
   const count = 300_000;
   for (let n = 0; n < count; n += 1) world.replica.requests.submitRead(request, args, 0);
   world.replica.onRole(Role.follower, replicaId(2), term(3));
@@ -403,7 +403,7 @@ test("a replica accepts a limited number of reads, and the others wait in a boun
   const read = { spec: commandByName(latin1Bytes("get")) as CommandSpec, args: [], slot: slot(1) };
   for (let n = 0; n < REPLICA_PENDING_READS_MAX; n += 1) {
     expect(world.replica.requests.accepts).toBe(true);
-    world.replica.requests.submitRead({ ...read, redirect: false, stale: false, complete: () => {} }, [], 0);
+    world.replica.requests.submitRead({ ...read, redirect: false, allowStale: false, complete: () => {} }, [], 0);
   }
   expect(world.replica.requests.accepts).toBe(false);
   world.replica.submitToRaft();

@@ -41,7 +41,7 @@ export interface Request {
   /** The connection wants a MOVED reply instead of forwarding. */
   readonly redirect: boolean;
   /** The connection accepts reads from any local replica. */
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   /** Identifies the client, whose requests must keep their order. It is undefined for a request that has no order. */
   readonly client?: number | string | undefined;
   /**

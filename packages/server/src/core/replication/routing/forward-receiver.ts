@@ -127,7 +127,7 @@ export class ForwardedRequest implements Request {
   readonly args: readonly Uint8Array[];
   readonly slot: Forward["slot"];
   readonly redirect = false;
-  readonly stale = false;
+  readonly allowStale = false;
   readonly sessionHeader?: SessionHeader;
   readonly pipelineId: number | undefined;
   readonly writer: WriterId | undefined;
@@ -213,7 +213,7 @@ export class Refusal implements Request {
   readonly args: readonly Uint8Array[];
   readonly slot: Request["slot"];
   readonly redirect = false;
-  readonly stale = false;
+  readonly allowStale = false;
   readonly sessionHeader: SessionHeader;
   readonly #request: Request;
 

@@ -111,7 +111,7 @@ function write(name: string, spec = SPEC): void {
     expect(replies.has(name)).toBe(false);
     replies.set(name, reply);
   };
-  const request: Request = { spec, args, slot: slot(1), redirect: false, stale: false, complete };
+  const request: Request = { spec, args, slot: slot(1), redirect: false, allowStale: false, complete };
   out.sendInSession(GROUP, request, args, now);
 }
 
@@ -293,7 +293,7 @@ test("writes that are sent together in an expired session all run, in order, in 
 function read(name: string, to: NodeId = A, retried: () => void = () => {}): void {
   const args = [utf8Bytes(name)];
   const complete = (reply: Reply): void => void replies.set(name, reply);
-  const request: Request = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete, retried };
+  const request: Request = { spec: SPEC, args, slot: slot(1), redirect: false, allowStale: false, complete, retried };
   out.sendIdempotent(GROUP, to, request, args, now);
 }
 
@@ -321,7 +321,7 @@ test("the node does not resend a write with a client's sequence number, because 
     args: [],
     slot: slot(1),
     redirect: false,
-    stale: false,
+    allowStale: false,
     sessionHeader,
     complete,
   };
@@ -392,7 +392,7 @@ test("reads that are queued at the leader are not resent, unless later reads hav
 test("a read whose reply is too large to buffer is returned to its client, and other reads are retried", () => {
   const args = [utf8Bytes("k")];
   const postponed: number[] = [];
-  const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
+  const common = { spec: SPEC, args, slot: slot(1), redirect: false, allowStale: false, complete: () => {} };
   out.sendIdempotent(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
   out.sendIdempotent(GROUP, A, common, args, now);
   for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, declinedReplyBytes: 5_000_000 });
@@ -430,7 +430,7 @@ test("a read that the leader had to retry reports that before its reply", () => 
     args,
     slot: slot(1),
     redirect: false,
-    stale: false,
+    allowStale: false,
     retried: () => void told.push("retried"),
     complete: () => void told.push("complete"),
   };

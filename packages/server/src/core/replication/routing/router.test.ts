@@ -152,7 +152,7 @@ function client(name: string, spec: CommandSpec = SET): Request {
   const complete = (reply: Reply): void => void done.push(`${name} ${shown(reply)}`);
   const retried = (): void => void done.push(`${name} retried`);
   const args = [utf8Bytes(name), utf8Bytes("v")];
-  return { spec, args, slot: slot(1), redirect: false, stale: false, complete, retried };
+  return { spec, args, slot: slot(1), redirect: false, allowStale: false, complete, retried };
 }
 
 /** Returns a write that this node has forwarded to itself. */
@@ -342,9 +342,9 @@ test("reads of READONLY connections wait here, in order, while the replica is at
   replica!.leads = false;
   replica!.hasRoomForReads = false;
   remote = OTHER;
-  route({ ...client("r1", GET), stale: true });
+  route({ ...client("r1", GET), allowStale: true });
   replica!.hasRoomForReads = true;
-  route({ ...client("r2", GET), stale: true });
+  route({ ...client("r2", GET), allowStale: true });
   expect(replica!.given).toEqual([]);
   expect(router.waiting).toBe(2);
   router.tick();
@@ -396,6 +396,6 @@ test("a request for the coordinator is forwarded even if its client follows redi
   replica!.leads = false;
   remote = OTHER;
   route({ ...client("redirected"), redirect: true });
-  route({ ...client("stale", GET), stale: true });
+  route({ ...client("stale", GET), allowStale: true });
   expect([forwarded, done, replica!.given]).toEqual([["redirected", "stale"], [], []]);
 });

@@ -238,7 +238,7 @@ export class Router {
   #kindOf(group: GroupId, request: Request): RequestKind {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
-      return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
+      return request.allowStale && this.#ownsKeys(group) ? "staleRead" : "unordered";
     // The sender keeps the order of its writes if it follows redirections, has its own session, or is the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))

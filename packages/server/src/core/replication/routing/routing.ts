@@ -144,7 +144,7 @@ export class Routing {
   /** Routes a request that originates on this node. */
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (request.traced === true) this.#trace();
-    if (!request.stale && isClientCommand(request.spec.opcode))
+    if (!request.allowStale && isClientCommand(request.spec.opcode))
       this.#dependencies.traffic.countLocal(group, request.redirect);
     this.#router.route(group, request, args);
   }

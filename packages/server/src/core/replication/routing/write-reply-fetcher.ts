@@ -26,7 +26,7 @@ class ReplyOperation implements Request {
   readonly args: readonly Uint8Array[];
   readonly slot: Request["slot"] = slot(0);
   readonly redirect = false;
-  readonly stale = false;
+  readonly allowStale = false;
   readonly complete: (reply: Reply) => void;
   /** The number of transfers of the reply that have failed. */
   readonly failures: number;

@@ -31,11 +31,11 @@ test("READONLY reaches the node with the reads that follow it", () => {
   node.answerAll();
   node.iterate();
   client.pipeline(["READONLY"], ["GET", "a"]);
-  expect(node.waiting.map(({ stale }) => stale)).toEqual([true]);
+  expect(node.waiting.map(({ allowStale }) => allowStale)).toEqual([true]);
   node.answerAll();
   node.iterate();
   client.pipeline(["READWRITE"], ["GET", "a"]);
-  expect(node.waiting.map(({ stale }) => stale)).toEqual([false]);
+  expect(node.waiting.map(({ allowStale }) => allowStale)).toEqual([false]);
 });
 
 test("on the cluster port, keys of several slots are rejected with Redis' error and the keys' names", () => {

@@ -93,5 +93,5 @@ function coordinate(
 ): void {
   coverageProbe("atomic read: goes to the coordinator");
   const slot = withDatabaseNumber(database, withMultiSlotFlag(slotOfKey(args[0] as Uint8Array)));
-  node.coordinate({ spec, args, slot, redirect: false, stale: false, complete });
+  node.coordinate({ spec, args, slot, redirect: false, allowStale: false, complete });
 }

@@ -21,7 +21,7 @@ function parse(line: string): [CommandSpec, Uint8Array[]] {
   return [commandByName(name as Uint8Array) as CommandSpec, args];
 }
 
-const RESP_PORT = { redirect: false, stale: false } as const;
+const RESP_PORT = { redirect: false, allowStale: false } as const;
 
 const kindOf = (route: Slot | CoordinatorRoute | string | Reply): string => {
   if (route instanceof CoordinatorRoute) return "coordinator";
@@ -41,7 +41,7 @@ test.each([
   const { dispatcher } = setUp();
   const [spec, args] = parse(line);
   expect(kindOf(dispatcher.route(spec, args, RESP_PORT, true))).toBe(forwarding);
-  expect(kindOf(dispatcher.route(spec, args, { redirect: true, stale: false }, true))).toBe(cluster);
+  expect(kindOf(dispatcher.route(spec, args, { redirect: true, allowStale: false }, true))).toBe(cluster);
   expect(kindOf(dispatcher.routeUnsplit(spec, args, 0, RESP_PORT))).toBe(oneShard);
 });
 
@@ -60,7 +60,7 @@ test.each([
   expect(kindOf(dispatcher.route(spec, args, RESP_PORT, true))).toBe(divided);
   expect(kindOf(dispatcher.route(spec, args, { ...RESP_PORT, atomicMultiKeyCommands: true }, true))).toBe(atomic);
   expect(kindOf(dispatcher.routeUnsplit(spec, args, 0, RESP_PORT))).toBe(unsplit);
-  expect(kindOf(dispatcher.route(spec, args, { redirect: true, stale: false }, true))).toBe("CROSSSLOT");
+  expect(kindOf(dispatcher.route(spec, args, { redirect: true, allowStale: false }, true))).toBe("CROSSSLOT");
 });
 
 test("a blocking command of a client that may not block goes to its slot, in the client's database", () => {
@@ -74,7 +74,7 @@ test("an expensive write waits until the one in flight has completed", () => {
   node.costOf = () => ADMISSION_LIMITS.writesBytesMax;
   const [spec, args] = parse("SET foo 1");
   const replies: Reply[] = [];
-  const write = { spec, args, slot: 12182 as Slot, redirect: false, stale: false };
+  const write = { spec, args, slot: 12182 as Slot, redirect: false, allowStale: false };
   for (const client of ["first", "second"]) {
     dispatcher.executeWhenAdmitted({ ...write, complete: (reply) => replies.push(reply) }, client);
   }

@@ -44,7 +44,7 @@ function scatterGather(
   if ("type" in parts) return parts;
   const asyncReply = new AsyncReply();
   // A client that has sent READONLY accepts stale values from any replica, so its read need not be atomic.
-  if (!isWrite(spec) && !client.stale && isAtomicFor(client, node)) {
+  if (!isWrite(spec) && !client.allowStale && isAtomicFor(client, node)) {
     readAtomically({ spec, args, parts }, client, node, (reply) => asyncReply.complete(reply));
     return asyncReply;
   }

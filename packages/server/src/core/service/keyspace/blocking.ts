@@ -128,7 +128,7 @@ class BlockedClient implements Poller {
 
   #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply, isCoordinated: boolean) => void): void {
     const { node } = this.#all;
-    const { redirect, stale, database = 0 } = this.client;
+    const { redirect, allowStale, database = 0 } = this.client;
     const { slot, spansShards } = locate(keysOf(spec, args), node);
     let isCoordinated = false;
     const coordinate = (): void => {
@@ -140,7 +140,7 @@ class BlockedClient implements Poller {
       this.#isInFlight = false;
       done(reply, isCoordinated);
     };
-    const request = { spec, args, slot: withDatabaseNumber(database, slot), redirect, stale, complete };
+    const request = { spec, args, slot: withDatabaseNumber(database, slot), redirect, allowStale, complete };
     this.#isInFlight = true;
     if (spansShards) coordinate();
     else node.execute(request);

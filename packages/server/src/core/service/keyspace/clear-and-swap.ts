@@ -26,7 +26,14 @@ function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: Keys
     node,
     node.map.shards.map(({ group }) => group),
   );
-  node.coordinate({ spec, args, slot, redirect: false, stale: false, complete: (reply) => asyncReply.complete(reply) });
+  node.coordinate({
+    spec,
+    args,
+    slot,
+    redirect: false,
+    allowStale: false,
+    complete: (reply) => asyncReply.complete(reply),
+  });
   return asyncReply;
 }
 

@@ -80,7 +80,7 @@ function sendToAll(
     if (pending === 0) done(result);
   };
   for (const { group } of shards)
-    node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, stale: false, complete });
+    node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, allowStale: false, complete });
 }
 
 /**
@@ -95,7 +95,7 @@ function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
   sendToAll(node, node.map.shards, { spec: SNAPSHOT_FLUSH, args: [] }, (flushed) => {
     if (flushed !== OK) return asyncReply.complete(flushed);
     const args = [randomBytes(TOKEN_BYTES)];
-    node.coordinate({ spec: SNAPSHOT_OPEN, args, slot: NO_SLOT, redirect: false, stale: false, complete });
+    node.coordinate({ spec: SNAPSHOT_OPEN, args, slot: NO_SLOT, redirect: false, allowStale: false, complete });
   });
   return asyncReply;
 }
@@ -142,10 +142,10 @@ function read(node: NodeApi, args: Args, selection: RowSelection): Reply | Async
   if (shard === undefined) return NO_SHARD;
   const asyncReply = new AsyncReply();
   const encoded = [SNAPSHOT_READ_CODEC.encode({ id, database, ...selection })];
-  const send = (stale: boolean): void => {
+  const send = (allowStale: boolean): void => {
     const complete = (reply: Reply): void =>
-      stale && reply.type === "error" && reply.kind === SNAPSHOT_LOST ? send(false) : asyncReply.complete(reply);
-    node.execute({ spec: SNAPSHOT_READ, args: encoded, slot: NO_SLOT, shard, redirect: false, stale, complete });
+      allowStale && reply.type === "error" && reply.kind === SNAPSHOT_LOST ? send(false) : asyncReply.complete(reply);
+    node.execute({ spec: SNAPSHOT_READ, args: encoded, slot: NO_SLOT, shard, redirect: false, allowStale, complete });
   };
   send(true);
   return asyncReply;

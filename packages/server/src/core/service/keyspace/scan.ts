@@ -91,7 +91,9 @@ export function scanFrom(
   node: NodeApi,
   uptimeMs: () => number,
 ): AsyncReply {
-  const client = isOfAllShards ? { redirect: false, stale: caller.stale, database: caller.database ?? 0 } : caller;
+  const client = isOfAllShards
+    ? { redirect: false, allowStale: caller.allowStale, database: caller.database ?? 0 }
+    : caller;
   const until = uptimeMs() + SCAN_MS;
   const keys: Uint8Array[] = [];
   let examined = 0;

@@ -20,7 +20,7 @@ const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 export const NOT_BUSY: Reply = errorReply("NOTBUSY", "No scripts in execution right now.");
 const AGAIN = "Send the command again to apply it to all shards.";
 /** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
-export const ALL_SHARDS = { redirect: false, stale: false } as const;
+export const ALL_SHARDS = { redirect: false, allowStale: false } as const;
 
 /** Validates the arguments of SCRIPT FLUSH. */
 export const checkScriptFlush = (args: readonly Uint8Array[]): Reply | undefined => checkFlushMode(args) && BAD_FLUSH;

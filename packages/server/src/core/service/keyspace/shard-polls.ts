@@ -100,7 +100,7 @@ export class ShardPolls {
     const pollId = this.#nextPollId();
     part.pollId = pollId;
     const args = encodeKeyWait(this.#restrictedTo(part.positions), waitedMs, leftMs, pollId);
-    sendToShard({ ...this.#poller.client, stale: false }, this.#node, KEY_WAIT, part.slot, args, (reply) => {
+    sendToShard({ ...this.#poller.client, allowStale: false }, this.#node, KEY_WAIT, part.slot, args, (reply) => {
       part.pollId = undefined;
       const ready = decodeKeyOffer(reply);
       const at = ready && part.positions[ready.at];
@@ -124,7 +124,7 @@ export class ShardPolls {
   #release({ slot }: Part, positions: readonly number[], pollId: number): void {
     const args = encodeKeyWait(this.#restrictedTo(positions), 0, 0, pollId);
     // If this is lost, the leader ends the poll or the offer after a while.
-    sendToShard({ ...this.#poller.client, stale: false }, this.#node, KEY_WAIT, slot, args, () => undefined);
+    sendToShard({ ...this.#poller.client, allowStale: false }, this.#node, KEY_WAIT, slot, args, () => undefined);
   }
 
   #restrictedTo(positions: readonly number[]): BlockingRequest {

@@ -20,7 +20,7 @@ export interface KeyScope {
 /** The client on whose behalf a handler sends requests to the shards. */
 export interface KeyspaceClient extends KeyScope {
   /** Any replica may serve the client's reads. */
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   /** The default is 0. */
   readonly database?: number;
   /** Overrides the cluster's setting for this client: see `isAtomicFor`. */
@@ -69,7 +69,7 @@ export function slotsToRead(
       pending -= 1;
       if (pending === 0) finish();
     };
-    node.execute({ spec: SHARD_KEYS, args: [], slot, redirect: true, stale: false, complete });
+    node.execute({ spec: SHARD_KEYS, args: [], slot, redirect: true, allowStale: false, complete });
   }
 }
 
@@ -98,12 +98,12 @@ export function sendToShard(
  * `redirect` is always false, because the client has sent its command to the right node, and this is only a part of it.
  */
 const routeOf = (
-  { stale, database = 0 }: KeyspaceClient,
+  { allowStale, database = 0 }: KeyspaceClient,
   slot: Slot,
-): Pick<Request, "slot" | "redirect" | "stale"> => ({
+): Pick<Request, "slot" | "redirect" | "allowStale"> => ({
   slot: withDatabaseNumber(database, slot),
   redirect: false,
-  stale,
+  allowStale,
 });
 
 /**

@@ -68,7 +68,7 @@ export function collectSlotStats(
       if (pending === 0) done(failure ?? found.flat());
     };
     const args = [encodeLastSlot(to)];
-    node.execute({ spec: SLOT_STATS, args, slot: from as Slot, redirect: false, stale: false, complete });
+    node.execute({ spec: SLOT_STATS, args, slot: from as Slot, redirect: false, allowStale: false, complete });
   }
 }
 

@@ -175,7 +175,7 @@ test("a tracked read goes to the leader, even after READONLY", () => {
   const { client, node } = tracking("OPTIN");
   const execute = vi.spyOn(node, "execute");
   run(client, "READONLY; GET a; CLIENT CACHING YES; GET a");
-  expect(execute.mock.calls.flat().map(({ stale }) => stale)).toEqual([true, false]);
+  expect(execute.mock.calls.flat().map(({ allowStale }) => allowStale)).toEqual([true, false]);
 });
 
 test("a client that does not read its invalidations is disconnected", () => {

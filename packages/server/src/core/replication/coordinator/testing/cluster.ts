@@ -175,7 +175,7 @@ export class TestCluster {
   }
 
   submit(parsed: Parsed, complete: (reply: Reply) => void, sessionHeader?: SessionHeader): void {
-    const request = { ...parsed, sessionHeader, redirect: false, stale: false, complete };
+    const request = { ...parsed, sessionHeader, redirect: false, allowStale: false, complete };
     this.#rerouted.push({ request, args: parsed.args, arrivedMs: this.clock.nowMs });
   }
 

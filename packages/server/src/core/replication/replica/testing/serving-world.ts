@@ -177,11 +177,11 @@ export class ServingWorld {
     expect(this.apply(spec(name as string).opcode, ...args).type).not.toBe("error");
   }
 
-  get(key: string, stale = false): void {
-    this.serving.serve([this.read(key, stale)], stale);
+  get(key: string, allowStale = false): void {
+    this.serving.serve([this.read(key, allowStale)], allowStale);
   }
 
-  read(key: string, stale = false, command = "get", rest: Partial<Request> = {}): PendingRequest {
+  read(key: string, allowStale = false, command = "get", rest: Partial<Request> = {}): PendingRequest {
     const args = [latin1Bytes(key)];
     let late = "";
     const complete = (reply: Reply): void => {
@@ -189,18 +189,18 @@ export class ServingWorld {
       this.answered.push(`${late}${key}=${shown(reply)}`);
     };
     const retried = (): void => void (late = "!");
-    const request = { spec: spec(command), args, slot: SLOT, redirect: false, stale, complete, retried, ...rest };
+    const request = { spec: spec(command), args, slot: SLOT, redirect: false, allowStale, complete, retried, ...rest };
     return { request, args, arrivedMs: 0 };
   }
 
   /** Scans all keys in one step, and records only their number. */
-  page(stale = false): void {
+  page(allowStale = false): void {
     const args = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
     const complete = (reply: Reply): void => {
       this.answered.push(`page=${decodeKeyScanReply(reply)?.keys.length}`);
     };
-    const request = { spec: KEY_SCAN, args, slot: slot(0), redirect: false, stale, complete };
-    this.serving.serve([{ request, args, arrivedMs: 0 }], stale);
+    const request = { spec: KEY_SCAN, args, slot: slot(0), redirect: false, allowStale, complete };
+    this.serving.serve([{ request, args, arrivedMs: 0 }], allowStale);
   }
 
   /** Applies the entries that the leader has proposed to advance log time. */

@@ -78,7 +78,7 @@ class Migration {
     this.#options = options;
     this.#node = node;
     // The keys are read from the leaders, also for a client that has sent READONLY.
-    this.#client = { redirect: false, stale: false, database: client.database };
+    this.#client = { redirect: false, allowStale: false, database: client.database };
     this.#connect = connect;
   }
 

@@ -56,6 +56,7 @@ export function clusterCheckHandlers(
       take("cluster|nodes", client);
       return nodes(args, client);
     },
-    dbsize: (args, client) => size(args, take("dbsize", client) ? { redirect: true, stale: client.stale } : client),
+    dbsize: (args, client) =>
+      size(args, take("dbsize", client) ? { redirect: true, allowStale: client.allowStale } : client),
   };
 }

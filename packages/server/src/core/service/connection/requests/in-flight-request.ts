@@ -41,7 +41,7 @@ export interface RequestOwner extends CommandClient {
   /** The client gets MOVED instead of having its commands forwarded. */
   readonly redirect: boolean;
   /** The client accepts stale reads (READONLY), so any replica may serve them. */
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   onCompleted(request: InFlightRequest): void;
   /** The shard could not run the request, which must now be sent to the coordinator. */
   onEscalated(request: InFlightRequest): void;
@@ -61,7 +61,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   readonly slot: Slot;
   /** These two are copied from `RequestOwner`, because the client may change them while the request is in flight. */
   readonly redirect: boolean;
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   /** The Raft group of the shard that owns `slot`, or TO_COORDINATOR. */
   group: GroupId;
   readonly isWrite: boolean;
@@ -106,7 +106,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.args = args;
     this.slot = slot;
     this.redirect = owner.redirect;
-    this.stale = owner.stale;
+    this.allowStale = owner.allowStale;
     this.group = group;
     this.isWrite = isWrite;
     this.arrivedUs = arrivedUs;

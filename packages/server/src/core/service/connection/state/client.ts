@@ -152,7 +152,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    * Whether any replica may serve the current command, which may then read stale data. READONLY allows that, except for
    * a read that the client may cache: its reply must not be older than an invalidation that was already sent.
    */
-  get stale(): boolean {
+  get allowStale(): boolean {
     return this.isReadOnly && this.tracker?.tracksCommand !== true;
   }
 

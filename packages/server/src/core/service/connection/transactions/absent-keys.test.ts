@@ -21,8 +21,8 @@ test.each([
 
 test("after READONLY the replica that has answered WATCH is asked again, because the leader has other records", () => {
   const { node, client } = world();
-  node.reply = ({ spec, stale }) =>
-    spec === transactions.watch ? array([0, 0, stale ? 5 : 7].map(integer)) : undefined;
+  node.reply = ({ spec, allowStale }) =>
+    spec === transactions.watch ? array([0, 0, allowStale ? 5 : 7].map(integer)) : undefined;
   client.ask("READONLY");
   client.ask("WATCH", "{k}a");
   expect(TRANSACTION.map((command) => client.ask(...command)).at(-1)).toEqual(["OK"]);

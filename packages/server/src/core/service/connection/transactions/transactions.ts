@@ -219,14 +219,14 @@ export class Transactions implements TransactionState {
     const invalid = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
     if (invalid !== undefined) return this.#queueInvalid(multi, spec, args, invalid);
     const { node, dispatcher } = this.#shared;
-    const { redirect, stale, user } = this.#client;
+    const { redirect, allowStale, user } = this.#client;
     const route = dispatcher.routeUnsplit(spec, args, multi.database, this.#client);
     if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) return route;
     const slot = typeof route === "number" ? route : route.slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
-    const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
+    const moved = redirect && !(allowStale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
     if (route instanceof CoordinatorRoute) multi.needsCoordinator = true;
     multi.addScript(scriptIdOf(spec, args));

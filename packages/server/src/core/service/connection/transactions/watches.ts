@@ -48,7 +48,7 @@ class WatchedKeys {
    * The client has sent READONLY, and reads from this node's replica. The versions must come from that replica too, or
    * they could be newer than the values that the client reads.
    */
-  readonly stale: boolean;
+  readonly allowStale: boolean;
   /** The memory that the keys have reserved from the shared input budget. */
   readonly bytes: number;
   /** The keys with their versions. Undefined until the shard has replied. */
@@ -64,8 +64,8 @@ class WatchedKeys {
   #moves: number | undefined;
 
   /** Copies the keys, which are views of the connection's input. */
-  constructor(keys: readonly Uint8Array[], slot: Slot, stale: boolean) {
-    this.stale = stale;
+  constructor(keys: readonly Uint8Array[], slot: Slot, allowStale: boolean) {
+    this.allowStale = allowStale;
     this.keys = keys.map((key) => key.slice());
     this.slot = slot;
     this.bytes = bytesOf(keys);
@@ -104,8 +104,15 @@ class WatchedKeys {
 const bytesOf = (keys: readonly Uint8Array[]): number =>
   keys.reduce((sum, key) => sum + key.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
 
-function readVersions(node: NodeApi, { slot, keys, stale }: WatchedKeys, complete: (reply: Reply) => void): void {
-  sendToShard({ redirect: false, stale, database: databaseOf(slot) }, node, transactions.watch, slot, keys, complete);
+function readVersions(node: NodeApi, { slot, keys, allowStale }: WatchedKeys, complete: (reply: Reply) => void): void {
+  sendToShard(
+    { redirect: false, allowStale, database: databaseOf(slot) },
+    node,
+    transactions.watch,
+    slot,
+    keys,
+    complete,
+  );
 }
 
 /** A WATCH in flight to one shard. The shard replies with the keys' versions, and the client gets OK. */
@@ -221,7 +228,7 @@ export class Watches {
     arrivedUs: number,
   ): WatchRequest | ErrorReply {
     if (!this.#input.reserve(bytesOf(keys))) return INPUT_MEMORY_FULL;
-    return new WatchRequest(owner, this.#addPart(keys, slot, owner.stale), group, arrivedUs, this);
+    return new WatchRequest(owner, this.#addPart(keys, slot, owner.allowStale), group, arrivedUs, this);
   }
 
   /**
@@ -241,7 +248,7 @@ export class Watches {
       this.#addPart(
         part,
         withDatabaseNumber(client.database ?? 0, withMultiSlotFlag(slotOfKey(part[0] as Uint8Array))),
-        client.stale,
+        client.allowStale,
       ),
     );
     const asyncReply = new AsyncReply();
@@ -261,8 +268,8 @@ export class Watches {
   }
 
   /** The caller has reserved the memory. */
-  #addPart(keys: readonly Uint8Array[], slot: Slot, stale: boolean): WatchedKeys {
-    const part = new WatchedKeys(keys, slot, stale);
+  #addPart(keys: readonly Uint8Array[], slot: Slot, allowStale: boolean): WatchedKeys {
+    const part = new WatchedKeys(keys, slot, allowStale);
     this.#parts.push(part);
     this.#inFlight.add(part);
     this.keys += keys.length;
