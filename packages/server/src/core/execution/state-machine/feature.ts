@@ -70,7 +70,7 @@ export interface ShardState {
 
 /** Background work of a shard's leader. A job changes the state only by proposing log operations. */
 export interface LeaderJob {
-  /** Called on every tick, also on followers. The job must check `JobReplica.accepts` itself. */
+  /** Called on every tick, also on followers. The job must check `JobReplica.canSubmit` itself. */
   tick(nowMs: number): void;
   /** The replica has stopped leading. Requests in flight may never complete, and the next leader continues the work. */
   leadershipLost(): void;
@@ -90,7 +90,7 @@ export interface JobServices {
 /** What leader jobs use of their replica. */
 export interface JobReplica {
   /** The replica is the leader, and has capacity for another request. */
-  readonly accepts: boolean;
+  readonly canSubmit: boolean;
   /** The replica is logging a large write in parts. */
   readonly isStaging: boolean;
   /** Proposes an operation. If it is large (see `isLargeRequest`), later writes can overtake it. */

@@ -40,7 +40,7 @@ export class CoordinatorSetup {
     this.#reportLevels();
     const meta = this.#deps.replicas.get(META_GROUP);
     if (this.#proposing || meta?.leads !== true || meta.stateMachine.level < LEVEL_3) return;
-    if (meta.requests.accepts && map.shards.every(({ group }) => this.#hasReachedLevel(group))) this.#propose(map);
+    if (meta.requests.canSubmit && map.shards.every(({ group }) => this.#hasReachedLevel(group))) this.#propose(map);
   }
 
   /** Tells the meta group's leader of a raised level now, instead of with the next periodic hints. */

@@ -26,7 +26,7 @@ function merged() {
   const submitWrite = ({ spec, args, complete }: Request): void => complete(shard.apply(spec.opcode, slot(0), args));
   const replica = {
     group: SECOND,
-    requests: { accepts: true, submitWrite },
+    requests: { canSubmit: true, submitWrite },
     get stateMachine() {
       return shard.machine;
     },

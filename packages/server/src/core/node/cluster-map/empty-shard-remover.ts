@@ -53,7 +53,7 @@ export class EmptyShardRemover {
 
   /** Seals the shard and removes it, or unseals it. After a failure, the next check tries again. */
   #setSeal({ group, requests }: Replica, { version }: ClusterMap, isSealed: boolean): void {
-    if (this.#inFlight.has(group) || !requests.accepts) return;
+    if (this.#inFlight.has(group) || !requests.canSubmit) return;
     this.#inFlight.add(group);
     const end = (): void => void this.#inFlight.delete(group);
     const args = [SEAL_CODEC.encode({ mapVersion: version, isSealed })];

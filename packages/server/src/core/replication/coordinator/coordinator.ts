@@ -47,7 +47,7 @@ export class Coordinator {
   }
 
   /** Whether `submit` may be called now. If not, the request has to wait in the router. */
-  get accepts(): boolean {
+  get canSubmit(): boolean {
     return this.#loop?.hasRoom === true && isStillLeader(this.#loop);
   }
 

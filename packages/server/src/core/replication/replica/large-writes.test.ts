@@ -177,7 +177,7 @@ test("a write that is given up is rerouted whole or fails without effect, and th
   leader.commit(3);
   const replica = appliedBy(leader);
   const jobs = replica.machine.leaderJobs({ env: replica.world.env, activeExpiry: false } as unknown as JobServices, {
-    accepts: true,
+    canSubmit: true,
     get isStaging() {
       return leader.proposals.isStaging;
     },

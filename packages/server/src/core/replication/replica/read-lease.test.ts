@@ -21,7 +21,7 @@ function leader() {
   const lease = new ReadLease({ env, wantsLeases: () => now.isWanted }, replica as unknown as ReplicaView);
   lease.onRoundBegun(1);
   lease.onRoundConfirmed(1);
-  const tick = (): void => lease.tick({ accepts: true, submitWrite: (request) => void proposed.push(request) });
+  const tick = (): void => lease.tick({ canSubmit: true, submitWrite: (request) => void proposed.push(request) });
   return { lease, now, timers, proposed, replica, tick };
 }
 

@@ -16,7 +16,7 @@ interface Round {
 }
 
 interface Writer {
-  readonly accepts: boolean;
+  readonly canSubmit: boolean;
   submitWrite(request: InternalRequest, args: readonly Uint8Array[]): void;
 }
 
@@ -122,7 +122,7 @@ export class ReadLease {
     // Once leases are forbidden, later leaders do not wait for them. So the leader must first have waited for the
     // leases of its predecessors, which is certain once it has applied an entry of its own term.
     if (allowsLeases === undefined || level < LEVEL_3 || applied.term !== term) return;
-    if (this.#isProposing || !writer.accepts) return;
+    if (this.#isProposing || !writer.canSubmit) return;
     const isWanted = this.#node.wantsLeases(group);
     if (isWanted ? this.#isAllowed() : !allowsLeases) return;
     coverageProbe("replica: read leases switched");

@@ -56,7 +56,7 @@ export class ReplicaRequests {
   }
 
   /** Whether a request may be submitted now. If not, it has to wait in the router. */
-  get accepts(): boolean {
+  get canSubmit(): boolean {
     return (
       this.#replica.leads &&
       !this.#isPausedUntilTick &&

@@ -143,7 +143,7 @@ class World {
 
   /** Submits the waiting requests, as the router would. */
   drain(): void {
-    while (this.waiting.length > 0 && this.replica.requests.accepts) {
+    while (this.waiting.length > 0 && this.replica.requests.canSubmit) {
       const { request, args } = this.waiting.shift() as PendingRequest;
       this.replica.requests.submitWrite(request, args);
     }
@@ -402,10 +402,10 @@ test("a replica accepts a limited number of reads, and the others wait in a boun
   const world = new World();
   const read = { spec: commandByName(latin1Bytes("get")) as CommandSpec, args: [], slot: slot(1) };
   for (let n = 0; n < REPLICA_PENDING_READS_MAX; n += 1) {
-    expect(world.replica.requests.accepts).toBe(true);
+    expect(world.replica.requests.canSubmit).toBe(true);
     world.replica.requests.submitRead({ ...read, redirect: false, allowStale: false, complete: () => {} }, [], 0);
   }
-  expect(world.replica.requests.accepts).toBe(false);
+  expect(world.replica.requests.canSubmit).toBe(false);
   world.replica.submitToRaft();
-  expect(world.replica.requests.accepts).toBe(false);
+  expect(world.replica.requests.canSubmit).toBe(false);
 });

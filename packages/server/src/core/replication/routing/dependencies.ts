@@ -37,7 +37,7 @@ export interface RoutingDependencies {
   /** Runs the requests for the coordinator's group while this node leads it. */
   readonly coordinator: {
     handles(group: GroupId, request: Request): boolean;
-    readonly accepts: boolean;
+    readonly canSubmit: boolean;
     submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void;
   };
   /** The source of request ids. It never returns the same number twice. */

@@ -39,7 +39,7 @@ const REFUSAL: ErrorReply = { type: "error", kind: "MISCONF", text: "no room" };
 /** The local replica, which records what the router submits. */
 interface FakeReplica {
   leads: boolean;
-  accepts: boolean;
+  canSubmit: boolean;
   hasWritesInDoubt: boolean;
   hasRoomForReads: boolean;
   steppedDownMs: number;
@@ -72,7 +72,7 @@ beforeEach(() => {
   now = 0;
   replica = {
     leads: true,
-    accepts: true,
+    canSubmit: true,
     hasWritesInDoubt: false,
     hasRoomForReads: true,
     steppedDownMs: Number.NEGATIVE_INFINITY,
@@ -175,7 +175,7 @@ test("what this node forwarded to itself does not queue behind requests that wai
 });
 
 test("a request that this node forwarded to itself is returned if the node is not the leader or is overloaded", () => {
-  replica!.accepts = false;
+  replica!.canSubmit = false;
   routeOwn(own("no room"));
   replica!.leads = false;
   routeOwn(own("not led"));
@@ -300,7 +300,7 @@ test("an old request that a former leader returns waits for one election", () =>
 test("a request that times out for lack of capacity reports that, and not a missing leader", () => {
   const texts: string[] = [];
   const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
-  replica!.accepts = false;
+  replica!.canSubmit = false;
   route({ ...client("here"), complete });
   now = LEADER_WAIT_MS;
   router.tick();
@@ -316,7 +316,7 @@ test("a request that times out for lack of capacity reports that, and not a miss
 
 test("a request waits longer for room at the coordinator", () => {
   coordinator = GROUP;
-  replica!.accepts = false;
+  replica!.canSubmit = false;
   route(client("waiting"));
   now = COORDINATED_MS_MAX - 1;
   router.tick();
@@ -327,10 +327,10 @@ test("a request waits longer for room at the coordinator", () => {
 });
 
 test("a read that waits for a route keeps its arrival time", () => {
-  replica!.accepts = false;
+  replica!.canSubmit = false;
   now = 1_000;
   route(client("waits", GET));
-  replica!.accepts = true;
+  replica!.canSubmit = true;
   now = 1_500;
   router.drain(GROUP);
   route(client("comes", GET));

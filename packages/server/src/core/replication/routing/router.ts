@@ -182,7 +182,7 @@ export class Router {
 
   #isTooNew(group: GroupId, { request, args }: PendingRequest): boolean {
     const replica = this.#dependencies.replicas.get(group);
-    return replica?.leads === true && replica.requests.accepts && isTooNew(replica, request, args);
+    return replica?.leads === true && replica.requests.canSubmit && isTooNew(replica, request, args);
   }
 
   #push(group: GroupId, items: readonly PendingRequest[]): void {
@@ -260,10 +260,10 @@ export class Router {
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { coordinator } = this.#dependencies;
     const isCoordinated = coordinator.handles(replica.group, request);
-    const accepts = isCoordinated
-      ? coordinator.accepts
-      : replica.requests.accepts || isFromCoordinator(request.spec.opcode);
-    if (!accepts || mayNotKnowLevel(replica, request)) return false;
+    const canSubmit = isCoordinated
+      ? coordinator.canSubmit
+      : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
+    if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
     let refusal = leaderErrorFor(replica, request, this.#dependencies);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));

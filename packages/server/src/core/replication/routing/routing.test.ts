@@ -17,7 +17,7 @@ test("below level 3, a reply whose statuses exceed a frame is replaced by an err
     links: { queuedBytes: () => 0, send: (_: unknown, bytes: Uint8Array) => sent.push(bytes.slice()) },
     map: { current: {}, shardOf: () => group },
     replicas: new Map([
-      [group, { leads: true, stateMachine: { level: LEVEL_2 }, requests: { accepts: true, submitRead } }],
+      [group, { leads: true, stateMachine: { level: LEVEL_2 }, requests: { canSubmit: true, submitRead } }],
     ]),
     eligibility: {},
     traffic: { countForwarded: () => {} },

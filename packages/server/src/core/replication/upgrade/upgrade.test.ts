@@ -24,7 +24,7 @@ class Side {
   readonly marks: LevelMarks[] = [];
   readonly up: Set<NodeId> = new Set();
   readonly raised: Request[] = [];
-  readonly replicas: { group: GroupId; leads: boolean; accepts: boolean; stateMachine: { level: number } }[];
+  readonly replicas: { group: GroupId; leads: boolean; canSubmit: boolean; stateMachine: { level: number } }[];
   readonly upgrade: Upgrade;
   leaderless = false;
   nowMs = 0;
@@ -34,12 +34,12 @@ class Side {
     this.replicas = GROUPS.map((group) => ({
       group,
       leads: name === "a",
-      accepts: true,
+      canSubmit: true,
       stateMachine: { level: LEVEL_1 },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
     const replicas = new Map(
-      this.replicas.map((replica) => [replica.group, { ...replica, requests: { accepts: true, submitWrite } }]),
+      this.replicas.map((replica) => [replica.group, { ...replica, requests: { canSubmit: true, submitWrite } }]),
     );
     const nodes = new Map(["a", "b", "c"].map((each) => [idOf(each), { id: idOf(each), name: each }]));
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;

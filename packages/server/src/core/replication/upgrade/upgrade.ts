@@ -236,7 +236,7 @@ export class Upgrade {
   }
 
   #raise(replica: Replica, level: Level): void {
-    if (this.#proposed.has(replica) || !replica.requests.accepts) return;
+    if (this.#proposed.has(replica) || !replica.requests.canSubmit) return;
     coverageProbe("upgrade: format level raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.

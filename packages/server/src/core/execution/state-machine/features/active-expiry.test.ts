@@ -20,7 +20,7 @@ import {
 class World {
   leads = true;
   hasCapacity = true;
-  get accepts(): boolean {
+  get canSubmit(): boolean {
     return this.leads && this.hasCapacity;
   }
   readonly group = groupId(1);

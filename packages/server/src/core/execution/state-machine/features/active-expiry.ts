@@ -125,7 +125,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   get #mayDelete(): boolean {
     const { counts } = this.#state;
     const count = this.#kind === "keys" ? counts.expiring : counts.hashesWithTtls;
-    return this.#node.activeExpiry && this.#replica.accepts && count > 0 && !this.#node.store.full;
+    return this.#node.activeExpiry && this.#replica.canSubmit && count > 0 && !this.#node.store.full;
   }
 
   tick(nowMs: number): void {

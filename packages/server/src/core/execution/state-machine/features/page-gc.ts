@@ -35,7 +35,7 @@ function pageCollector(garbage: PageGarbage, { store }: JobServices, replica: Jo
   let inFlight: InternalRequest | undefined;
   return {
     tick() {
-      if (inFlight !== undefined || !replica.accepts || garbage.isEmpty || store.full) return;
+      if (inFlight !== undefined || !replica.canSubmit || garbage.isEmpty || store.full) return;
       coverageProbe("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {

@@ -126,7 +126,7 @@ export class StagingFeature implements ShardFeature<Operation> {
   leaderJobs(_node: JobServices, replica: JobReplica): readonly LeaderJob[] {
     let inFlight: InternalRequest | undefined;
     const tick = (): void => {
-      if (this.#staged === undefined || inFlight !== undefined || !replica.accepts || replica.isStaging) return;
+      if (this.#staged === undefined || inFlight !== undefined || !replica.canSubmit || replica.isStaging) return;
       coverageProbe("staging: abandoned parts dropped");
       // The outcome does not matter, because the next tick looks at the state again.
       const request = new InternalRequest(DROP_STAGED, [this.#staged.id], () => {
