@@ -33,7 +33,7 @@ export class ReplicaState implements KeyspaceOwner {
   /** The applied index that the store has durably flushed. */
   durable: Index;
   /** Up to this index the rows are in SSTables, so the store needs neither the node's WAL nor the engine's. */
-  #inTables: Index;
+  #lastIndexInSSTables: Index;
   /** The log time of the state that the running flush writes. */
   #frozenLogTimeMs = 0;
   #jobs: readonly LeaderJob[];
@@ -50,7 +50,7 @@ export class ReplicaState implements KeyspaceOwner {
     this.clusterSnapshots = new ClusterSnapshotPins(node, keyspace);
     this.stateMachine = node.createStateMachine(keyspace);
     this.durable = this.stateMachine.applied.index;
-    this.#inTables = this.durable;
+    this.#lastIndexInSSTables = this.durable;
     this.applier = new Applier(node, replica, keyspace, this.stateMachine, requests.proposals);
     this.#jobs = this.stateMachine.leaderJobs(node, requests);
   }
@@ -68,7 +68,9 @@ export class ReplicaState implements KeyspaceOwner {
    * replica keeps every entry after the point at which its rows were discarded.
    */
   get releasable(): Index {
-    return this.keyspace.corruption === undefined ? this.#inTables : (walKeptAfter(this.keyspace) ?? this.#inTables);
+    return this.keyspace.corruption === undefined
+      ? this.#lastIndexInSSTables
+      : (walKeptAfter(this.keyspace) ?? this.#lastIndexInSSTables);
   }
 
   /** Stops applying entries and releases the pinned rows, because the state is replaced or the replica stops. */
@@ -125,7 +127,7 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   onFlushedToTables(applied: Index): void {
-    this.#inTables = applied;
+    this.#lastIndexInSSTables = applied;
     this.#replica.onReleasable();
   }
 

@@ -25,13 +25,14 @@ interface FlushRequest {
   untilMs: number;
 }
 
-/** The last index that can be dropped if the entries that followers and snapshots need are kept. */
-const droppableUnlessFollowersNeed = (state: GroupState): number =>
-  Math.min(droppableUnlessPinned(state), state.neededByFollowersFrom - 1);
-/** The last index that can be dropped if only the entries that snapshots need are kept. */
-const droppableUnlessPinned = (state: GroupState): number => Math.min(state.lastIndexInSSTables, state.pinnedFrom - 1);
-/** The last index that can be dropped at all, because the rows up to it are in SSTables. */
-const droppableIfInSSTables = (state: GroupState): number => state.lastIndexInSSTables;
+// Three limits up to which a group's entries can be dropped, from the most cautious to the least.
+/** No follower and no snapshot needs the entries up to this index, and their rows are in SSTables. */
+const lastUnneededIndex = (state: GroupState): number =>
+  Math.min(lastUnpinnedIndex(state), state.neededByFollowersFrom - 1);
+/** No snapshot needs the entries up to this index, and their rows are in SSTables. A follower may need them. */
+const lastUnpinnedIndex = (state: GroupState): number => Math.min(state.lastIndexInSSTables, state.pinnedFrom - 1);
+/** The rows of the entries up to this index are in SSTables. Later entries are never dropped. */
+const lastIndexInSSTables = (state: GroupState): number => state.lastIndexInSSTables;
 
 /**
  * Truncates the WAL: decides which segments are still needed. Entries are dropped in whole segments, oldest first. An
@@ -112,14 +113,14 @@ export class Retention {
   tick(nowMs: number): void {
     // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.segmentNumber) return;
-    this.#dropBefore(this.#firstNeeded(droppableUnlessFollowersNeed));
+    this.#dropBefore(this.#firstNeeded(lastUnneededIndex));
     if (this.retainedBytes <= this.#retainedBytesMax) {
       this.#flushRequests.clear();
       return;
     }
     coverageProbe("log: retention limit exceeded");
-    this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
-    this.#shrinkTo(this.#pinnedLimit, droppableIfInSSTables);
+    this.#shrinkTo(this.#retainedBytesMax, lastUnpinnedIndex);
+    this.#shrinkTo(this.#pinnedLimit, lastIndexInSSTables);
     if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestOverLimit(nowMs);
   }
 
@@ -130,19 +131,16 @@ export class Retention {
   freeOldestWhenQuiet(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     if (oldest === this.#frames.segmentNumber) return;
-    const droppable = (state: GroupState): number =>
-      Math.max(state.truncatedIndex, droppableUnlessFollowersNeed(state));
-    const holders = [...this.#groups.values()].filter(
-      (state) => state.firstNeeded(droppableUnlessFollowersNeed(state)) <= oldest,
-    );
+    const keepAfter = (state: GroupState): number => Math.max(state.truncatedIndex, lastUnneededIndex(state));
+    const holders = [...this.#groups.values()].filter((state) => state.firstNeeded(lastUnneededIndex(state)) <= oldest);
     // A flush would not help while followers still need entries whose rows are already in SSTables.
-    if (holders.some((state) => droppable(state) < Math.min(state.lastIndexInSSTables, state.last))) return;
+    if (holders.some((state) => keepAfter(state) < Math.min(state.lastIndexInSSTables, state.last))) return;
     const needFlush = holders.filter((state) => state.last > state.lastIndexInSSTables);
     if (needFlush.length > 0 && nowMs >= this.#nextQuietFlushMs) {
       this.#nextQuietFlushMs = nowMs + QUIET_FLUSH_REQUEST_REPEAT_MS;
       this.#handler.onFlushNeeded(needFlush.map(({ id }) => id));
     }
-    for (const state of holders) if (droppable(state) >= state.last) this.#finishRewrite(state, state.last, []);
+    for (const state of holders) if (keepAfter(state) >= state.last) this.#finishRewrite(state, state.last, []);
   }
 
   /** Returns the first segment that is still needed if each group drops its entries up to `drop(state)`. */
@@ -218,9 +216,9 @@ export class Retention {
   #rewrite(state: GroupState): boolean {
     const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
     const pinsHold = this.retainedBytes <= this.#pinnedLimit;
-    const droppable = pinsHold ? droppableUnlessPinned(state) : droppableIfInSSTables(state);
-    let keepAfter = Math.max(state.truncatedIndex, droppableUnlessFollowersNeed(state));
-    if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
+    const lastIndexToDrop = pinsHold ? lastUnpinnedIndex(state) : lastIndexInSSTables(state);
+    let keepAfter = Math.max(state.truncatedIndex, lastUnneededIndex(state));
+    if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, lastIndexToDrop);
     if (state.bytesAbove(keepAfter, limit) > limit) {
       coverageProbe("log: group too large to rewrite");
       return false;
