@@ -15,7 +15,7 @@ import type { Env } from "../../packages/server/src/core/env/index.ts";
 import {
   DirectoryLevels,
   emptyMap,
-  NEW_MARKS,
+  NEW_DIRECTORY,
   type NodeInfo,
 } from "../../packages/server/src/core/replication/cluster/index.ts";
 import { openPeers, type Peers } from "../../packages/server/src/core/transport/index.ts";
@@ -82,7 +82,7 @@ test("after kill -9 of a process, the network alone tells its peer that it is do
       },
       map: { ...emptyMap(clusterId("c".repeat(40))), nodes: new Map([[CHILD, info(CHILD, port)]]) },
       seeds: [],
-      levels: new DirectoryLevels(NEW_MARKS, () => undefined),
+      levels: new DirectoryLevels(NEW_DIRECTORY, () => undefined),
     },
     {
       onMessage: () => undefined,

@@ -16,7 +16,7 @@ import type { Env } from "sherd/core/env";
 import {
   DirectoryLevels,
   emptyMap,
-  NEW_MARKS,
+  NEW_DIRECTORY,
   type NodeAddresses,
   type NodeInfo,
 } from "sherd/core/replication/cluster";
@@ -103,7 +103,7 @@ async function openNode(
       self,
       map: { ...emptyMap(self.clusterId), nodes: new Map(members.map((member) => [member.id, member])) },
       seeds: [],
-      levels: new DirectoryLevels(NEW_MARKS, () => undefined),
+      levels: new DirectoryLevels(NEW_DIRECTORY, () => undefined),
     },
     {
       onMessage: () => onMessage(peers),

@@ -2,7 +2,13 @@ import { readFileSync } from "node:fs";
 import { latin1 } from "sherd/core/base";
 import { LuaRuntimes } from "sherd/core/execution/scripting";
 import { KEY_WAIT } from "sherd/core/execution/state-machine";
-import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/replication/cluster";
+import {
+  type ClusterMap,
+  emptyMap,
+  NEW_DIRECTORY,
+  type NodeInfo,
+  type RecordedLevels,
+} from "sherd/core/replication/cluster";
 import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
@@ -44,7 +50,7 @@ export interface ClusterOptions {
   readonly engine?: EngineKind;
   readonly engineMs: readonly [number, number];
   /** The format level markers of new data directories. Defaults to those of the current release. */
-  readonly newMarks?: LevelMarks;
+  readonly newDirectoryLevels?: RecordedLevels;
   readonly sabotage: Sabotage | undefined;
 }
 
@@ -91,7 +97,7 @@ export class Cluster {
         diskReadMs: options.diskReadMs,
         engineKind: options.engine ?? "memory",
         engineMs: options.engineMs,
-        newMarks: options.newMarks ?? NEW_MARKS,
+        newDirectoryLevels: options.newDirectoryLevels ?? NEW_DIRECTORY,
         watcher:
           options.watch?.(info.name) ??
           this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).mayHaveLostData)),

@@ -1,5 +1,5 @@
 import { FLUSH_AGE_MS, META_GROUP, SherdError } from "sherd/core/base";
-import { FIRST_MARKS } from "sherd/core/replication/cluster";
+import { LEVEL_1_DIRECTORY } from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
 import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
@@ -9,7 +9,7 @@ import { Scenario } from "./testing/scenario.ts";
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 
 /** A cluster whose upgrade is not finished, so that it rebuilds no replica. */
-const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, undefined, {}, 0, FIRST_MARKS);
+const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, undefined, {}, 0, LEVEL_1_DIRECTORY);
 
 /** Writes each key twice, so that the engine also holds an older value. */
 function writeKeysTwice(scenario: Scenario): void {

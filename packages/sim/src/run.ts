@@ -1,5 +1,5 @@
 import { LEVEL_NEWEST, observeCoverage } from "sherd/core/base";
-import { type ClusterMap, NEW_MARKS } from "sherd/core/replication/cluster";
+import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import {
   checkAborts,
   checkCalm,
@@ -159,12 +159,20 @@ class Run {
     const members = this.#profile.members && nodes === COPIES;
     const needsNewest = this.#hasTransactions || this.#hasMoves || this.#profile.leases;
     // Runs with membership changes start at the newest format level.
-    const newMarks =
+    const newDirectoryLevels =
       members || options.startsNew === true || (needsNewest && this.#profile.startsNew)
-        ? NEW_MARKS
-        : RollingUpgrade.marksOf(this.#world.random);
+        ? NEW_DIRECTORY
+        : RollingUpgrade.drawDirectoryLevels(this.#world.random);
     const spares = members ? SPARES : 0;
-    this.#cluster = new Cluster(this.#world, { ...this.#profile, nodes, shards, spares, sabotage, engine, newMarks });
+    this.#cluster = new Cluster(this.#world, {
+      ...this.#profile,
+      nodes,
+      shards,
+      spares,
+      sabotage,
+      engine,
+      newDirectoryLevels,
+    });
     this.#world.coverage.count(`run with engine: ${engine}`);
     this.#plan = this.#cluster.plan;
     this.#hosts = [...this.#cluster.hosts, ...this.#cluster.spares];
@@ -176,9 +184,9 @@ class Run {
     this.#resharding = this.#hasMoves
       ? new Resharding(this.#world, this.#cluster.handovers, () => this.#intactHosts, this.#movingKeys?.slot)
       : undefined;
-    const isOlder = newMarks.marked < LEVEL_NEWEST;
+    const isOlder = newDirectoryLevels.directoryLevel < LEVEL_NEWEST;
     this.#upgrade = isOlder
-      ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.calm, newMarks.marked)
+      ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.calm, newDirectoryLevels.directoryLevel)
       : undefined;
     this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,

@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LEVEL_2, latin1Bytes, META_GROUP } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
-import { coordinatorOf, FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
+import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import type { SimHost } from "./node/index.ts";
@@ -13,7 +13,8 @@ import { ClientConnection } from "./workload/connection.ts";
 const PROMPTLY_MS = 300;
 
 /** The keys a, b and c are in different shards of this cluster. */
-const threeShards = (marks: LevelMarks = NEW_MARKS): Scenario => new Scenario(8n, undefined, {}, 0, marks, {}, 3);
+const threeShards = (levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
+  new Scenario(8n, undefined, {}, 0, levels, {}, 3);
 
 class Client {
   static readonly open: Set<Client> = new Set();
@@ -91,7 +92,7 @@ describe("the coordinator's shard", () => {
   });
 
   test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {
-    const scenario = threeShards({ ...FIRST_MARKS, marked: LEVEL_2 });
+    const scenario = threeShards({ ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 });
     const { hosts } = scenario.cluster;
     const leader = hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads) as SimHost;
     const late = scenario.others(leader)[0] as SimHost;

@@ -1,5 +1,5 @@
 import { LEVEL_1, LEVEL_2, LEVEL_NEWEST, type Level } from "sherd/core/base";
-import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
+import { LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
@@ -39,9 +39,11 @@ export class RollingUpgrade {
   }
 
   /** Draws the format level markers of the run's new data directories. */
-  static marksOf(random: Random): LevelMarks {
-    if (!random.stream("first level").chance(0.5)) return NEW_MARKS;
-    return random.stream("second level").chance(0.5) ? { ...FIRST_MARKS, marked: LEVEL_2 } : FIRST_MARKS;
+  static drawDirectoryLevels(random: Random): RecordedLevels {
+    if (!random.stream("first level").chance(0.5)) return NEW_DIRECTORY;
+    return random.stream("second level").chance(0.5)
+      ? { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 }
+      : LEVEL_1_DIRECTORY;
   }
 
   start(): void {

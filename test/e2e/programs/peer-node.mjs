@@ -1,7 +1,11 @@
 // A process with nothing but the peer transport, for peer-kill.test.ts. Arguments: { id, port, boot, peer } as JSON,
 // where `peer` is the other node's NodeInfo. Reports { port } when it listens and { up } when the link is up.
 import { crc32 } from "node:zlib";
-import { DirectoryLevels, emptyMap, NEW_MARKS } from "../../../packages/server/dist/core/replication/cluster/index.js";
+import {
+  DirectoryLevels,
+  emptyMap,
+  NEW_DIRECTORY,
+} from "../../../packages/server/dist/core/replication/cluster/index.js";
 import { openPeers } from "../../../packages/server/dist/core/transport/index.js";
 import { bindNetwork } from "../../../packages/server/dist/platform/net/index.js";
 
@@ -24,7 +28,7 @@ const peers = openPeers(
     },
     map: { ...emptyMap("c".repeat(40)), nodes: new Map([[peer.id, peer]]) },
     seeds: [],
-    levels: new DirectoryLevels(NEW_MARKS, () => undefined),
+    levels: new DirectoryLevels(NEW_DIRECTORY, () => undefined),
   },
   {
     onMessage: () => {},

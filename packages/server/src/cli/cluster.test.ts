@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
 import { Role } from "../core/raft/index.ts";
-import { type ClusterMap, editMap, FIRST_MARKS } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, editMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { clusterMapToJson } from "../daemon/plan-json.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
@@ -49,7 +49,7 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
             level,
             ...(hasLeaders ? {} : { role: Role.follower, leader: undefined }),
           }));
-          const levels = { ...FIRST_MARKS, marked: level, newest: speaks, inForce: level };
+          const levels = { newest: speaks, marked: level, least: LEVEL_1, without: [], inForce: level };
           const says = speaks === LEVEL_1 ? status : { ...status, levels };
           response.end(JSON.stringify({ ...says, map: clusterMapToJson(known) }));
         }),

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { nodeId, SherdError } from "../core/base/index.ts";
-import { FIRST_MARKS, NEW_MARKS } from "../core/replication/cluster/index.ts";
+import { LEVEL_1_DIRECTORY, NEW_DIRECTORY } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
 import type { FileSystem } from "./durable-file.ts";
 import { checkForeign, type Identity, openIdentity, writeIdentity } from "./identity.ts";
@@ -165,7 +165,7 @@ test("the error for an unknown format has both versions, and the error for a cor
 });
 
 test("a directory is marked with the newest level from the start, so that older versions refuse it", () => {
-  expect(open().levels).toEqual(NEW_MARKS);
+  expect(open().levels).toEqual(NEW_DIRECTORY);
   expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ format: 3, least: 1 });
 });
 
@@ -173,10 +173,10 @@ test("a directory of an older version keeps that version's layout until its leve
   const { levels: _, ...first } = open();
   const identityPath = join(path, "identity.json");
   const fields = ["format", "cluster", "node", "name", "directory", "bootCounter", "plan"];
-  writeIdentity(path, { ...first, levels: FIRST_MARKS });
-  expect(open()).toEqual({ ...first, bootCounter: 2, levels: FIRST_MARKS });
+  writeIdentity(path, { ...first, levels: LEVEL_1_DIRECTORY });
+  expect(open()).toEqual({ ...first, bootCounter: 2, levels: LEVEL_1_DIRECTORY });
   expect(Object.keys(JSON.parse(readFileSync(identityPath, "utf8")) as object)).toEqual(fields);
-  const finished = { marked: 2, least: 2, without: [nodeId("d".repeat(40))] };
+  const finished = { directoryLevel: 2, minPeerLevel: 2, deadNodes: [nodeId("d".repeat(40))] };
   writeIdentity(path, { ...first, levels: finished });
   expect(open().levels).toEqual(finished);
 });

@@ -16,7 +16,7 @@ import {
   nodeId,
   SherdError,
 } from "../core/base/index.ts";
-import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, emptyMap, NEW_DIRECTORY, type RecordedLevels } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";
@@ -41,10 +41,10 @@ export interface Identity {
   /** The number of this start. It is durable before the identity is returned. */
   readonly bootCounter: BootCounter;
   /**
-   * The directory's format levels. `marked` is stored in the field `format`, which older releases check. So they reject
-   * a directory whose level they do not know.
+   * The directory's format levels. `directoryLevel` is stored in the field `format`, which older releases check. So
+   * they reject a directory whose level they do not know.
    */
-  readonly levels: LevelMarks;
+  readonly levels: RecordedLevels;
   /**
    * The bootstrap plan. It is stored so that a later version or an edited file cannot bootstrap the groups differently.
    */
@@ -155,7 +155,7 @@ export function openIdentity(
 
 function newIdentity(file: ClusterFile | undefined, name: string): Identity {
   const directory = directoryId(randomBytes(20).toString("hex"));
-  const made = { name, directory, bootCounter: bootCounter(1), levels: NEW_MARKS };
+  const made = { name, directory, bootCounter: bootCounter(1), levels: NEW_DIRECTORY };
   if (file === undefined || !originalNodesOf(file).some((node) => node.name === name)) {
     const cluster = file?.cluster ?? NO_CLUSTER;
     return { ...made, cluster, node: memberIdOf(directory), plan: emptyMap(NO_CLUSTER) };
@@ -165,10 +165,10 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 
 /** The identity is durable when this function returns. */
 export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
-  const { marked: format, least, without, created } = levels;
+  const { directoryLevel: format, minPeerLevel: least, deadNodes: without, createdLevel: created } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
-  const marks = format === LEVEL_1 ? { format } : { format, least, without, created };
-  const json = { ...marks, ...identity, plan: clusterMapToJson(identity.plan) };
+  const levelFields = format === LEVEL_1 ? { format } : { format, least, without, created };
+  const json = { ...levelFields, ...identity, plan: clusterMapToJson(identity.plan) };
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
 }
 
@@ -192,8 +192,9 @@ function readIdentity(path: string, fs: FileSystem): Identity {
   if (!result.success) {
     throw new SherdError("SHERD_DATA_FORMAT", `${path} is corrupt: ${describeIssues(result.error)}.`);
   }
-  const { format: marked, least, without, created, ...identity } = result.data;
-  return { ...identity, levels: { marked, least, without, ...(created !== undefined && { created }) } };
+  const { format: directoryLevel, least: minPeerLevel, without: deadNodes, created, ...identity } = result.data;
+  const levels = { directoryLevel, minPeerLevel, deadNodes, ...(created !== undefined && { createdLevel: created }) };
+  return { ...identity, levels };
 }
 
 function checkOwner(identity: Identity, path: string, file: ClusterFile | undefined, name: string): void {

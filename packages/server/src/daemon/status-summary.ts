@@ -1,13 +1,12 @@
 import type { GroupId, Level, NodeId } from "../core/base/index.ts";
 import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
-import type { GroupStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
+import type { GroupStatus, LevelsStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import {
   allShardsOf,
   type ClusterMap,
   coordinatorOf,
   type NodeAddresses,
-  type NodeLevels,
   type ReplicaInfo,
   type SlotRange,
 } from "../core/replication/cluster/index.ts";
@@ -60,7 +59,7 @@ export interface NodeSummary {
   readonly replicas: number;
   readonly leads: number;
   /** Undefined if the node did not reply, or runs release 0.1.0, which has no format levels. */
-  readonly levels: NodeLevels | undefined;
+  readonly levels: LevelsStatus | undefined;
 }
 
 export interface GroupSummary {
@@ -103,7 +102,7 @@ type ReplicaReport = Omit<GroupStatus, "level"> & { readonly level?: Level | und
 export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly groups: readonly ReplicaReport[];
   readonly problems?: readonly NodeProblem[] | undefined;
-  readonly levels?: NodeLevels | undefined;
+  readonly levels?: LevelsStatus | undefined;
   readonly commands?: number | undefined;
   readonly usage?: readonly ShardUsage[] | undefined;
 };

@@ -4,7 +4,7 @@ import type { Sabotage } from "../node/index.ts";
 
 /** The format level marker of a data directory is not persisted, so an older release can open the directory. */
 export const levelMarkerUnsaved: Sabotage = {
-  marks: () => () => undefined,
+  saveLevels: () => () => undefined,
 };
 
 /** A restarted replica applies entries at the newest format level of its node instead of its shard's level. */

@@ -17,9 +17,9 @@ import { type Node, openNode, TickClock } from "sherd/core/node";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
 import {
   DirectoryLevels,
-  type LevelMarks,
   mayBootstrap,
   type NodeInfo,
+  type RecordedLevels,
   SavedMap,
 } from "sherd/core/replication/cluster";
 import { openStore, type Store } from "sherd/core/storage/store";
@@ -103,23 +103,27 @@ export class Boot {
 
   /** Loads the data directory's identity and increments its boot counter. A new directory gets a new identity. */
   #identify(): Pick<Parts, "self" | "levels"> {
-    const { disk, self, random, newMarks, releaseLevel, sabotage } = this.#options;
+    const { disk, self, random, newDirectoryLevels, releaseLevel, sabotage } = this.#options;
     const found = disk.readFile(IDENTITY);
-    const [directory, boots, marks] =
+    const [directory, boots, recorded] =
       found === undefined
         ? [
             directoryId(Array.from({ length: 5 }, () => random.u32().toString(16).padStart(8, "0")).join("")),
             0,
-            newMarks,
+            newDirectoryLevels,
           ]
-        : (JSON.parse(utf8(found)) as [DirectoryId, number, LevelMarks]);
-    const write = (levels: LevelMarks): void =>
+        : (JSON.parse(utf8(found)) as [DirectoryId, number, RecordedLevels]);
+    const write = (levels: RecordedLevels): void =>
       disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels])));
-    write(marks);
+    write(recorded);
     return {
       self: { ...self, directory, bootCounter: bootCounter(boots + 1) },
       // An older release would refuse a directory with a higher marker, so assume that the operator starts a newer one.
-      levels: new DirectoryLevels(marks, sabotage?.marks?.(write) ?? write, Math.max(releaseLevel, marks.marked)),
+      levels: new DirectoryLevels(
+        recorded,
+        sabotage?.saveLevels?.(write) ?? write,
+        Math.max(releaseLevel, recorded.directoryLevel),
+      ),
     };
   }
 

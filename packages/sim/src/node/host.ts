@@ -5,7 +5,7 @@ import type { LuaRuntimes } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
-import type { ClusterMap, LevelMarks, NodeInfo } from "sherd/core/replication/cluster";
+import type { ClusterMap, NodeInfo, RecordedLevels } from "sherd/core/replication/cluster";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import type { MoveLimits } from "sherd/core/replication/replica";
 import type { ServerInfo } from "sherd/core/service/admin";
@@ -54,7 +54,7 @@ export interface SimHostOptions {
   readonly network: SimNetwork;
   readonly plan: ClusterMap;
   /** The format level markers of a new data directory. They are lower if an older release is to have created it. */
-  readonly newMarks: LevelMarks;
+  readonly newDirectoryLevels: RecordedLevels;
   readonly info: NodeInfo;
   readonly wasm: Uint8Array;
   readonly scripts: LuaRuntimes;

@@ -2,7 +2,7 @@ import type { Disk, Engine, PeerLinks } from "sherd/core/env";
 import type { CommandSpec } from "sherd/core/execution/commands";
 import type { Node } from "sherd/core/node";
 import type { RaftCore } from "sherd/core/raft";
-import type { LevelMarks } from "sherd/core/replication/cluster";
+import type { RecordedLevels } from "sherd/core/replication/cluster";
 import type { Store } from "sherd/core/storage/store";
 import type { Log } from "sherd/core/storage/wal";
 import type { Database } from "sherd/platform/leveldb";
@@ -23,8 +23,8 @@ export interface Sabotage {
   engine?(engine: Engine, at: Sabotaged): Engine;
   /** Applies only to runs on LevelDB. */
   readonly database?: (database: Database) => void;
-  /** Wraps the function that persists the data directory's format level markers. */
-  marks?(save: (marks: LevelMarks) => void): (marks: LevelMarks) => void;
+  /** Wraps the function that persists the data directory's format levels. */
+  saveLevels?(save: (levels: RecordedLevels) => void): (levels: RecordedLevels) => void;
   log?(log: Log, at: Sabotaged): Log;
   store?(store: Store, at: Sabotaged): Store;
   raft?(raft: RaftCore, at: Sabotaged): RaftCore;

@@ -1,5 +1,5 @@
 import { type GroupId, groupId } from "sherd/core/base";
-import { type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
+import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
@@ -21,7 +21,7 @@ export class Scenario {
     sabotage?: Sabotage,
     log: LogOptions = {},
     spares = 0,
-    newMarks: LevelMarks = NEW_MARKS,
+    newDirectoryLevels: RecordedLevels = NEW_DIRECTORY,
     limits: Partial<Sizes> = {},
     shards = 1,
   ) {
@@ -45,7 +45,7 @@ export class Scenario {
       diskWriteMs: [0.1, 1],
       engineMs: [0.02, 1],
       sabotage,
-      newMarks,
+      newDirectoryLevels,
     });
     this.cluster.start();
     this.waitUntil("a leader", () => this.leaders().length === 1);

@@ -35,7 +35,7 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
     store,
     log,
     env: { monotonicMs: () => 0, random32: () => 1 },
-    levels: { marks: { least: LEVEL_1 } },
+    levels: { recorded: { minPeerLevel: LEVEL_1 } },
     raft: {},
     links: {},
     disk: { readFile: () => undefined },

@@ -57,7 +57,7 @@ const hello: Hello = {
   gossip: [planned],
   levels: undefined,
 };
-const levels = { newest: 2, least: 1, isBootstrapped: false };
+const levels = { newest: 2, minPeerLevel: 1, isBootstrapped: false };
 const refusal: Refusal = {
   code: "SHERD_DATA_EMPTIED",
   cluster: hello.cluster,

@@ -63,7 +63,7 @@ export interface Hello {
 /** The highest format level that the sender supports, and the lowest that it requires of its peers. */
 interface HelloLevels {
   readonly newest: Level;
-  readonly least: Level;
+  readonly minPeerLevel: Level;
   /** True if enough peers know the sender's directory id, so its replicas may have voted or acknowledged entries. */
   readonly isBootstrapped: boolean;
 }
@@ -214,8 +214,14 @@ export function readPreamble(bytes: Uint8Array): number | undefined {
  * The record describes the sender with boot counter 0, which that release ignores as outdated. Two port fields hold the
  * levels, and a third holds the bootstrap flag.
  */
-function levelsAsNode({ id }: NodeInfo, { newest, least, isBootstrapped }: HelloLevels): NodeInfo {
-  const ports = { peerPort: newest, respPort: least, clusterPort: Number(isBootstrapped), grpcPort: 0, httpPort: 0 };
+function levelsAsNode({ id }: NodeInfo, { newest, minPeerLevel, isBootstrapped }: HelloLevels): NodeInfo {
+  const ports = {
+    peerPort: newest,
+    respPort: minPeerLevel,
+    clusterPort: Number(isBootstrapped),
+    grpcPort: 0,
+    httpPort: 0,
+  };
   const addresses = { host: "", ...ports };
   return { id, name: "", addresses, bootCounter: bootCounter(0), directory: undefined };
 }
@@ -247,7 +253,11 @@ export function readHello(body: Uint8Array): Hello {
       expected: expected === undefined ? undefined : nodeId(expected),
       sender: { ...sender, directory },
       gossip: nodes.filter(({ id }) => id !== sender.id),
-      levels: levels && { newest: levels.peerPort, least: levels.respPort, isBootstrapped: levels.clusterPort === 1 },
+      levels: levels && {
+        newest: levels.peerPort,
+        minPeerLevel: levels.respPort,
+        isBootstrapped: levels.clusterPort === 1,
+      },
     };
   });
 }

@@ -7,7 +7,7 @@ import type { PeerStream } from "./stream.ts";
 export const advertisedLevels = (
   { newest, minPeerLevel }: DirectoryLevels,
   isBootstrapped: boolean,
-): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, least: minPeerLevel, isBootstrapped });
+): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, minPeerLevel, isBootstrapped });
 
 /**
  * Records durably in the data directory that the cluster uses the format level that the sender requires. Data of a
@@ -15,7 +15,7 @@ export const advertisedLevels = (
  * support the level. The sender then refuses this node once it has this node's hello.
  */
 export function adoptRequiredLevel(own: DirectoryLevels, { levels }: Hello): boolean {
-  const requiredLevel = levels?.least ?? LEVEL_1;
+  const requiredLevel = levels?.minPeerLevel ?? LEVEL_1;
   if (requiredLevel > own.newest) return false;
   own.raise(requiredLevel, []);
   return true;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST } from "../base/index.ts";
-import { NEW_MARKS } from "../replication/cluster/index.ts";
+import { NEW_DIRECTORY } from "../replication/cluster/index.ts";
 import type { TestNode } from "./testing/cluster.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
 
 /** Finishes the upgrade on this node. */
-const FINISHED = { marked: LEVEL_NEWEST, least: LEVEL_NEWEST, without: [] };
+const FINISHED = { directoryLevel: LEVEL_NEWEST, minPeerLevel: LEVEL_NEWEST, deadNodes: [] };
 
 /** Restarts the node with a version that supports levels up to `newest`. */
 function restart(node: TestNode, all: readonly TestNode[], newest: number): void {
@@ -17,11 +17,11 @@ function restart(node: TestNode, all: readonly TestNode[], newest: number): void
 test("until the upgrade is finished, nodes of all versions are accepted, even by marked directories", () => {
   const { cluster, a, b, c, all } = three();
   a.newest = LEVEL_1;
-  b.marks = NEW_MARKS;
+  b.recorded = NEW_DIRECTORY;
   startAll(all);
   cluster.pass(1_000);
   expectAllUp(all);
-  for (const node of [a, c]) expect(node.marks.marked).toBe(LEVEL_1);
+  for (const node of [a, c]) expect(node.recorded.directoryLevel).toBe(LEVEL_1);
 });
 
 test("after the upgrade, an old node shuts down with advice; once upgraded, it marks its directory and is accepted", () => {
@@ -31,7 +31,7 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
   c.kill();
   for (const node of [a, b]) {
     node.kill();
-    node.marks = FINISHED;
+    node.recorded = FINISHED;
     restart(node, all, LEVEL_NEWEST);
   }
   restart(c, all, LEVEL_1);
@@ -42,10 +42,10 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
   );
   expect(a.events.filter((event) => event === "up c")).toHaveLength(1);
 
-  let marksAtUp: unknown;
+  let recordedAtUp: unknown;
   restart(c, all, LEVEL_NEWEST);
   c.onMessage = () => {
-    marksAtUp ??= c.marks;
+    recordedAtUp ??= c.recorded;
   };
   for (let at = 0; at < 20; at += 1) {
     a.send(c, new Uint8Array([1]));
@@ -53,7 +53,7 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
     cluster.pass(50);
   }
   expectAllUp(all);
-  expect(marksAtUp).toEqual(FINISHED);
+  expect(recordedAtUp).toEqual(FINISHED);
 });
 
 test("a connected node of an older version is refused when the upgrade is finished without it", () => {
@@ -71,10 +71,10 @@ test("a connected node of an older version is refused when the upgrade is finish
 test("a node whose peers are of a later version learns from them that it is too old", () => {
   const { cluster, a, b, all } = three();
   a.newest = LEVEL_NEWEST + 1;
-  a.marks = { marked: a.newest, least: a.newest, without: [] };
+  a.recorded = { directoryLevel: a.newest, minPeerLevel: a.newest, deadNodes: [] };
   startAll(all);
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
   expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 3/);
-  expect(b.marks.marked).toBe(LEVEL_1);
+  expect(b.recorded.directoryLevel).toBe(LEVEL_1);
 });

@@ -19,7 +19,7 @@ import {
   type GroupReport,
   type MembersChange,
   membershipOf,
-  NEW_MARKS,
+  NEW_DIRECTORY,
 } from "../../replication/cluster/index.ts";
 import { decodeMessage, type MembersMessage, MessageTag } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -94,7 +94,9 @@ class World {
       map: { current: mapOf() },
       replicas: this.replicas,
       hints: { reachableLeader: () => SELF, isUp: (node) => !this.down.has(node) },
-      upgrade: { levels: { ...NEW_MARKS, least: LEVEL_NEWEST, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST } },
+      upgrade: {
+        levels: { ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
+      },
       propose: (change, complete) => void this.proposed.push({ change, complete }),
     });
   }

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.ts";
+import type { Level, NodeId } from "../../base/index.ts";
 import type { NodeLevels } from "../../replication/cluster/index.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
@@ -11,7 +11,7 @@ export interface NodeStatus {
   readonly name: string;
   readonly ready: boolean;
   readonly mapVersion: number;
-  readonly levels: NodeLevels;
+  readonly levels: LevelsStatus;
   readonly groups: readonly GroupStatus[];
   readonly peers: readonly { readonly node: NodeId; readonly up: boolean }[];
   /** Statistics, under the names that they have in `INFO sherd`. */
@@ -24,13 +24,23 @@ export interface NodeStatus {
   readonly lastBackupAtMs?: number;
 }
 
+/** `NodeLevels` under the public names of its fields. */
+export interface LevelsStatus {
+  readonly newest: Level;
+  readonly marked: Level;
+  readonly least: Level;
+  readonly without: readonly NodeId[];
+  readonly created?: Level;
+  readonly inForce: Level;
+}
+
 export function toNodeStatus(model: StatusModel): NodeStatus {
   return {
     id: model.id,
     name: model.name,
     ready: model.ready,
     mapVersion: model.map.version,
-    levels: model.levels,
+    levels: toLevelsStatus(model.levels),
     groups: model.replicas.map(toGroupStatus),
     peers: model.peers.map(({ node, up }) => ({ node, up })),
     numbers: statusNumbers(model),
@@ -38,6 +48,11 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.move !== undefined && { move: model.move }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
   };
+}
+
+function toLevelsStatus(levels: NodeLevels): LevelsStatus {
+  const { newest, directoryLevel: marked, minPeerLevel: least, deadNodes: without, createdLevel, inForce } = levels;
+  return { newest, marked, least, without, ...(createdLevel !== undefined && { created: createdLevel }), inForce };
 }
 
 function toGroupStatus(state: ReplicaState): GroupStatus {

@@ -141,7 +141,7 @@ function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
 
 /** Describes when a corrupt replica will be rebuilt. */
 function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
-  if (levels.least === LEVEL_1) {
+  if (levels.minPeerLevel === LEVEL_1) {
     return "will be rebuilt when the upgrade is finished (`sherd cluster upgrade --finish`)";
   }
   const members = new Set(membersOf(map, group).map(({ node }) => node));

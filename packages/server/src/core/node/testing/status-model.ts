@@ -1,6 +1,6 @@
 import { DurationHistogram, LEVEL_NEWEST, type NodeId } from "../../base/index.ts";
 import { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
-import { type ClusterMap, NEW_MARKS } from "../../replication/cluster/index.ts";
+import { type ClusterMap, NEW_DIRECTORY } from "../../replication/cluster/index.ts";
 import type { StatusModel } from "../status/model.ts";
 
 /** Returns the status model of a healthy node that has no replicas and has done no work. */
@@ -12,7 +12,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     mapIsCurrent: true,
     ready: true,
     problems: [],
-    levels: { ...NEW_MARKS, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
+    levels: { ...NEW_DIRECTORY, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
     shuttingDown: false,
     bootstrapWaitsFor: [],
     peers: [],

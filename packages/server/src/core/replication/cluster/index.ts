@@ -30,7 +30,13 @@ export {
   type Observations,
   type Reconfiguration,
 } from "./controller.ts";
-export { DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS, type NodeLevels } from "./directory-levels.ts";
+export {
+  DirectoryLevels,
+  LEVEL_1_DIRECTORY,
+  NEW_DIRECTORY,
+  type NodeLevels,
+  type RecordedLevels,
+} from "./directory-levels.ts";
 export {
   handshakesNeeded,
   type JoinReply,

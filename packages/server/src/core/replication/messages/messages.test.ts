@@ -106,7 +106,7 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   const whole: Hints = { ...hints, groups: two };
   await expect(asHex(encodeHints(whole))).toMatchFileSnapshot("golden/hints-with-last.hex");
   expect(received(encodeHints(whole), decodeHints)).toEqual(whole);
-  const levels = { newest: 2, marked: 2, least: 1, inForce: 1, without: [nodeId("ab".repeat(20))] };
+  const levels = { newest: 2, directoryLevel: 2, minPeerLevel: 1, inForce: 1, deadNodes: [nodeId("ab".repeat(20))] };
   const leveled: Hints = { ...whole, voteOnlyGroups: [], levels };
   await expect(asHex(encodeHints(leveled))).toMatchFileSnapshot("golden/hints-with-levels.hex");
   expect(received(encodeHints(leveled), decodeHints)).toEqual(leveled);

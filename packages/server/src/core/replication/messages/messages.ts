@@ -205,7 +205,7 @@ export function encodeHints(hints: Hints): Uint8Array {
   for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
   for (const { level } of hints.groups) if (level !== undefined) out.u16(level);
   if (hints.hashSeeds === undefined) return out.view();
-  out.u16(levels.created ?? 0);
+  out.u16(levels.createdLevel ?? 0);
   for (const seed of hints.hashSeeds) out.u32(seed);
   if (hints.isOverloaded === true) out.u8(1);
   return out.view();
@@ -228,20 +228,20 @@ function decodeDatabaseHints(input: ByteReader): DatabaseHint[] {
   });
 }
 
-function encodeLevels(out: ByteWriter, { newest, marked, least, inForce, without }: NodeLevels): void {
-  for (const level of [newest, marked, least, inForce, without.length]) out.u16(level);
-  for (const node of without) out.block(utf8Bytes(node));
+function encodeLevels(out: ByteWriter, { newest, directoryLevel, minPeerLevel, inForce, deadNodes }: NodeLevels): void {
+  for (const level of [newest, directoryLevel, minPeerLevel, inForce, deadNodes.length]) out.u16(level);
+  for (const node of deadNodes) out.block(utf8Bytes(node));
 }
 
 function decodeLevels(input: ByteReader): NodeLevels {
-  const levels = { newest: input.u16(), marked: input.u16(), least: input.u16(), inForce: input.u16() };
-  const without: NodeId[] = [];
+  const levels = { newest: input.u16(), directoryLevel: input.u16(), minPeerLevel: input.u16(), inForce: input.u16() };
+  const deadNodes: NodeId[] = [];
   for (let left = input.u16(); left > 0; left -= 1) {
     const id = utf8(input.block());
     if (!isHexId(id)) throw new RangeError("an invalid node id");
-    without.push(nodeId(id));
+    deadNodes.push(nodeId(id));
   }
-  return { ...levels, without };
+  return { ...levels, deadNodes };
 }
 
 export function decodeHints(input: ByteReader): Hints {
@@ -268,10 +268,10 @@ export function decodeHints(input: ByteReader): Hints {
   if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
   const hints = { mapVersion, isIneligible, groups, wallMs, voteOnlyGroups, ...(levels && { levels }) };
   if (levels === undefined || input.remaining === 0) return hints;
-  const created = input.u16();
+  const createdLevel = input.u16();
   const hashSeeds = [input.u32(), input.u32()] as const;
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
-  return { ...hints, levels: created === 0 ? levels : { ...levels, created }, hashSeeds, ...load };
+  return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, hashSeeds, ...load };
 }
 
 export function encodeMapRequest(): Uint8Array {

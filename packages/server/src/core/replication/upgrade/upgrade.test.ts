@@ -11,7 +11,13 @@ import {
   nodeId,
 } from "../../base/index.ts";
 import { encodeLevel, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
-import { type ClusterMap, DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS } from "../cluster/index.ts";
+import {
+  type ClusterMap,
+  DirectoryLevels,
+  LEVEL_1_DIRECTORY,
+  NEW_DIRECTORY,
+  type RecordedLevels,
+} from "../cluster/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
 import { Upgrade } from "./upgrade.ts";
 
@@ -21,7 +27,7 @@ const idOf = (name: string): NodeId => nodeId(name.repeat(40));
 /** One node of a three-node cluster, as `Upgrade` sees it. The first node leads all groups. */
 class Side {
   readonly name: string;
-  readonly marks: LevelMarks[] = [];
+  readonly saved: RecordedLevels[] = [];
   readonly up: Set<NodeId> = new Set();
   readonly raised: Request[] = [];
   readonly replicas: { group: GroupId; leads: boolean; canSubmit: boolean; stateMachine: { level: number } }[];
@@ -29,7 +35,7 @@ class Side {
   leaderless = false;
   nowMs = 0;
 
-  constructor(name: string, marks: LevelMarks, newest: number = LEVEL_NEWEST) {
+  constructor(name: string, recorded: RecordedLevels, newest: number = LEVEL_NEWEST) {
     this.name = name;
     this.replicas = GROUPS.map((group) => ({
       group,
@@ -50,7 +56,7 @@ class Side {
       map: { current },
       replicas: replicas as unknown as ReadonlyMap<GroupId, Replica>,
     };
-    this.upgrade = new Upgrade(dependencies, new DirectoryLevels(marks, (next) => this.marks.push(next), newest));
+    this.upgrade = new Upgrade(dependencies, new DirectoryLevels(recorded, (next) => this.saved.push(next), newest));
   }
 
   finish(...without: string[]): string | undefined {
@@ -83,23 +89,23 @@ function talk(...sides: Side[]): void {
 }
 
 test("a new cluster raises its level once all nodes are known to be new, and then refuses older nodes", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_MARKS)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_DIRECTORY)) as [Side, Side, Side];
   talk(a, b);
   expect(a.raised).toEqual([]);
   talk(a, b, c);
   expect(a.raised).toHaveLength(GROUPS.length);
   a.upgrade.tick();
   expect(a.raised).toHaveLength(GROUPS.length);
-  expect([b.raised, a.marks]).toEqual([[], []]);
+  expect([b.raised, a.saved]).toEqual([[], []]);
   a.apply();
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toEqual([]);
-  for (const { marks } of [a, b, c]) expect(marks).toEqual([{ ...NEW_MARKS, least: LEVEL_NEWEST }]);
+  for (const { saved } of [a, b, c]) expect(saved).toEqual([{ ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST }]);
 });
 
 test("a new cluster does not wait for a node that has missed the bootstrap", () => {
-  const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_MARKS, without: [idOf("c")] })) as [Side, Side];
+  const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_DIRECTORY, deadNodes: [idOf("c")] })) as [Side, Side];
   a.nowMs = 10_000;
   talk(a, b);
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
@@ -108,14 +114,14 @@ test("a new cluster does not wait for a node that has missed the bootstrap", () 
 });
 
 test("existing directories are marked on the operator's command, all before any level is raised", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toEqual([]);
   expect(b.finish()).toBeUndefined();
   talk(a, b);
   talk(a, b);
-  expect([a.marks.length, b.marks.length, c.marks.length]).toEqual([1, 1, 0]);
+  expect([a.saved.length, b.saved.length, c.saved.length]).toEqual([1, 1, 0]);
   expect(a.raised).toEqual([]);
   talk(a, b, c);
   talk(a, b, c);
@@ -123,8 +129,8 @@ test("existing directories are marked on the operator's command, all before any 
 });
 
 test("the upgrade cannot be finished while a node is old or down, or a shard has no leader", () => {
-  const a = new Side("a", FIRST_MARKS);
-  const b = new Side("b", FIRST_MARKS);
+  const a = new Side("a", LEVEL_1_DIRECTORY);
+  const b = new Side("b", LEVEL_1_DIRECTORY);
   expect(a.finish()).toBe("b cannot be reached: start it, or, if it will never come back, add --without b");
   a.up.add(idOf("b"));
   expect(a.finish()).toBe("b has only just connected: try again");
@@ -136,15 +142,15 @@ test("the upgrade cannot be finished while a node is old or down, or a shard has
   expect(a.finish("a", "c")).toMatch(/^a runs/);
   a.leaderless = true;
   expect(a.finish("c")).toBe("group 0 has no leader: `sherd status` says more");
-  expect(a.marks).toEqual([]);
+  expect(a.saved).toEqual([]);
 });
 
 test("the upgrade waits neither for a node declared dead nor for the node that received the command", () => {
-  const [a, b] = ["a", "b"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side];
+  const [a, b] = ["a", "b"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side];
   talk(a, b);
   expect(b.finish("c")).toBeUndefined();
   talk(a, b);
-  const later = new Side("a", a.marks.at(-1) as LevelMarks);
+  const later = new Side("a", a.saved.at(-1) as RecordedLevels);
   later.upgrade.onReport(idOf("b"), b.upgrade.levels);
   later.upgrade.tick();
   expect(later.raised).toHaveLength(GROUPS.length);
@@ -154,7 +160,7 @@ test("the upgrade waits neither for a node declared dead nor for the node that r
 });
 
 test("a level in effect in one group is raised in all groups, even if nodes are down", () => {
-  const a = new Side("a", { ...FIRST_MARKS, marked: LEVEL_NEWEST, least: LEVEL_NEWEST });
+  const a = new Side("a", { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_NEWEST, minPeerLevel: LEVEL_NEWEST });
   (a.replicas[0] as Side["replicas"][0]).stateMachine.level = LEVEL_NEWEST;
   a.upgrade.tick();
   expect(a.raised).toHaveLength(1);
@@ -162,14 +168,14 @@ test("a level in effect in one group is raised in all groups, even if nodes are 
 });
 
 test("a node that went down unmarked may return with an older version", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
   talk(a, b, c);
   a.upgrade.linkDown(idOf("b"));
   expect(a.finish()).toMatch(/only just connected/);
 });
 
 test("the newest level has no obstacle in a new cluster; otherwise it waits for old or down nodes, or the operator", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_MARKS)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_DIRECTORY)) as [Side, Side, Side];
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
   talk(a, b);
   a.nowMs = 10_000;
@@ -186,7 +192,7 @@ test("the newest level has no obstacle in a new cluster; otherwise it waits for 
 });
 
 test("during an upgrade, each obstacle is reported in order", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
   talk(a, b);
   a.up.add(idOf("c"));
   a.upgrade.onReport(idOf("c"), undefined);
@@ -203,16 +209,16 @@ test("during an upgrade, each obstacle is reported in order", () => {
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
 });
 
-const MARKED_2: LevelMarks = { ...FIRST_MARKS, marked: LEVEL_2 };
+const LEVEL_2_DIRECTORY: RecordedLevels = { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 };
 
 test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 only when the operator finishes", () => {
-  const [a, b] = [new Side("a", NEW_MARKS), new Side("b", NEW_MARKS)];
-  talk(a, b, new Side("c", MARKED_2, LEVEL_2));
+  const [a, b] = [new Side("a", NEW_DIRECTORY), new Side("b", NEW_DIRECTORY)];
+  talk(a, b, new Side("c", LEVEL_2_DIRECTORY, LEVEL_2));
   expect(a.upgrade.obstacleTo(LEVEL_2)).toBeUndefined();
   expect(a.upgrade.obstacleTo(LEVEL_3)).toMatch(/^c runs an older version/);
   expect(a.raised).toHaveLength(GROUPS.length);
   a.apply(LEVEL_2);
-  const c = new Side("c", MARKED_2);
+  const c = new Side("c", LEVEL_2_DIRECTORY);
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toEqual([]);
@@ -224,8 +230,8 @@ test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 
 });
 
 test("a node that an earlier upgrade left out has to be left out again", () => {
-  const marks = { marked: LEVEL_3, least: LEVEL_2, without: [idOf("c")] };
-  const [a, b] = [new Side("a", marks), new Side("b", marks)];
+  const recorded = { directoryLevel: LEVEL_3, minPeerLevel: LEVEL_2, deadNodes: [idOf("c")] };
+  const [a, b] = [new Side("a", recorded), new Side("b", recorded)];
   for (const { stateMachine } of a.replicas) stateMachine.level = LEVEL_2;
   talk(a, b);
   expect(a.raised).toEqual([]);
@@ -236,7 +242,7 @@ test("a node that an earlier upgrade left out has to be left out again", () => {
 });
 
 test("level 2 in effect on another node is raised here too, even if nodes are down", () => {
-  const [a, b] = [new Side("a", MARKED_2), new Side("b", MARKED_2)];
+  const [a, b] = [new Side("a", LEVEL_2_DIRECTORY), new Side("b", LEVEL_2_DIRECTORY)];
   for (const { stateMachine } of b.replicas) stateMachine.level = LEVEL_2;
   talk(a, b);
   expect(a.raised).toHaveLength(GROUPS.length);

@@ -72,8 +72,8 @@ export class Upgrade {
 
   /** The levels that this node reports to its peers. */
   get levels(): NodeLevels {
-    const { newest, marks } = this.#directory;
-    return { newest, ...marks, inForce: this.#inForce() };
+    const { newest, recorded } = this.#directory;
+    return { newest, ...recorded, inForce: this.#inForce() };
   }
 
   #inForce(): Level {
@@ -85,20 +85,22 @@ export class Upgrade {
   /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
   levelOf(node: NodeId): Level | undefined {
     if (this.#reported.has(node)) return this.#reported.get(node)?.newest ?? LEVEL_1;
-    const { newest, marks } = this.#directory;
-    // Nodes below `least` are refused when they connect.
-    return marks.least >= newest ? newest : undefined;
+    const { newest, recorded } = this.#directory;
+    // Nodes below `minPeerLevel` are refused when they connect.
+    return recorded.minPeerLevel >= newest ? newest : undefined;
   }
 
   /** True if this node's directory and those of all nodes that have reported were created at this level or later. */
   areAllCreatedAt(level: Level): boolean {
-    return [this.#directory.marks, ...this.#reported.values()].every((marks) => (marks?.created ?? LEVEL_1) >= level);
+    return [this.#directory.recorded, ...this.#reported.values()].every(
+      (levels) => (levels?.createdLevel ?? LEVEL_1) >= level,
+    );
   }
 
   onReport(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
     if (hashSeeds !== undefined && hashSeeds[0] < this.#hashSeeds[0]) this.#hashSeeds = hashSeeds;
     this.#reported.set(from, levels);
-    if (levels !== undefined) this.#directory.raise(levels.least, levels.without);
+    if (levels !== undefined) this.#directory.raise(levels.minPeerLevel, levels.deadNodes);
   }
 
   /**
@@ -108,7 +110,7 @@ export class Upgrade {
   linkDown(node: NodeId): void {
     this.#linkDownAtMs.set(node, this.#deps.env.monotonicMs());
     const reported = this.#reported.get(node);
-    if (reported === undefined || reported.marked < this.#directory.newest) this.#reported.delete(node);
+    if (reported === undefined || reported.directoryLevel < this.#directory.newest) this.#reported.delete(node);
   }
 
   /**
@@ -167,8 +169,8 @@ export class Upgrade {
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
     const isMarked = (id: NodeId): boolean =>
-      !this.#reported.has(id) || (this.#reported.get(id)?.marked ?? LEVEL_1) >= level;
-    if (this.#directory.marks.marked >= level && others.every(({ id }) => isMarked(id))) return undefined;
+      !this.#reported.has(id) || (this.#reported.get(id)?.directoryLevel ?? LEVEL_1) >= level;
+    if (this.#directory.recorded.directoryLevel >= level && others.every(({ id }) => isMarked(id))) return undefined;
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }
 
@@ -179,7 +181,7 @@ export class Upgrade {
   }
 
   #isDeclaredDead(node: NodeId, level: Level): boolean {
-    return this.#highestLevelIgnoringDead() >= level && this.#directory.marks.without.includes(node);
+    return this.#highestLevelIgnoringDead() >= level && this.#directory.recorded.deadNodes.includes(node);
   }
 
   /**
@@ -188,8 +190,8 @@ export class Upgrade {
    * nodes that count as dead are those that missed the bootstrap.
    */
   #highestLevelIgnoringDead(): Level {
-    const { least, marked } = this.#directory.marks;
-    return least === LEVEL_1 ? marked : least;
+    const { minPeerLevel, directoryLevel } = this.#directory.recorded;
+    return minPeerLevel === LEVEL_1 ? directoryLevel : minPeerLevel;
   }
 
   /** Raises the level of the groups that this node leads, once all nodes are ready. */
@@ -197,7 +199,7 @@ export class Upgrade {
     const directory = this.#directory;
     const inForce = this.#inForce();
     // A directory that was created at this level learns from its groups that the level is in effect.
-    if (inForce > directory.marks.least) directory.raise(inForce, []);
+    if (inForce > directory.recorded.minPeerLevel) directory.raise(inForce, []);
     let agreed: Level | undefined;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
@@ -209,19 +211,19 @@ export class Upgrade {
   /** Returns the highest level that all directories are marked with, or that has taken effect in some group. */
   #agreedLevel(): Level {
     const { self } = this.#deps;
-    const { newest, marks } = this.#directory;
-    let marked = newest;
+    const { newest, recorded } = this.#directory;
+    let directoryLevel = newest;
     let inForce = LEVEL_1;
     for (const node of this.#deps.map.current.nodes.keys()) {
-      const reported = node === self ? { ...marks, inForce: LEVEL_1 } : this.#reported.get(node);
+      const reported = node === self ? { ...recorded, inForce: LEVEL_1 } : this.#reported.get(node);
       inForce = Math.max(inForce, reported?.inForce ?? LEVEL_1);
-      const isLeftOut = marks.without.includes(node) && !this.#deps.links.isUp(node);
-      marked = Math.min(
-        marked,
-        Math.max(reported?.marked ?? LEVEL_1, isLeftOut ? this.#highestLevelIgnoringDead() : LEVEL_1),
+      const isLeftOut = recorded.deadNodes.includes(node) && !this.#deps.links.isUp(node);
+      directoryLevel = Math.min(
+        directoryLevel,
+        Math.max(reported?.directoryLevel ?? LEVEL_1, isLeftOut ? this.#highestLevelIgnoringDead() : LEVEL_1),
       );
     }
-    return Math.min(newest, Math.max(marked, inForce));
+    return Math.min(newest, Math.max(directoryLevel, inForce));
   }
 
   #drawSeeds(): readonly [number, number] {

@@ -16,10 +16,10 @@ import {
   type ClusterMap,
   DirectoryLevels,
   emptyMap,
-  FIRST_MARKS,
-  type LevelMarks,
+  LEVEL_1_DIRECTORY,
   type NodeAddresses,
   type NodeInfo,
+  type RecordedLevels,
 } from "../../replication/cluster/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../index.ts";
 import { MemoryWorld } from "./memory-network.ts";
@@ -69,7 +69,7 @@ export class TestNode {
   advertised: string | undefined;
   files = new Map<string, Uint8Array>();
   peers: Peers | undefined;
-  marks: LevelMarks = FIRST_MARKS;
+  recorded: RecordedLevels = LEVEL_1_DIRECTORY;
   /** The highest format level that the running version supports. */
   newest: Level = LEVEL_NEWEST;
   levels: DirectoryLevels | undefined;
@@ -137,10 +137,10 @@ export class TestNode {
   }
 
   #levels(): DirectoryLevels {
-    const save = (marks: LevelMarks): void => {
-      this.marks = marks;
+    const save = (recorded: RecordedLevels): void => {
+      this.recorded = recorded;
     };
-    return new DirectoryLevels(this.marks, save, this.newest);
+    return new DirectoryLevels(this.recorded, save, this.newest);
   }
 
   /** Like kill -9: the node neither closes nor saves anything. */

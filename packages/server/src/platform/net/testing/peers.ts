@@ -5,7 +5,7 @@ import type { CloseReason, ConnectionHandler, Env } from "../../../core/env/inde
 import {
   DirectoryLevels,
   emptyMap,
-  NEW_MARKS,
+  NEW_DIRECTORY,
   type NodeAddresses,
   type NodeInfo,
 } from "../../../core/replication/cluster/index.ts";
@@ -96,7 +96,7 @@ export class RealNode {
         self,
         map: { ...emptyMap(self.clusterId), nodes: new Map(members.map((member) => [member.id, member])) },
         seeds: [],
-        levels: new DirectoryLevels(NEW_MARKS, () => undefined),
+        levels: new DirectoryLevels(NEW_DIRECTORY, () => undefined),
       },
       {
         onMessage: (_from, message) => {
