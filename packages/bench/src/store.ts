@@ -4,7 +4,7 @@
  *   node packages/bench/dist/store.js [--keys 1000000] [--value-bytes 80] [--cache-mib 64] [--data DIR]
  *     [--ttl] [--load-only] [--write-buffer-mib N]
  *
- * With --ttl (or its older name, --ends), every key has a TTL, and therefore a second row in the expiry index. A
+ * With --ttl (or its older name, --ends), every key has a TTL, and therefore a second row in the key expiry index. A
  * directory given with --data is kept. A later run with the same --keys reuses it, which measures a restart with cold
  * caches.
  *

@@ -385,7 +385,7 @@ export const bugs: readonly Bug[] = [
   },
   {
     name: "expiry-index-lost",
-    what: "keys with a TTL are missing from the expiry index",
+    what: "keys with a TTL are missing from the key expiry index",
     make: () => expiryIndexLost,
     profile: "calm",
     foundBySeed: 1n,

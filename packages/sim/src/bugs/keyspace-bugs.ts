@@ -4,7 +4,7 @@ import { KEY_SCAN } from "sherd/core/execution/state-machine";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
-const EXPIRY_INDEX = 0x42;
+const KEY_EXPIRY_INDEX = 0x42;
 const FIELD_EXPIRY_INDEX = 0x43;
 
 const indexLoses = (rowClass: number): Sabotage => ({
@@ -21,9 +21,9 @@ const indexLoses = (rowClass: number): Sabotage => ({
     }),
 });
 
-/** Keys with a TTL are missing from the expiry index, so they are never deleted. */
-export const expiryIndexLost: Sabotage = indexLoses(EXPIRY_INDEX);
-/** Hash fields with a TTL are missing from the expiry index. */
+/** Keys with a TTL are missing from the key expiry index, so they are never deleted. */
+export const expiryIndexLost: Sabotage = indexLoses(KEY_EXPIRY_INDEX);
+/** Hash fields with a TTL are missing from the field expiry index. */
 export const fieldExpiryIndexLost: Sabotage = indexLoses(FIELD_EXPIRY_INDEX);
 
 /** SCAN omits the last key of each page, and its cursor continues after that key. */

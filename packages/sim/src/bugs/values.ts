@@ -90,7 +90,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "field-expiry-index-lost",
-    what: "hash fields with a TTL are missing from the expiry index",
+    what: "hash fields with a TTL are missing from the field expiry index",
     make: () => fieldExpiryIndexLost,
     profile: "calm",
     commandNames: FIELD_EXPIRY,

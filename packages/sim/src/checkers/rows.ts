@@ -25,7 +25,7 @@ const PRIMARY = 0x01;
 const PAGE = 0x02;
 const SYSTEM = 0x40;
 const APPLIED = 0x41;
-const EXPIRY_INDEX = 0x42;
+const KEY_EXPIRY_INDEX = 0x42;
 const FIELD_EXPIRY_INDEX = 0x43;
 const SPACE = 0x52;
 const LIVE = 1;
@@ -63,8 +63,8 @@ interface FoundKeyspace {
   readonly rows: Map<string, FoundRow>;
   /** The key count of each non-empty slot. */
   readonly counts: Map<number, number>;
-  /** The entries of the expiry index, each as expiry time and row name. */
-  readonly expiryIndex: Set<string>;
+  /** The entries of the key expiry index, each as expiry time and row name. */
+  readonly keyExpiryIndex: Set<string>;
   /** The stored count of keys with a TTL. */
   expiring: number;
   /** The entries of the field expiry index, which holds the earliest field expiry of each key. */
@@ -79,7 +79,7 @@ interface FoundRow {
   readonly slot: number;
   readonly version: number;
   readonly payload: Uint8Array;
-  /** Whether the row belongs in the expiry index, which lists rows that have a TTL or pages. */
+  /** Whether the row belongs in the key expiry index, which lists rows that have a TTL or pages. */
   readonly isIndexed: boolean;
   readonly expires: boolean;
   readonly expiresAtMs: number;
@@ -235,7 +235,7 @@ export class AppliedRows {
 
 /** Checks that the key counts and the expiry indexes match the rows. */
 function checkDerived(where: string, keyspace: FoundKeyspace): void {
-  const { rows, counts, expiryIndex, expiring } = keyspace;
+  const { rows, counts, keyExpiryIndex, expiring } = keyspace;
   checkFieldExpiryIndex(where, keyspace);
   const counted = new Map<number, number>();
   let indexed = 0;
@@ -245,11 +245,11 @@ function checkDerived(where: string, keyspace: FoundKeyspace): void {
     if (!isIndexed) continue;
     indexed += 1;
     if (expires) withTtl += 1;
-    if (!expiryIndex.has(indexEntryOf(expiresAtMs, name)))
+    if (!keyExpiryIndex.has(indexEntryOf(expiresAtMs, name)))
       throw broken(`${where}: key ${name} is not in the expiry index`);
   }
-  if (indexed < expiryIndex.size)
-    throw broken(`${where}: the expiry index has ${expiryIndex.size} keys, not ${indexed}`);
+  if (indexed < keyExpiryIndex.size)
+    throw broken(`${where}: the expiry index has ${keyExpiryIndex.size} keys, not ${indexed}`);
   if (withTtl !== expiring)
     throw broken(
       `${where}: ${expiring} keys have a TTL according to the stored count, but ${withTtl} according to the rows`,
@@ -295,7 +295,7 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
       done: 0,
       rows: new Map(),
       counts: new Map(),
-      expiryIndex: new Set(),
+      keyExpiryIndex: new Set(),
       expiring: 0,
       fieldExpiryIndex: new Set(),
       withFieldTtls: 0,
@@ -332,12 +332,12 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
       case SYSTEM:
         readSystemRow(name.slice(PREFIX_BYTES), view, spaceAt(keyspace));
         break;
-      case EXPIRY_INDEX:
+      case KEY_EXPIRY_INDEX:
       case FIELD_EXPIRY_INDEX: {
         const slot = withDatabaseNumber(database, keyView.getUint16(PREFIX_BYTES + 8) as Slot);
         const rowName = `${slot} ${name.slice(PREFIX_BYTES + 10)}`;
-        const { expiryIndex, fieldExpiryIndex } = spaceAt(keyspace);
-        const index = key[PREFIX_BYTES - 1] === EXPIRY_INDEX ? expiryIndex : fieldExpiryIndex;
+        const { keyExpiryIndex, fieldExpiryIndex } = spaceAt(keyspace);
+        const index = key[PREFIX_BYTES - 1] === KEY_EXPIRY_INDEX ? keyExpiryIndex : fieldExpiryIndex;
         index.add(indexEntryOf(Number(keyView.getBigUint64(PREFIX_BYTES)), rowName));
         break;
       }

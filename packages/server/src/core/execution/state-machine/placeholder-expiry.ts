@@ -6,7 +6,7 @@
  *
  * Two kinds of values cannot be replaced blindly, even if their key has no TTL:
  * - A value with pages. Only its head row tells which pages to free.
- * - A hash with field TTLs. Only its row tells which record to remove from the expiry index.
+ * - A hash with field TTLs. Only its row tells which record to remove from the field expiry index.
  *
  * Such a row is stored with the expiry time NEVER_MS, which no clock reaches. The key index then needs no second flag.
  * Command handlers never see the placeholder: `RowContext.put` adds it, and the lookups remove it.

@@ -12,7 +12,7 @@ import type { Shape } from "./shape.ts";
  * The trees of one collection, opened for reads and for small in-place edits: the fast path. One instance is reused for
  * all collections of a type, so that a command does not have to allocate one. Larger changes use `BufferedCollection`.
  *
- * The first tree holds the elements. Some types have a second tree, such as a hash's index of field TTLs.
+ * The first tree holds the elements. Some types have a second tree, such as a hash's TTL tree.
  *
  * To change an element, seek it in one of `trees`, get an edit from one of that tree's `plan` methods, and pass the
  * edit to `recordEdit`. Then call `applyPageEdits`, and apply `headEdit` to the head row.

@@ -36,9 +36,9 @@ export const RowClass = {
   system: 0x40,
   /** The applied index of the keyspace, which the store writes. */
   applied: 0x41,
-  /** A row of the expiry index. These rows sort by time, so expired keys are found without a scan. */
+  /** A row of the key expiry index. These rows sort by time, so expired keys are found without a scan. */
   expiry: 0x42,
-  /** Like `expiry`, for the earliest field expiry of a hash. */
+  /** A row of the field expiry index, which lists each hash under the earliest expiry time of its fields. */
   fieldExpiry: 0x43,
   // --- the store's own rows, under key prefix 0
   format: 0x50,
@@ -249,7 +249,7 @@ const NO_BYTES = new Uint8Array(0);
 /** The expiry (u64) and the slot (u16), both big-endian. */
 const EXPIRY_HEADER_BYTES = 10;
 
-/** Builds the name of an expiry index row. Names sort by time, then slot, then key. */
+/** Builds the name of a row of either expiry index. Names sort by time, then slot, then key. */
 export function expiryName(expiresAtMs: number, slot: number, key: string): string {
   let name = "";
   const high = Math.floor(expiresAtMs / 2 ** 32);
@@ -260,7 +260,7 @@ export function expiryName(expiresAtMs: number, slot: number, key: string): stri
   return name + String.fromCharCode(slot >>> 8, slot & 0xff) + key;
 }
 
-/** Decodes the key of an expiry index row. Returns undefined for any other key. */
+/** Decodes the key of a row of either expiry index. Returns undefined for any other key. */
 export function readExpiry(rowKey: Uint8Array): { expiresAtMs: number; slot: Slot; key: string } | undefined {
   if (rowKey.length < KEY_HEADER_BYTES + EXPIRY_HEADER_BYTES) return undefined;
   const rowClass = keyClass(rowKey);

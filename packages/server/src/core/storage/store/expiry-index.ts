@@ -11,8 +11,8 @@ import type { Expiry, ExpiryKind } from "./types.ts";
 /** An upper bound on the size of a row of the index. A read must end at its row limit, or keys would be missed. */
 const ROW_BYTES_MAX = KEY_BYTES_MAX + 64;
 
-/** Implements `Store.findExpired` by range reads of the expiry index rows, which each flush maintains. */
-export class ExpiryIndex {
+/** Implements `Store.findExpired` by range reads of the key expiry index or the field expiry index. */
+export class ExpiryIndexReader {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;

@@ -39,7 +39,7 @@ export class FlushSchedule {
     return isDue;
   }
 
-  /** Active expiry finds a key only after a flush has added it to the expiry index. */
+  /** Active expiry finds a key only after a flush has added it to the key expiry index. */
   #hasExpiredKeys(keyspaces: readonly MemoryKeyspace[]): boolean {
     const wallMs = this.#env.wallMs();
     return keyspaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);

@@ -77,7 +77,7 @@ export class FlushJob implements WriteJob {
   /** Writes the frozen keys and pages. Like the other `fill` methods, it returns false if it has to pause. */
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozenRows;
-    // Delete the outdated rows of the expiry index first, because the next loop may write the same index row again.
+    // Delete the outdated rows of the key expiry index first, because the next loop may write the same row again.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
@@ -99,7 +99,7 @@ export class FlushJob implements WriteJob {
   }
 
   /**
-   * Writes a row, and its row in the expiry index. Both are in one write batch, so the index always matches the rows.
+   * Writes a row, and its row in the key expiry index. Both are in one write batch, so they always match.
    */
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;

@@ -14,8 +14,8 @@
  * Terms
  * - A flush begins by *freezing* the memtable and the metadata that it will write. Later changes go to the next flush.
  * - A *prefix record* is a row in the engine that says whose rows a key prefix holds, and whether they are garbage.
- * - The *expiry index* is a set of rows in the engine that list keys by expiry time. A second such index lists each
- *   hash under its *field expiry*, which is the earliest expiry time of its fields.
+ * - The *key expiry index* is a set of rows in the engine that list keys by expiry time. The *field expiry index* lists
+ *   each hash under the earliest expiry time of its fields.
  *
  * Invariants
  * - A lookup never blocks on the engine, unless its caller has enabled that with `allowBlockingReads`.

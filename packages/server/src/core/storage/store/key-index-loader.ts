@@ -23,8 +23,8 @@ const RESCAN_CHECK_TICKS = 20;
  * Loads the key indexes from the engine in the background, one database at a time. Once an index is complete, a lookup
  * of a missing key no longer reads the engine.
  *
- * The loader scans the expiry index first and then all keys, because each entry of the key index must say whether its
- * key has a TTL. It scans an engine snapshot while writes continue. A key that was written meanwhile already has a
+ * The loader scans the key expiry index first and then all keys, because each entry of the key index must say whether
+ * its key has a TTL. It scans an engine snapshot while writes continue. A key that was written meanwhile already has a
  * newer entry, which the loader leaves alone. A key that was deleted meanwhile keeps a tombstone
  * (`KeyIndex.isLoading`).
  */

@@ -1,7 +1,7 @@
 import { FETCHED_BYTES_MAX, FLUSH_BYTES, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import type { RowCodec } from "./engine-format.ts";
-import { ExpiryIndex } from "./expiry-index.ts";
+import { ExpiryIndexReader } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { Flusher } from "./flusher.ts";
 import { IncomingSnapshots } from "./incoming-snapshots.ts";
@@ -37,7 +37,7 @@ export interface StoreParts {
   /** Lists keys in order, for commands such as SCAN. */
   readonly keyScanner: KeyScanner;
   /** Finds expired keys. */
-  readonly expiryIndex: ExpiryIndex;
+  readonly expiryIndexReader: ExpiryIndexReader;
   /** Estimates the bytes in ranges of slots. */
   readonly sizes: SlotSizes;
 
@@ -94,7 +94,7 @@ export function createParts(
     fetches,
     keyIndexLoader,
     keyScanner: new KeyScanner(env, engine, codec, rows),
-    expiryIndex: new ExpiryIndex(env, engine, codec),
+    expiryIndexReader: new ExpiryIndexReader(env, engine, codec),
     sizes: new SlotSizes(engine, rows, () => keyspaces.all),
     writes,
     flusher,

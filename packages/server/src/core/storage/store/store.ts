@@ -131,8 +131,8 @@ class NodeStore implements Store {
     keysMax: number,
     done: (expiries: readonly Expiry[]) => void,
   ): void {
-    const { keyspaces, expiryIndex } = this.#parts;
-    expiryIndex.find(keyspaces.require(keyspace), what, from, untilMs, keysMax, done);
+    const { keyspaces, expiryIndexReader } = this.#parts;
+    expiryIndexReader.find(keyspaces.require(keyspace), what, from, untilMs, keysMax, done);
   }
 
   scanKeys(requested: Database, range: KeyRange, done: (keys: ScannedKeys | undefined) => void): void {

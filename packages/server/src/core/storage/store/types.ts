@@ -202,8 +202,8 @@ export interface Keyspace {
   /** Like `get`, but returns only the metadata. It can be in memory after a large value has been evicted. */
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
   /**
-   * Writes the key's row. The old row need not be in memory. Its expiry must be known, though, so that the expiry index
-   * can be updated: `expiryOf` must not return undefined. The same applies to `delete`.
+   * Writes the key's row. The old row need not be in memory. Its expiry must be known, though, so that the key expiry
+   * index can be updated: `expiryOf` must not return undefined. The same applies to `delete`.
    */
   put(slot: Slot, key: Uint8Array, row: Row): void;
   delete(slot: Slot, key: Uint8Array): void;

@@ -19,7 +19,7 @@ type Args = readonly Uint8Array[];
 class FastHash extends InPlaceEditor {
   // --- Writes
 
-  /** Also returns false if any field has a TTL, because a write might then have to update the index of expiry times. */
+  /** Also returns false if any field has a TTL, because a write might then have to update the TTL tree. */
   override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
   }

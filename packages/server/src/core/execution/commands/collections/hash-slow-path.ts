@@ -11,7 +11,7 @@ import { HASH } from "./types.ts";
 const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
 
 /**
- * The slow path for hashes. Each field with a TTL is also in a second tree, the expiry index, which is ordered by
+ * The slow path for hashes. Each field with a TTL is also in a second tree, the TTL tree, which is ordered by
  * expiry time. An expired field stays stored until a background job of the shard's leader deletes it. Until then it is
  * invisible to all commands except HLEN.
  */
@@ -24,7 +24,7 @@ export class Hash extends Collection {
     super(context, slot, key, HASH, row);
   }
 
-  #fieldsByExpiry(): Tree {
+  #ttlTree(): Tree {
     return this.buffered.tree(1);
   }
 
@@ -106,18 +106,17 @@ export class Hash extends Collection {
   #reindexExpiry(field: Uint8Array, oldExpiryMs: number, newExpiryMs: number): void {
     if (oldExpiryMs === newExpiryMs) return;
     this.#expiriesChanged = true;
-    if (oldExpiryMs !== 0 && this.#fieldsByExpiry().seek(expiryKey(oldExpiryMs), field))
-      this.#fieldsByExpiry().remove();
+    if (oldExpiryMs !== 0 && this.#ttlTree().seek(expiryKey(oldExpiryMs), field)) this.#ttlTree().remove();
     if (newExpiryMs === 0) return;
     const key = expiryKey(newExpiryMs);
-    this.#fieldsByExpiry().seek(key, field);
-    this.#fieldsByExpiry().insert(key, field, new Uint8Array(0));
+    this.#ttlTree().seek(key, field);
+    this.#ttlTree().insert(key, field, new Uint8Array(0));
   }
 
   /** Returns up to `fieldsMax` expired fields, the earliest first. */
   expiredFields(fieldsMax: number): Uint8Array[] {
     const fields: Uint8Array[] = [];
-    const expiries = this.#fieldsByExpiry();
+    const expiries = this.#ttlTree();
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
       if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_FIELDS_BYTES_MAX) break;
@@ -127,18 +126,18 @@ export class Hash extends Collection {
     return fields;
   }
 
-  /** Removes expired fields. `fields` must be the result of `expiredFields`, which is a prefix of the expiry index. */
+  /** Removes expired fields. `fields` must be the result of `expiredFields`, which is a prefix of the TTL tree. */
   removeExpired(fields: readonly Uint8Array[]): void {
     eachMember(this, fields, (field) => {
       if (this.seek(field)) this.tree.remove();
     });
-    this.#fieldsByExpiry().removeRange(0, fields.length);
+    this.#ttlTree().removeRange(0, fields.length);
     this.#expiriesChanged = true;
   }
 
   /** The earliest expiry time among the fields that have not expired yet, or 0 if none of them has a TTL. */
   get nextLiveExpiryMs(): number {
-    const expiries = this.#fieldsByExpiry();
+    const expiries = this.#ttlTree();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
     if (expired > 0 && expiries.seekAt(expired - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
@@ -155,20 +154,20 @@ export class Hash extends Collection {
 
   /** True if all fields have expired. */
   get isFullyExpired(): boolean {
-    const expiries = this.#fieldsByExpiry();
+    const expiries = this.#ttlTree();
     const last = this.tree.count - 1;
     return expiries.count > last && expiries.seekAt(last) && expiryAt(expiries.key, 0) <= this.context.nowMs;
   }
 
-  /** If the command changes TTLs, this also fetches the pages for the field's entry in the expiry index. */
+  /** If the command changes TTLs, this also fetches the pages for the field's entry in the TTL tree. */
   override prefetch(field: Uint8Array): void {
     if (this.seek(field) && this.#expiriesChanged && this.expiresAtMs !== 0)
-      this.#fieldsByExpiry().seek(expiryKey(this.expiresAtMs), field);
+      this.#ttlTree().seek(expiryKey(this.expiresAtMs), field);
   }
 
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
-      this.buffered.nextExpiryMs = this.#fieldsByExpiry().seekAt(0) ? expiryAt(this.#fieldsByExpiry().key, 0) : 0;
+      this.buffered.nextExpiryMs = this.#ttlTree().seekAt(0) ? expiryAt(this.#ttlTree().key, 0) : 0;
     super.save(expiresAtMs);
   }
 }

@@ -159,7 +159,7 @@ function copyScores({ context, tree }: Collection, target: Collection): void {
   new SortedSet(target).fillByScore(byScore);
 }
 
-/** Expired fields are copied too. The index of expiry times does not depend on the seeds. */
+/** Expired fields are copied too. The TTL tree does not depend on the seeds. */
 function copyFields(source: Collection, target: Collection): void {
   const { context, tree } = source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {

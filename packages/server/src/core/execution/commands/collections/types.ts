@@ -30,7 +30,7 @@ const MEMBERS = { keyBytes: HASH_BYTES, leafBytes: RANDOM_LEAF_BYTES } as const;
 
 /**
  * The first tree holds the fields. A field's value starts with a header of up to 9 bytes for its TTL (`hash-field.ts`),
- * which always stays in the leaf. The second tree indexes the fields that have a TTL by their expiry time.
+ * which always stays in the leaf. The second tree, the TTL tree, orders the fields that have a TTL by expiry time.
  */
 export const HASH: CollectionType = {
   kind: RowKind.hash,

@@ -16,7 +16,7 @@ export const EXPIRY_REPORTED_SWEEP_MS = 200;
  * clients' whole caches are invalidated at this interval instead.
  */
 export const EXPIRY_UNREPORTED_MS_MAX = 2_500;
-/** At this interval a sweep starts at the beginning of the expiry index, whatever earlier sweeps have covered. */
+/** At this interval a sweep starts at the beginning of its index, whatever earlier sweeps have covered. */
 export const EXPIRY_FULL_SWEEP_MS = 60_000;
 /** The keys in one batch. There is at most one batch per tick, so a shard deletes up to 10,000 keys a second. */
 export const EXPIRY_BATCH_KEYS = 512;
@@ -55,8 +55,8 @@ export interface ExpiryState {
  * Deletes expired keys, or expired hash fields, that no command accesses. This only reclaims space: log time alone
  * decides what commands see.
  *
- * The leader reads the store's expiry index, which lists keys by expiry time. One pass over the index is a sweep. A
- * sweep handles at most one batch of keys per tick, in these steps:
+ * The leader reads the store's key expiry index or its field expiry index, both of which are ordered by time. One pass
+ * over the index is a sweep. A sweep handles at most one batch of keys per tick, in these steps:
  * 1. `#scanIndex` finds the keys.
  * 2. `#filterAndPrefetch` drops those that are no longer expired, and fetches the rows that deleting the others needs.
  *    The writes of clients are applied after the deletions, and would otherwise wait for those rows too.

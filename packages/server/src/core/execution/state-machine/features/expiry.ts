@@ -17,7 +17,7 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
  * The log operations that delete expired keys and hash fields. Commands decide by log time whether something has
  * expired, so these operations only reclaim space.
  *
- * An operation's slot names the physical database, as the expiry index does. The operations skip slots that the shard
+ * An operation's slot names the physical database, as the expiry indexes do. The operations skip slots that the shard
  * does not own. They refuse locked keys, which a later sweep finds again.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {

@@ -45,7 +45,7 @@ export const COLD = -1;
 export const UNKNOWN = -2;
 
 /**
- * An outdated row of the engine's expiry index, which has one row for each key with an expiry time. The next flush must
+ * An outdated row of the key expiry index, which has one row for each key with an expiry time. The next flush must
  * delete the outdated row.
  */
 export interface StaleExpiry {
@@ -377,7 +377,7 @@ export class MemoryRows {
     const oldAddress = this.find(keyIndex, slot);
     if (row === null && oldAddress === ABSENT) return;
     const { table } = keyIndex;
-    // The engine's expiry index needs an update only if the key's expiry changes.
+    // The key expiry index needs an update only if the key's expiry changes.
     const indexedExpiryMs = oldAddress > 0 ? this.arena.indexedExpiry(oldAddress) : 0;
     const keepsExpiry = row !== null && indexedExpiryMs !== 0 && row.expiresAtMs === indexedExpiryMs;
     if (indexedExpiryMs !== 0 && !keepsExpiry) this.#addStaleExpiry(keyIndex, oldAddress, indexedExpiryMs);

@@ -222,7 +222,7 @@ export class RowArena {
   }
 
   /**
-   * Returns the expiry that the engine's expiry index will have for this row's key once the flush in flight has
+   * Returns the expiry that the key expiry index will have for this row's key once the flush in flight has
    * completed. It is 0 if the index will have none, for example because the expiry was set after the last freeze.
    */
   indexedExpiry(address: number): number {

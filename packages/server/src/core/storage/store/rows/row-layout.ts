@@ -60,7 +60,7 @@ export const Flag: Readonly<
   external: 1 << 24,
   /** The payload is only in the engine, but its length is known. */
   metadataOnly: 1 << 25,
-  /** The engine's expiry index already has this row's expiry, or will have it after the flush in flight. */
+  /** The key expiry index already has this row's expiry, or will have it after the flush in flight. */
   expiryIndexed: 1 << 26,
   /** A reply may reference the payload, so it must not be edited in place. */
   shared: 1 << 27,
