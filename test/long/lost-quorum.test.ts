@@ -90,12 +90,12 @@ test("two of three nodes are lost under load: the third is exported and recovere
   const counting = countUntilFailure(connect(cluster, "node-1"), (count) => (counted = count));
   await expect.poll(() => counted, { timeout: WAIT_MS }).toBeGreaterThan(20);
   expect(await recover("--lost", "node-2")).toEqual({ code: 1, output: expect.stringContaining("node-2 is running") });
-  const freeze = (lost: readonly string[]) =>
+  const halt = (lost: readonly string[]) =>
     redis.call("CLUSTER", "RECOVER", "FREEZE", JSON.stringify({ number: 1, lost }));
   const others = (await cluster.status()).nodes.filter(({ name }) => name !== "node-1").map(({ id }) => id);
-  await expect(freeze([])).rejects.toThrow(/no node is named as lost/);
-  await expect(freeze(others)).rejects.toThrow(/is connected to node-/);
-  await expect(freeze(["f".repeat(40)])).rejects.toThrow(/no quorum is lost/);
+  await expect(halt([])).rejects.toThrow(/no node is named as lost/);
+  await expect(halt(others)).rejects.toThrow(/is connected to node-/);
+  await expect(halt(["f".repeat(40)])).rejects.toThrow(/no quorum is lost/);
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
 
   await expect(redis.get("key:1")).rejects.toThrow(/^CLUSTERDOWN .*sherd cluster recover/);
@@ -187,12 +187,12 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
     output: expect.stringMatching(/ADMITTED/),
   });
 
-  // Recreates the state left by a recovery command that was killed after it had frozen one node.
-  const freeze = JSON.stringify({
+  // Recreates the state left by a recovery command that was killed after it had halted one node.
+  const halt = JSON.stringify({
     number: 1,
     lost: nodes.filter(({ name }) => lost.includes(name)).map(({ id }) => id),
   });
-  await connect(cluster, first, "secret").call("CLUSTER", "RECOVER", "FREEZE", freeze);
+  await connect(cluster, first, "secret").call("CLUSTER", "RECOVER", "FREEZE", halt);
   await cluster.restart(first);
   await awaitListening(cluster, first);
   expect(await write()).toMatch(/CLUSTERDOWN the node is frozen/);
@@ -203,8 +203,8 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
   await expect.poll(write, { timeout: WAIT_MS }).toBe("OK");
 
   const killed = new SherdProcess([...args, "--lost", lost.join(), "--yes"]);
-  const isFrozen = () => cluster.log(second).includes("frozen for the recovery") || undefined;
-  await eventually("the command to freeze the nodes", WAIT_MS, isFrozen);
+  const isHalted = () => cluster.log(second).includes("frozen for the recovery") || undefined;
+  await eventually("the command to halt the nodes", WAIT_MS, isHalted);
   await killed.signal("SIGKILL");
   for (const { group, survivors } of shards) {
     const fate = ["LOST +NONE +0 +ALL KEYS", "LOST +node-\\d +\\d+ +writes after", "kept .* nothing"][survivors];

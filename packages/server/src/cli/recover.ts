@@ -22,7 +22,7 @@ type Answer = Awaited<ReturnType<typeof sendClusterCommand>>;
 
 const POLL_MS = 200;
 /**
- * A node that has just started delays commands for 3 s. A node that the recovery has frozen may have to read its whole
+ * A node that has just started delays commands for 3 s. A node that the recovery has halted may have to read its whole
  * log.
  */
 const REPLY_MS_MAX = 30_000;

@@ -27,7 +27,7 @@ export interface NodeApi {
    * True once `map` includes everything that the meta group had committed when this process started. Until then, the
    * map's users may be outdated and must not be used for authentication. The value never becomes false again.
    *
-   * It is also true while the node is frozen by `sherd cluster recover`. Such a node serves no data, and the operator
+   * It is also true while the node is halted by `sherd cluster recover`. Such a node serves no data, and the operator
    * must be able to log in.
    */
   readonly mapIsCurrent: boolean;

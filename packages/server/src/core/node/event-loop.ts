@@ -67,7 +67,7 @@ interface EventLoopDependencies {
   readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
-  readonly recovery: Pick<RecoveryAgent, "isFrozen">;
+  readonly recovery: Pick<RecoveryAgent, "isHalted">;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly membership: MembershipController;
@@ -117,7 +117,7 @@ export class EventLoop {
 
   runIteration(): void {
     const { env, recovery, routing, store, busyNodes } = this.#deps;
-    if (recovery.isFrozen) return this.#runRecoveryIteration();
+    if (recovery.isHalted) return this.#runRecoveryIteration();
     const startedMs = env.monotonicMs();
     if (this.#ticks.beginIteration()) this.#processTick();
     routing.beginIteration();
@@ -173,7 +173,7 @@ export class EventLoop {
   }
 
   /**
-   * Replaces the normal iteration while `sherd cluster recover` has frozen the node. The node completes its disk writes
+   * Replaces the normal iteration while `sherd cluster recover` has halted the node. The node completes its disk writes
    * and answers its connections, but runs no Raft group.
    */
   #runRecoveryIteration(): void {

@@ -87,7 +87,7 @@ export class Node implements NodeApi {
   }
 
   get mapIsCurrent(): boolean {
-    return this.components.map.isCurrent || this.recovery.isFrozen;
+    return this.components.map.isCurrent || this.recovery.isHalted;
   }
 
   shardOf(slot: Slot): GroupId | undefined {
@@ -112,7 +112,7 @@ export class Node implements NodeApi {
 
   onMap(listener: () => void): void {
     this.components.map.onChange(listener);
-    this.recovery.onFreeze(listener);
+    this.recovery.onHalt(listener);
   }
 
   // --- Requests
@@ -143,7 +143,7 @@ export class Node implements NodeApi {
 
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
     const shard = shardInfoOf(this.map, group);
-    if (shard === undefined || this.recovery.isFrozen) return complete(undefined);
+    if (shard === undefined || this.recovery.isHalted) return complete(undefined);
     const request: Request = {
       spec: this.components.progressCommand,
       ...progressQueryOf(shard),
@@ -277,7 +277,7 @@ export class Node implements NodeApi {
    * timeout expires.
    */
   beginShutdown(): number {
-    if (this.recovery.isFrozen) return 0;
+    if (this.recovery.isHalted) return 0;
     const { eligibility, hints, leadership } = this.components;
     if (!eligibility.shuttingDown) {
       eligibility.shuttingDown = true;

@@ -28,7 +28,7 @@ export interface PeerEventsDependencies {
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
-  readonly recovery: Pick<RecoveryAgent, "isFrozen" | "intercepts">;
+  readonly recovery: Pick<RecoveryAgent, "isHalted" | "intercepts">;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly membership: MembershipController;
@@ -60,7 +60,7 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   onUp(node: NodeId): void {
-    if (this.#deps.recovery.isFrozen) return;
+    if (this.#deps.recovery.isHalted) return;
     const { env, bootstrapBarrier, hints, leadership, replicas, routing, map, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
@@ -73,7 +73,7 @@ export class PeerEvents implements PeerLinksHandler {
 
   /** `refused` means that the peer's host refuses connections, so the peer's process has exited. */
   onDown(node: NodeId, refused: boolean): void {
-    if (this.#deps.recovery.isFrozen) return;
+    if (this.#deps.recovery.isHalted) return;
     const { env, hints, upgrade, routing, leadership } = this.#deps;
     hints.linkDown(node);
     this.#deps.busyNodes.linkDown(node);

@@ -36,7 +36,7 @@ interface MapChangesDependencies {
   readonly map: LocalMap;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
   readonly routing: Pick<Routing, "route">;
-  readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
+  readonly recovery: Pick<RecoveryAgent, "isHalted" | "refusal">;
 }
 
 /**
@@ -171,8 +171,8 @@ export class MapChanges {
     complete: Request["complete"],
     retried?: Request["retried"],
   ): void {
-    const { isFrozen, refusal } = this.#deps.recovery;
-    if (isFrozen && refusal !== undefined) return complete(refusal);
+    const { isHalted, refusal } = this.#deps.recovery;
+    if (isHalted && refusal !== undefined) return complete(refusal);
     const request: Request = {
       spec,
       args,

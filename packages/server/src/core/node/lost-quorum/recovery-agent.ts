@@ -4,8 +4,8 @@ import { type ErrorReply, errorReply } from "../../execution/commands/index.ts";
 import { type ClusterMap, isSuccessorOf, placementsOf } from "../../replication/cluster/index.ts";
 import { MessageTag, type PeerMessage } from "../../replication/messages/index.ts";
 import {
-  decodeFreezeOrder,
-  type FreezeOrder,
+  decodeHaltOrder,
+  type HaltOrder,
   type NodeSurvey,
   QUORUM_NOT_LOST,
   recoveriesOf,
@@ -16,9 +16,9 @@ import type { NodeOptions } from "../options.ts";
 import type { PersistQueue } from "../persist-queue.ts";
 import { mapOfWholeLog, surveyReplica } from "./recovery-survey.ts";
 
-const FROZEN_FILE = "frozen";
+const HALTED_FILE = "frozen";
 
-const FROZEN = errorReply(
+const HALTED = errorReply(
   "CLUSTERDOWN",
   "the node is frozen for the recovery from a lost quorum. If `sherd cluster recover` was interrupted, run it again, or with --cancel",
 );
@@ -26,12 +26,12 @@ const RECOVERING = errorReply("CLUSTERDOWN", "the cluster is completing its reco
 const RESTARTING = "the node is restarting";
 
 /**
- * The subcommands of `CLUSTER RECOVER`, which `sherd cluster recover` sends to each node. `freeze`, `apply` and
+ * The subcommands of `CLUSTER RECOVER`, which `sherd cluster recover` sends to each node. `halt`, `apply` and
  * `cancel` return the reason if the node refuses, and otherwise undefined.
  */
 export interface RecoveryControl {
   survey(): NodeSurvey;
-  freeze(freeze: FreezeOrder): string | undefined;
+  halt(order: HaltOrder): string | undefined;
   apply(map: ClusterMap): string | undefined;
   cancel(): string | undefined;
 }
@@ -47,7 +47,7 @@ interface AgentDependencies {
 /**
  * A node's part in the recovery from a lost quorum (docs/inside/recovery.md).
  *
- * The operator's command first freezes the node. A frozen node runs neither Raft nor requests, so the state that it
+ * The operator's command first halts the node. A halted node runs neither Raft nor requests, so the state that it
  * reports (its survey) cannot change. The command then plans a new cluster map from the surveys of all nodes, and
  * applies that map or cancels the recovery.
  *
@@ -56,45 +56,45 @@ interface AgentDependencies {
  */
 export class RecoveryAgent implements RecoveryControl {
   /**
-   * The error that all client requests get during a recovery: while the node is frozen, and after its restart until the
+   * The error that all client requests get during a recovery: while the node is halted, and after its restart until the
    * shards agree on who owns each slot. Undefined at all other times.
    */
   refusal: ErrorReply | undefined;
-  isFrozen = false;
+  isHalted = false;
   readonly #options: NodeOptions;
   readonly #deps: AgentDependencies;
   readonly #listeners: (() => void)[] = [];
-  #freeze: FreezeOrder | undefined;
+  #haltOrder: HaltOrder | undefined;
   #isRestarting = false;
 
   constructor(options: NodeOptions, deps: AgentDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#freeze = this.#readFreeze();
-    this.isFrozen = this.#freeze !== undefined;
+    this.#haltOrder = this.#readHaltOrder();
+    this.isHalted = this.#haltOrder !== undefined;
     this.#updateRefusal();
     deps.map.onChange(() => this.#updateRefusal());
   }
 
-  /** Reads the file that keeps the node frozen across restarts. Deletes it if the map already has that recovery. */
-  #readFreeze(): FreezeOrder | undefined {
+  /** Reads the file that keeps the node halted across restarts. Deletes it if the map already has that recovery. */
+  #readHaltOrder(): HaltOrder | undefined {
     const { disk, map } = this.#options;
-    const bytes = disk.readFile(FROZEN_FILE);
+    const bytes = disk.readFile(HALTED_FILE);
     if (bytes === undefined) return undefined;
-    const freeze = decodeFreezeOrder(bytes);
-    if (freeze === undefined)
-      throw new SherdError("SHERD_DATA_FORMAT", `The file ${FROZEN_FILE} of the data directory cannot be read.`);
-    if (freeze.number > recoveriesOf(map)) return freeze;
-    disk.removeFile(FROZEN_FILE);
+    const order = decodeHaltOrder(bytes);
+    if (order === undefined)
+      throw new SherdError("SHERD_DATA_FORMAT", `The file ${HALTED_FILE} of the data directory cannot be read.`);
+    if (order.number > recoveriesOf(map)) return order;
+    disk.removeFile(HALTED_FILE);
     return undefined;
   }
 
   #updateRefusal(): void {
-    if (this.isFrozen) this.refusal = FROZEN;
+    if (this.isHalted) this.refusal = HALTED;
     else this.refusal = this.#deps.map.current.recovery?.isRunning === true ? RECOVERING : undefined;
   }
 
-  onFreeze(listener: () => void): void {
+  onHalt(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
@@ -119,24 +119,23 @@ export class RecoveryAgent implements RecoveryControl {
 
   get #state(): NodeSurvey["state"] {
     if (this.#isRestarting) return "restarting";
-    if (!this.isFrozen) return "running";
+    if (!this.isHalted) return "running";
     const isInstalling = [...this.#deps.replicas.values()].some(({ transfers }) => transfers.installing);
     return isInstalling || this.#options.log.busy ? "freezing" : "frozen";
   }
 
-  freeze(freeze: FreezeOrder): string | undefined {
+  halt(order: HaltOrder): string | undefined {
     const { disk, env } = this.#options;
     if (this.#isRestarting) return RESTARTING;
-    if (freeze.number !== recoveriesOf(this.#deps.map.current) + 1)
-      return "another recovery has been decided meanwhile";
-    const refusal = this.#whyNotLost(freeze.lost);
+    if (order.number !== recoveriesOf(this.#deps.map.current) + 1) return "another recovery has been decided meanwhile";
+    const refusal = this.#whyNotLost(order.lost);
     if (refusal !== undefined) return refusal;
-    // A frozen node no longer learns about leaders, so only a running node can check that a quorum is lost.
+    // A halted node no longer learns about leaders, so only a running node can check that a quorum is lost.
     const { map, hasLeader } = this.#deps;
-    if (!this.isFrozen && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
-    disk.writeFile(FROZEN_FILE, utf8Bytes(JSON.stringify(freeze)));
-    this.#freeze = freeze;
-    env.log("warn", "frozen for the recovery from a lost quorum", { lost: freeze.lost });
+    if (!this.isHalted && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
+    disk.writeFile(HALTED_FILE, utf8Bytes(JSON.stringify(order)));
+    this.#haltOrder = order;
+    env.log("warn", "frozen for the recovery from a lost quorum", { lost: order.lost });
     this.#stopWork();
     return undefined;
   }
@@ -155,40 +154,40 @@ export class RecoveryAgent implements RecoveryControl {
 
   apply(map: ClusterMap): string | undefined {
     if (this.#isRestarting) return RESTARTING;
-    const [freeze, { recovery }] = [this.#freeze, map];
-    const isForFreeze =
-      freeze !== undefined &&
-      recovery?.number === freeze.number &&
-      recovery.lost.length === freeze.lost.length &&
-      recovery.lost.every((node) => freeze.lost.includes(node));
-    if (!isForFreeze || !this.#hasNewRecovery(map)) return "the node is not frozen for this plan";
-    // The lost nodes may have returned since the freeze.
-    const refusal = this.#whyNotLost(freeze.lost);
+    const [order, { recovery }] = [this.#haltOrder, map];
+    const isForOrder =
+      order !== undefined &&
+      recovery?.number === order.number &&
+      recovery.lost.length === order.lost.length &&
+      recovery.lost.every((node) => order.lost.includes(node));
+    if (!isForOrder || !this.#hasNewRecovery(map)) return "the node is not frozen for this plan";
+    // The lost nodes may have returned since the halt.
+    const refusal = this.#whyNotLost(order.lost);
     if (refusal === undefined) this.#adopt(map);
     return refusal;
   }
 
   cancel(): string | undefined {
     if (this.#isRestarting) return RESTARTING;
-    if (this.#freeze === undefined) return undefined;
-    this.#options.disk.removeFile(FROZEN_FILE);
+    if (this.#haltOrder === undefined) return undefined;
+    this.#options.disk.removeFile(HALTED_FILE);
     this.#restart();
     return undefined;
   }
 
   /**
    * Sees each message from a peer first. If the message is a map with a new recovery, the node adopts it, which is how
-   * the plan spreads. Returns true if the message needs no further handling, as is the case on a frozen node.
+   * the plan spreads. Returns true if the message needs no further handling, as is the case on a halted node.
    */
   intercepts(from: NodeId, message: PeerMessage): boolean {
-    if (message.tag !== MessageTag.map && !this.isFrozen) return false;
-    if (this.#isRestarting || this.#freeze?.lost.includes(from) === true) return true;
+    if (message.tag !== MessageTag.map && !this.isHalted) return false;
+    if (this.#isRestarting || this.#haltOrder?.lost.includes(from) === true) return true;
     if (message.tag === MessageTag.hints) this.#deps.map.fetchIfNewer(from, message.hints.mapVersion);
     else if (message.tag === MessageTag.map && this.#hasNewRecovery(message.map)) {
       coverageProbe("recovery: decision learned from a peer");
       this.#adopt(message.map);
     }
-    return this.isFrozen;
+    return this.isHalted;
   }
 
   /**
@@ -197,7 +196,7 @@ export class RecoveryAgent implements RecoveryControl {
    */
   #hasNewRecovery(map: ClusterMap): boolean {
     const known = this.#deps.map.current;
-    if (known.nodes.size === 0 && !this.isFrozen) return false;
+    if (known.nodes.size === 0 && !this.isHalted) return false;
     return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);
   }
 
@@ -217,7 +216,7 @@ export class RecoveryAgent implements RecoveryControl {
   }
 
   #stopWork(): void {
-    this.isFrozen = true;
+    this.isHalted = true;
     this.#updateRefusal();
     for (const listener of this.#listeners) listener();
     this.#options.env.requestIteration();

@@ -12,7 +12,7 @@ const READ_ENTRIES = 16;
 
 type LogReader = Pick<Log, "last" | "readNow">;
 
-/** The node must be frozen and its log idle. The reads block, but nothing else runs then. */
+/** The node must be halted and its log idle. The reads block, but nothing else runs then. */
 function* entriesAfter(log: LogReader, group: GroupId, after: Index): Generator<Entry> {
   const end = log.last(group) + 1;
   for (let from = after + 1; from < end; from += READ_ENTRIES) {
@@ -28,7 +28,7 @@ function hasPendingChange(log: LogReader, { group, applied, keyspace }: Replica)
   return false;
 }
 
-export function surveyReplica(log: Log, replica: Replica, commit: Index, isFrozen: boolean): ReplicaSurvey {
+export function surveyReplica(log: Log, replica: Replica, commit: Index, isHalted: boolean): ReplicaSurvey {
   const { group, stateMachine, corruption, stopped } = replica;
   const { applied } = stateMachine;
   const last = index(Math.max(log.last(group), applied.index));
@@ -42,7 +42,7 @@ export function surveyReplica(log: Log, replica: Replica, commit: Index, isFroze
     last: { index: last, term: log.term(group, last) ?? applied.term },
     commit,
     confState: applied.confState,
-    hasPendingChange: isFrozen && canVote && hasPendingChange(log, replica),
+    hasPendingChange: isHalted && canVote && hasPendingChange(log, replica),
     hasRows,
     canVote,
     keys: replica.keys,

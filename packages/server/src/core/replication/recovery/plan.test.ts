@@ -126,7 +126,7 @@ test.each<[string, (map: ClusterMap) => object]>([
   expect(() => decodeMap(utf8Bytes(text), "the test")).toThrow(`has ${part} that cannot be read`);
 });
 
-test("the command repeats its order to freeze until the last leader has stepped down", () => {
+test("the command repeats its order to halt until the last leader has stepped down", () => {
   const steps = recoverCluster({ reachable: NODES.slice(0, 1), lost: ["b", "c", "d", "e"], newId: NEW_ID });
   const done: string[] = [];
   for (let next = steps.next(); next.done !== true && !done.includes("APPLY"); next = steps.next()) {

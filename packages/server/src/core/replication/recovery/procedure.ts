@@ -1,7 +1,7 @@
 import { type ClusterId, type NodeId, utf8 } from "../../base/index.ts";
 import { type ClusterMap, encodeMap, membershipOf, type NodeInfo } from "../cluster/index.ts";
 import { newestMapOf, planRecovery, type RecoveryPlan } from "./plan.ts";
-import { decodeSurvey, type FreezeOrder, type NodeSurvey, QUORUM_NOT_LOST, recoveriesOf } from "./survey.ts";
+import { decodeSurvey, type HaltOrder, type NodeSurvey, QUORUM_NOT_LOST, recoveriesOf } from "./survey.ts";
 
 type Peer = Pick<NodeInfo, "id" | "name">;
 type Answer = { readonly text: string } | { readonly refusal: string };
@@ -25,18 +25,18 @@ export type RecoveryStep =
 export type RecoveryOutcome =
   | { readonly kind: "recovered"; readonly map: ClusterMap }
   /**
-   * `declined` is the operator's answer, and `unneeded` means that every group has a quorum. No node is left frozen.
+   * `declined` is the operator's answer, and `unneeded` means that every group has a quorum. No node is left halted.
    */
   | { readonly kind: "declined" | "unneeded" | "cancelled" }
   /** This call has changed nothing. */
   | { readonly kind: "refused"; readonly reason: string }
-  /** Nodes may be frozen, or still recovering. Another call continues. */
+  /** Nodes may be halted, or still recovering. Another call continues. */
   | { readonly kind: "interrupted"; readonly reason: string };
 
 export interface RecoveryRequest {
   /** The nodes that answer. */
   readonly reachable: readonly Peer[];
-  /** The names of the lost nodes, or `cancel` to let frozen nodes go on without a recovery. */
+  /** The names of the lost nodes, or `cancel` to let halted nodes go on without a recovery. */
   readonly lost: readonly string[] | "cancel";
   /** A random id (see `planRecovery`). */
   readonly newId: ClusterId;
@@ -48,7 +48,7 @@ type Steps<Result> = Generator<RecoveryStep, Result, void>;
 class Failure extends Error {}
 
 /**
- * Recovers a cluster. The procedure surveys the nodes, shows the operator a plan, and freezes the nodes. It then plans
+ * Recovers a cluster. The procedure surveys the nodes, shows the operator a plan, and halts the nodes. It then plans
  * again from their final state, and hands that plan to one node.
  *
  * It is a generator that yields each action to its caller, so the command line and the simulator share it. It stores
@@ -65,7 +65,7 @@ export function* recoverCluster(request: RecoveryRequest): Steps<RecoveryOutcome
 }
 
 const isNeeded = ({ groups }: RecoveryPlan): boolean => groups.some(({ kind }) => kind !== "intact");
-const isFrozen = ({ state }: NodeSurvey): boolean => state === "frozen" || state === "freezing";
+const isHalted = ({ state }: NodeSurvey): boolean => state === "frozen" || state === "freezing";
 const summaryOf = ({ groups }: RecoveryPlan): string => groups.map(({ group, kind }) => `${group} ${kind}`).join();
 
 class Procedure {
@@ -94,7 +94,7 @@ class Procedure {
     }
     const isRunning = newest.recovery?.isRunning === true;
     if (lost === "cancel") {
-      if (!isRunning || surveys.some(isFrozen)) return yield* this.#cancel(surveys, "cancelled");
+      if (!isRunning || surveys.some(isHalted)) return yield* this.#cancel(surveys, "cancelled");
       throw new Failure("the recovery has been decided, and can no longer be cancelled");
     }
     const plan = this.#plan(surveys, lost);
@@ -110,20 +110,20 @@ class Procedure {
     }
     if (!(yield* confirm(shown))) return yield* this.#cancel(surveys, "declined");
     this.hasBegun = true;
-    const freeze: FreezeOrder = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
-    yield* this.#freeze(freeze);
-    const frozen = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
-    const plan = this.#plan(frozen, names);
-    if (!isNeeded(plan)) return yield* this.#cancel(frozen, "unneeded");
-    if (summaryOf(plan) !== summaryOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(frozen, "declined");
+    const order: HaltOrder = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
+    yield* this.#halt(order);
+    const halted = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
+    const plan = this.#plan(halted, names);
+    if (!isNeeded(plan)) return yield* this.#cancel(halted, "unneeded");
+    if (summaryOf(plan) !== summaryOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(halted, "declined");
     yield* send(this.#nodes.slice(0, 1), ["APPLY", utf8(encodeMap(plan.map))]);
-    return yield* this.#awaitEnd(freeze.number);
+    return yield* this.#awaitEnd(order.number);
   }
 
-  *#freeze(freeze: FreezeOrder): Steps<void> {
+  *#halt(order: HaltOrder): Steps<void> {
     for (;;) {
       try {
-        yield* send(this.#nodes, ["FREEZE", JSON.stringify(freeze)]);
+        yield* send(this.#nodes, ["FREEZE", JSON.stringify(order)]);
         return;
       } catch (error) {
         if (!(error instanceof Failure && error.message.endsWith(QUORUM_NOT_LOST))) throw error;
@@ -147,12 +147,12 @@ class Procedure {
     return { kind: "recovered", map: newestMapOf(surveys) };
   }
 
-  /** Cancels the freeze node by node, beginning with the only node that could still accept a plan. */
+  /** Cancels the halt node by node, beginning with the only node that could still accept a plan. */
   *#cancel(surveys: readonly NodeSurvey[], kind: "declined" | "unneeded" | "cancelled"): Steps<RecoveryOutcome> {
-    const frozen = surveys.filter(isFrozen);
-    if (frozen.length === 0) return { kind };
+    const halted = surveys.filter(isHalted);
+    if (halted.length === 0) return { kind };
     this.hasBegun = true;
-    for (const { self } of frozen) yield* send([self], ["CANCEL"]);
+    for (const { self } of halted) yield* send([self], ["CANCEL"]);
     yield* this.#await("to restart", ({ state }) => state === "running");
     return { kind };
   }

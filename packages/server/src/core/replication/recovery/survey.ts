@@ -12,7 +12,7 @@ export interface ReplicaSurvey {
   readonly last: AppliedPosition;
   readonly commit: number;
   readonly confState: ConfState;
-  /** Its log has a configuration change that is not applied yet. Only a frozen node looks for one. */
+  /** Its log has a configuration change that is not applied yet. Only a halted node looks for one. */
   readonly hasPendingChange: boolean;
   /** False if it is corrupt, or still waits for its first snapshot. */
   readonly hasRows: boolean;
@@ -27,18 +27,18 @@ export interface NodeSurvey {
   readonly state: "running" | "freezing" | "frozen" | "restarting";
   readonly connected: readonly NodeId[];
   readonly map: ClusterMap;
-  /** The map that results from the whole log of its meta replica. Only a frozen node computes it. */
+  /** The map that results from the whole log of its meta replica. Only a halted node computes it. */
   readonly loggedMap?: ClusterMap | undefined;
   readonly replicas: readonly ReplicaSurvey[];
 }
 
 /** The instruction to a node to stop all work until the recovery with this number is decided or cancelled. */
-export interface FreezeOrder {
+export interface HaltOrder {
   readonly number: number;
   readonly lost: readonly NodeId[];
 }
 
-/** A node's refusal to freeze. A leader that has just lost its quorum needs a moment to notice that. */
+/** A node's refusal to halt. A leader that has just lost its quorum needs a moment to notice that. */
 export const QUORUM_NOT_LOST = "every group has a leader, so no quorum is lost";
 
 /** The number of recoveries that the cluster has begun. */
@@ -58,8 +58,8 @@ export function decodeSurvey(text: string): NodeSurvey {
 }
 
 /** Returns undefined for invalid bytes. */
-export function decodeFreezeOrder(bytes: Uint8Array): FreezeOrder | undefined {
-  const { number, lost } = (fromJson(bytes) ?? {}) as Partial<Record<keyof FreezeOrder, unknown>>;
+export function decodeHaltOrder(bytes: Uint8Array): HaltOrder | undefined {
+  const { number, lost } = (fromJson(bytes) ?? {}) as Partial<Record<keyof HaltOrder, unknown>>;
   if (!Number.isSafeInteger(number) || !Array.isArray(lost)) return undefined;
   if (!lost.every((node) => typeof node === "string" && isHexId(node))) return undefined;
   return { number: number as number, lost: lost as NodeId[] };

@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type ClusterMap, decodeMap } from "../../replication/cluster/index.ts";
-import { decodeFreezeOrder, encodeSurvey } from "../../replication/recovery/index.ts";
+import { decodeHaltOrder, encodeSurvey } from "../../replication/recovery/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 const USAGE = err("expected SURVEY, FREEZE order, APPLY map or CANCEL; use `sherd cluster recover`");
@@ -45,8 +45,8 @@ function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]
     return step === "cancel" ? replyOf(recovery.cancel()) : USAGE;
   }
   if (rest.length > 0) return USAGE;
-  const freeze = step === "freeze" ? decodeFreezeOrder(argument) : undefined;
-  if (freeze !== undefined) return replyOf(recovery.freeze(freeze));
+  const order = step === "freeze" ? decodeHaltOrder(argument) : undefined;
+  if (order !== undefined) return replyOf(recovery.halt(order));
   return step === "apply" ? apply(node, argument) : USAGE;
 }
 
