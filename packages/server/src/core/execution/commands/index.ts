@@ -12,7 +12,7 @@
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
  * - Keyspace notifications (`events/`) follow from a rule in the command's declaration. Recording them changes no
  *   result.
- * - `level-1/` holds the frozen limits with which entries of format level 1 are applied. The cost estimates for
+ * - `level-1/` holds the fixed limits with which entries of format level 1 are applied. The cost estimates for
  *   admission control (`costs.ts`) do not depend on it.
  *
  * This folder knows nothing about connections, protocols or the location of shards. Local commands, such as PING and

@@ -6,14 +6,14 @@ const named = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
 const internal = commandsByOpcode.filter(({ family }) => family === "internal");
 
 /** The highest format level that a release has written. */
-const FROZEN_LEVEL = 2;
+const RELEASED_LEVEL = 2;
 
 test("the opcodes of released levels never change, and a new command does not claim such a level", () => {
-  const frozen = [...named, ...internal]
-    .filter(({ opcode, level }) => opcode > 0 && level <= FROZEN_LEVEL)
+  const released = [...named, ...internal]
+    .filter(({ opcode, level }) => opcode > 0 && level <= RELEASED_LEVEL)
     .sort((left, right) => left.opcode - right.opcode)
     .map(({ opcode, name, level }) => `${opcode} ${name} ${level}`);
-  expect(frozen).toEqual(
+  expect(released).toEqual(
     readFileSync(new URL("golden/opcodes.txt", import.meta.url), "utf8")
       .trimEnd()
       .split("\n"),

@@ -9,7 +9,7 @@ import type { ShardLimits } from "./types.ts";
  * A shard's log as release 0.2.0 encoded it, with the hashes that `replay` gave in that release. It has random commands
  * of all families, scripts, transactions, sessions and internal operations, and the cases that level 3 answers
  * differently. The runs with small limits show that the same work is charged. This file must never be generated again:
- * level 2 is frozen.
+ * level 2 must not change.
  */
 const golden = JSON.parse(
   brotliDecompressSync(readFileSync(new URL("golden/level-2-log.json.br", import.meta.url))).toString(),

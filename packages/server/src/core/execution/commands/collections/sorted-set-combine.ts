@@ -135,7 +135,7 @@ const smallestFirst = (one: WeightedSource, other: WeightedSource): number => on
 function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): ElementBatch {
   const members = newResult();
   const order = withWeights(sources, weights);
-  // Level 2 is frozen: it adds scores in the order of the keys.
+  // Level 2 adds scores in the order of the keys, and its rules must not change.
   if (level >= LEVEL_3) order.sort(smallestFirst);
   const trees = order.map(({ source }) => source.tree);
   forEachMerged(trees, (indexes) => {

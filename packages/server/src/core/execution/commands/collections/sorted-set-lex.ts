@@ -13,7 +13,7 @@ export interface LexRange {
 
 /** Whether the members of the range may not be adjacent. If they are, `indexOfMember` finds both ends in O(log N). */
 export function needsScan(tree: Cursor, { from, to }: LexRange, level: Level): boolean {
-  // Format level 2 is frozen: it seeks both bounds among the members with the lowest score, and so includes members
+  // The released format level 2 seeks both bounds among the members with the lowest score, and so includes members
   // outside the range.
   if (level < LEVEL_3) return false;
   if (tree.count === 0 || (typeof from === "string" && typeof to === "string")) return false;

@@ -6,7 +6,7 @@ import { member } from "../testing/random-values.ts";
 import { Rows } from "../testing/rows.ts";
 
 /**
- * Tests what the comparison with Redis cannot: results that Redis leaves unspecified, costs, and the frozen rules of
+ * Tests what the comparison with Redis cannot: results that Redis leaves unspecified, costs, and the released rules of
  * format level 2.
  */
 

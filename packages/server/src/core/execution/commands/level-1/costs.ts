@@ -7,7 +7,7 @@ import { type CommandSpec, type KeyPositions, NO_KEYS, ONE_KEY } from "../types.
 
 /**
  * The cost model of format level 1. It decides which commands of a level-1 entry are rejected, so changing it would
- * make replicas diverge. It is a frozen copy: the estimates that may be tuned are in the commands' declarations.
+ * make replicas diverge. It is a fixed copy: the estimates that may be tuned are in the commands' declarations.
  */
 export interface Costs {
   /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */

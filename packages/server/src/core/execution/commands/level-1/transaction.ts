@@ -53,7 +53,7 @@ function runCommands(context: CommandContext, slot: Slot, transaction: Transacti
 }
 
 /**
- * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
+ * Runs a transaction by the rules of format level 1. They must not change, because they decide what its entries mean.
  */
 export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
   let growth = 0;

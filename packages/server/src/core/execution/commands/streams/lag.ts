@@ -59,7 +59,7 @@ const level2HasGapsFrom = (stream: Stream, id: EntryId): boolean =>
   stream.entries.count > 0 && hasDeletionsFrom(stream, id) && hasDeletionsFrom(stream, stream.firstId);
 
 /**
- * The rules of Redis 7.0, which overlook entries that were removed before the group read them. They are frozen,
+ * The rules of Redis 7.0, which overlook entries that were removed before the group read them. They must not change,
  * including which pages they read, because replicas of older releases apply the same entries.
  */
 const LEVEL_2_RULES: LagRules = {
