@@ -12,15 +12,15 @@ export const errorCatalogue = {
     "The data directory belongs to another node. Start with that node's name, or with an empty directory.",
   SHERD_DATA_FORMAT: "This version cannot read the format of the data. Start the version of sherd that wrote it.",
   SHERD_DATA_EMPTIED:
-    "The cluster knows this node with a different data directory. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). To bootstrap the whole cluster again, empty the directories of all nodes.",
+    "This is not the data directory with which the node ran before. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). To bootstrap the whole cluster again, empty the directories of all nodes.",
   SHERD_DATA_OLDER_COPY:
-    "The cluster has seen a later start of this node, so this directory is an old copy that lacks votes and log entries. Start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
+    "This directory is an outdated copy. The node has run since the copy was made, so the copy lacks Raft votes and log entries. Start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_DATA_OUTLIVED:
     "The cluster was bootstrapped again while this node was down, so the node's data belongs to the previous cluster. Start the node with an empty directory to join the new cluster. Keep the old directory if you may need its data: the other nodes do not have it.",
   SHERD_JOIN_REFUSED:
     "The cluster rejected the node's join request. Correct the reported cause, then start the node again.",
   SHERD_NODE_REMOVED:
-    "This node was removed from the cluster, and other nodes hold its data. Leave it stopped; you can delete its directory. To add the host again, start a node with an empty directory and --join. If the cluster was recovered without this node, its directory may have writes that the others lack: move it away, and start the node as before (docs/run/recovery.md).",
+    "This node was removed from the cluster, and other nodes hold its data. Leave it stopped; you can delete its directory. To add the host again, start a node with an empty directory and --join. If `sherd cluster recover` declared this node lost, its directory may hold writes that the other nodes lack. In that case, keep the directory elsewhere, and start the node under its old name with an empty directory (docs/run/recovery.md).",
   SHERD_DATA_FOREIGN_FILE: "The directory contains files that sherd did not create. Choose an empty directory.",
   SHERD_DATA_OWNER:
     "Start the node as the owner of its data directory. Alternatively, create the directory and give it, but not its parents, to the user that runs the node (chown -R USER DIRECTORY).",
@@ -61,7 +61,7 @@ export const errorCatalogue = {
     "The node at this address belongs to another cluster. Check the cluster file and the addresses. To add a node to that cluster, start it with `sherd node --join`. If it replaces a lost node, run `sherd cluster replace NAME` first.",
   SHERD_PEER_VERSION: "A peer uses another version of the peer protocol. Upgrade the older node.",
   SHERD_LEVEL_TOO_LOW:
-    "The cluster uses formats that this version does not support. The node's data is intact. Start the version that the other nodes run on the same directory (docs/run/upgrade.md).",
+    "The cluster uses formats that this version does not support. The node's data is intact. Start the node on the same directory, with the version that the other nodes run (docs/run/upgrade.md).",
   SHERD_LEVEL_NOT_YET:
     "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
   SHERD_PEER_SAME_ID:
@@ -92,20 +92,21 @@ export const errorCatalogue = {
     "After a timeout or INDETERMINATE, a write may have taken effect. After any other error it has not.",
   SHERD_EXPORT_FILE: "The file could not be read or written. Correct the reported cause and run the command again.",
   SHERD_EXPORT_LINE:
-    "The input is not an export, or was modified. From a file, nothing was imported. From standard input, the keys before this line were imported (docs/run/data.md).",
+    "The input was not written by `sherd export`, or was modified. If the input is a file, nothing was imported. If it is standard input, the keys before the reported line were imported (docs/run/data.md).",
   SHERD_EXPORT_CUT:
-    "The export is incomplete: it was interrupted, or the file was truncated. From a file, nothing was imported. From standard input, the keys received so far were imported (docs/run/data.md).",
+    "The export is incomplete: it was interrupted, or the file was truncated. If the input is a file, nothing was imported. If it is standard input, the keys received so far were imported (docs/run/data.md).",
   SHERD_SNAPSHOT_LOST:
-    "The replicas of a shard have restarted, were replaced or ran short of disk space during the export, or it stood still for 5 minutes. Run the command again.",
+    "The nodes no longer have the cluster snapshot that the export was reading. Either the export made no progress for 5 minutes, or a shard's replicas restarted, were replaced or ran short of disk space. Run the command again.",
   SHERD_BACKUP_CORRUPT:
-    "The backup differs from what was written. Check the disk, and use another backup. `sherd backup --verify DIRECTORY` checks them all.",
+    "The backup differs from what was written. Check the disk, and use another backup. `sherd backup --verify DIRECTORY` checks all backups in a directory.",
   SHERD_RDB_INVALID:
-    "The file of Redis is corrupt, truncated or of an unknown version. Check it with redis-check-rdb or redis-check-aof.",
+    "The RDB file or append-only file is corrupt, truncated or of an unknown version. Check it with redis-check-rdb or redis-check-aof.",
   SHERD_RDB_UNSUPPORTED:
-    "The source has data or commands that sherd does not support. Remove them there, or leave them out with --skip-unsupported (docs/run/migrate.md).",
-  SHERD_RDB_INCOMPLETE: "An RDB file cannot say that it lacks something, so the export was not finished.",
+    "The source has data or commands that sherd does not support. Remove them from the source, or leave them out with --skip-unsupported (docs/run/migrate.md).",
+  SHERD_RDB_INCOMPLETE:
+    "Some keys could not be exported, and an RDB file cannot be marked as incomplete, so the export was aborted. Correct the reported cause and run the command again.",
   SHERD_FOLLOW_REFUSED:
-    "Following needs a Redis or Valkey that accepts replicas, and a user with +psync +replconf +info. Otherwise stop the writers and use `sherd copy` without --follow.",
+    "With --follow, `sherd copy` connects as a replica. The source must be a Redis or Valkey server that accepts replicas, and the user needs the ACL rules +psync +replconf +info. If that is not possible, stop all writes to the source and use `sherd copy` without --follow.",
   SHERD_REPLAY_STOPPED: "No write was applied twice or out of order (docs/run/migrate.md).",
   SHERD_INTERRUPTED: "A signal interrupted the command. Run it again.",
   SHERD_LOCAL_CLUSTER:

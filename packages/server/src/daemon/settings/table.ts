@@ -118,7 +118,7 @@ const port = (help: string, base: number): NumberSetting => ({
   type: "port",
   group: "Addresses",
   help: `${help}; 0 picks a free port`,
-  startHelp: `${help}; each further node adds 1, and 0 picks free ports`,
+  startHelp: `${help}; the nodes get consecutive ports from this one on, and 0 picks free ports`,
   commands: BOTH,
   eachNode: true,
   min: 0,
@@ -142,7 +142,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   cluster: {
     type: "path",
     group: "Cluster",
-    help: "the cluster file (see `sherd plan`)",
+    help: "the cluster file, as written by `sherd plan`; not needed by a node that joins a running cluster",
     commands: ["node"],
     requiredBy: "node",
     unless: "join",
@@ -164,7 +164,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   join: {
     type: "sockets",
     group: "Cluster",
-    help: "join a running cluster through the peer address (host:port) of any of its nodes, for a node that is in no cluster file",
+    help: "join a running cluster through the peer address (host:port) of any of its nodes; for a new node that is not in the cluster file",
     commands: ["node"],
     itemsMax: 1,
     defaultText: "none",
@@ -172,7 +172,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   joinToken: {
     type: "text",
     group: "Cluster",
-    help: "the token from `sherd cluster token`, for the first start of a node that joins; not needed if nodes have certificates",
+    help: "the token from `sherd cluster token`, for the first start of a node that joins; not needed if the node has the cluster file or a TLS certificate for connections between nodes",
     commands: ["node"],
     defaultText: "none",
     secret: true,
@@ -180,7 +180,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   data: {
     type: "path",
     group: "Cluster",
-    help: "parent directory of the node's data directory",
+    help: "directory in which the node keeps its data, in a subdirectory with the node's name",
     startHelp: "directory for the cluster's data",
     commands: BOTH,
     eachNode: true,
@@ -190,7 +190,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   nodes: {
     type: "integer",
     group: "Cluster",
-    help: "number of nodes; if it is raised, the new nodes join the existing cluster",
+    help: "number of nodes; if a later start gives a higher number, the new nodes join the existing cluster",
     commands: ["start"],
     min: 1,
     max: NODES_MAX,
@@ -227,12 +227,15 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   listen: {
     type: "listen",
     group: "Addresses",
-    help: "address to listen on, if it differs from host (0.0.0.0 in a container)",
+    help: "address to listen on, if it differs from host (for example, 0.0.0.0 in a container)",
     commands: ["node"],
     defaultText: "the same as host",
   },
-  respPort: port("port for plain Redis clients, which forwards commands to the right node", DEFAULT_PORTS.respPort),
-  clusterPort: port("port for Redis Cluster clients, which redirects them with MOVED", DEFAULT_PORTS.clusterPort),
+  respPort: port(
+    "port for plain (non-cluster) Redis clients, whose commands are forwarded to the right node",
+    DEFAULT_PORTS.respPort,
+  ),
+  clusterPort: port("port for Redis Cluster clients, which are redirected with MOVED", DEFAULT_PORTS.clusterPort),
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
   peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
   httpPort: port("HTTP port for the console, health checks, status and metrics", DEFAULT_PORTS.httpPort),
@@ -252,13 +255,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     unit: "MiB",
     min: MEMORY_BUDGET_BYTES_MIN / 1024 / 1024,
     max: 16_777_216,
-    defaultText: "three quarters of the container's limit, or half of the host's memory",
-    startDefaultText: "three quarters of the container's limit, or half of the host's memory, divided among the nodes",
+    defaultText: "three quarters of the container's memory limit, or else half of the host's memory",
+    startDefaultText:
+      "three quarters of the container's memory limit or else half of the host's memory, divided among the nodes",
   },
   cacheMib: {
     type: "integer",
     group: "Memory",
-    help: "upper limit of the cache for keys and values; at most 12288 MiB are used",
+    help: "upper limit of the cache for keys and values; the cache never exceeds 12288 MiB, even with a higher limit",
     commands: NODES_AND_SUPERVISORS,
     unit: "MiB",
     min: 1,
@@ -301,7 +305,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   ),
   peerTlsKey: pemFile("unencrypted private key for peerTlsCert", "tlsKey, if tlsCa is set"),
   peerTlsCa: pemFile(
-    "CA certificates for verifying nodes; client certificates from these CAs must allow only clientAuth",
+    "CA certificates for verifying nodes; if these CAs also sign client certificates, those must have only the extended key usage clientAuth",
     "tlsCa",
   ),
   aclFile: {
@@ -329,7 +333,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   console: {
     type: "choice",
     group: "Security",
-    help: "serve the browser console on the HTTP port; if protected, other hosts need a password or a certificate for more than the status",
+    help: "serve the browser console on the HTTP port; with protected, users on other hosts see only the cluster's status unless they have a password or a client certificate",
     commands: NODES_AND_SUPERVISORS,
     choices: ["no", "protected", "yes"],
     default: "protected",

@@ -74,7 +74,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_grpc_calls_total",
     type: "counter",
     heading: "Commands",
-    help: "Calls over gRPC, by method and result. Methods of sherd.v1 include the service name; those of KVStore do not. The result is ok, missing, the first word of the error, or the gRPC status.",
+    help: "gRPC calls, by method and result. The method includes its service (sherd.v1.Store/Get), except in the service KVStore (Get). The result is ok, missing (a null reply), the first word of an error reply, or a gRPC status.",
     labels: ["method", "result"],
     collect: ({ grpc }) =>
       each(

@@ -5,7 +5,7 @@ const { gauge, counter } = metricsUnder("Cross-shard requests");
 export const CROSS_SHARD: readonly MetricDefinition[] = [
   counter(
     "sherd_coordinator_requests_total",
-    "Requests that this node has run as the coordinator, because they used several shards or met a locked key. Compare the sum over all nodes with sherd_commands_total.",
+    "Requests that this node has run as the coordinator, because they used several shards or a key that a cross-shard batch had locked. Compare the sum over all nodes with sherd_commands_total.",
     ({ node }) => node.coordinator.requests,
   ),
   counter(

@@ -10,7 +10,7 @@ export const MOVES: readonly MetricDefinition[] = [
   ),
   gauge(
     "sherd_move_stalled_seconds",
-    "Time for which the move of slots that this node coordinates has made no progress. 0 if it is progressing or there is none.",
+    "Time for which this node, as the coordinator, has made no progress in moving slots. 0 if it is making progress or is not moving any.",
     ({ node }) => (node.move?.stalledMs ?? 0) / 1_000,
   ),
   counter(
@@ -25,7 +25,7 @@ export const MOVES: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_move_failures_total",
-    "Attempts to move or clean up a range of slots that have failed or were cancelled.",
+    "Failed or cancelled attempts to move a range of slots, or to delete the rows that a move has left behind.",
     ({ node }) => node.coordinator.failedTransfers,
   ),
 ];

@@ -81,7 +81,7 @@ export const SHARDS: readonly MetricDefinition[] = [
   perReplica(
     "gauge",
     "sherd_raft_stopped",
-    "1 if the replica has stopped because its data is corrupt.",
+    "1 if the replica has stopped, because its data is corrupt or it could not apply a log entry.",
     ({ stopped }) => Number(stopped !== undefined),
   ),
   perReplica(
@@ -100,7 +100,7 @@ export const SHARDS: readonly MetricDefinition[] = [
   perReplica(
     "gauge",
     "sherd_sessions",
-    "Sessions for which the replica stores replies, so that retried writes take effect only once.",
+    "Client sessions (SHERD.OPEN) for which the replica stores replies, so that retried writes take effect only once.",
     ({ sessions }) => sessions,
   ),
   {
@@ -143,7 +143,7 @@ export const SHARDS: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_expired_keys_total",
-    "Expired keys that were deleted or overwritten by entries that this node proposed.",
+    "Expired keys that were deleted or overwritten. A key is counted only on the node that led its shard.",
     ({ node }) => node.keyspace.expired,
   ),
   gauge("sherd_raft_memory_bytes", "Memory used by the Raft core for all shards.", ({ node }) => node.raftMemoryBytes),

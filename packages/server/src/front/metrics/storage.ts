@@ -5,7 +5,7 @@ const { gauge, counter, histogram } = metricsUnder("Storage");
 export const STORAGE: readonly MetricDefinition[] = [
   histogram(
     "sherd_log_sync_duration_seconds",
-    "Time until each write to the write-ahead log was durable.",
+    "Time that each write to the write-ahead log took to become durable.",
     ({ node }) => node.wal.syncs,
   ),
   counter(
@@ -31,7 +31,7 @@ export const STORAGE: readonly MetricDefinition[] = [
   ),
   gauge(
     "sherd_pinned_bytes",
-    "Size of the memory blocks that are pinned because they hold rows that commands have fetched and still need.",
+    "Size of the memory blocks that cannot be evicted, because they hold rows that running commands still need.",
     ({ node }) => node.store.pinnedBytes,
   ),
   gauge(
@@ -45,7 +45,7 @@ export const STORAGE: readonly MetricDefinition[] = [
   counter("sherd_flushed_rows_total", "Rows flushed to the storage engine.", ({ node }) => node.store.flushedRows),
   histogram(
     "sherd_engine_write_duration_seconds",
-    "Time from the first row of each write batch until the storage engine had made it durable. Includes flushes, snapshots and garbage collection.",
+    "Time from adding the first row to a write batch until the storage engine has made the batch durable. Covers the write batches of flushes, of incoming snapshots and of the background deletion of unused rows.",
     ({ node }) => node.store.engineWrites,
   ),
   counter(

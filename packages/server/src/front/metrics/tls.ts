@@ -21,7 +21,7 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_certificate_expiry_timestamp_seconds",
     type: "gauge",
     heading: "TLS",
-    help: "Expiry time of the certificate in use, as a Unix timestamp, by ports: clients or peers.",
+    help: "Expiry time of the certificate in use, as a Unix timestamp. The label ports is clients for the client ports, or peers for the port between nodes.",
     labels: ["ports"],
     collect: (scrape) =>
       perCertificate(scrape, ({ notAfterMs }, ports) => [{ labels: { ports }, value: notAfterMs / 1000 }]),

@@ -8,7 +8,8 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
   {
     name: "sherd.snapshot",
     syntax: "SHERD.SNAPSHOT subcommand [argument ...]",
-    summary: "Reads the stored rows of the whole cluster as of one moment. `sherd export` uses it.",
+    summary:
+      "Takes and reads cluster snapshots: views of all shards at one moment. Used by `sherd export` and `sherd backup`.",
     since: "",
     arity: -2,
     flags: [],
@@ -25,7 +26,8 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
         ...OWN,
         name: "sherd.snapshot|keys",
         syntax: "SHERD.SNAPSHOT KEYS id shard database first-slot last-slot [after-key]",
-        summary: "Returns the next keys of a cluster snapshot in a range of slots, with their stored rows.",
+        summary:
+          "Returns the next keys of a cluster snapshot in a range of slots, with their values in sherd's storage format.",
         arity: -7,
       },
       {
@@ -39,7 +41,9 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
         ...OWN,
         name: "sherd.snapshot|pages",
         syntax: "SHERD.SNAPSHOT PAGES id shard database names",
-        summary: "Returns pages of the large values in a cluster snapshot.",
+        summary:
+          "Returns pages (the parts in which large values are stored) from a cluster snapshot. The last argument is " +
+          "a binary list of the pages to return.",
         arity: 6,
       },
       {
@@ -56,7 +60,8 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
     name: "sherd.lastbackup",
     syntax: "SHERD.LASTBACKUP [unix-time-milliseconds | NOW]",
     summary:
-      "Returns the time of the cluster's last backup, or null. With an argument, it first records a backup at that time, unless a later one is known.",
+      "Returns the time of the cluster's last backup, or null. With an argument, it first records that a backup " +
+      "was taken at that time, unless a later backup is already recorded.",
     arity: -1,
   },
 ]);

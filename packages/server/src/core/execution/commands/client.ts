@@ -21,7 +21,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|capa",
       syntax: "CLIENT CAPA capability [capability ...]",
-      summary: "Accepts any capabilities. REDIRECT has no effect, because every node accepts writes.",
+      summary: "Has no effect. The capability REDIRECT is not needed, because every node accepts writes.",
       since: "8.0.0",
       arity: -3,
       flags: ["noscript", "loading", "stale", "allow_busy"],

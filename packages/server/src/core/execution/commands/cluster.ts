@@ -81,8 +81,8 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|finish-upgrade",
         syntax: "CLUSTER FINISH-UPGRADE [node ...]",
         summary:
-          "Finishes an upgrade, after which no node can be downgraded. The given nodes are declared permanently " +
-          "lost. Used by `sherd cluster upgrade`.",
+          "Finishes an upgrade, after which no node can be downgraded. Any nodes that you name are declared " +
+          "permanently lost, so that the upgrade does not wait for them. Used by `sherd cluster upgrade`.",
         since: "",
         arity: -2,
         flags: ["admin", "stale"],
@@ -100,7 +100,8 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       {
         name: "cluster|join-token",
         syntax: "CLUSTER JOIN-TOKEN",
-        summary: "Returns a token with which new nodes can join for one day. Used by `sherd cluster token`.",
+        summary:
+          "Returns a token that lets new nodes join the cluster. It is valid for one day. Used by `sherd cluster token`.",
         since: "",
         arity: 2,
         flags: ["admin", "stale"],
@@ -126,7 +127,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|move-slots",
         syntax: "CLUSTER MOVE-SLOTS first last shard [RATE bytes-per-second] [DRYRUN]",
         summary:
-          "Starts to move a range of slots to a shard. Replies like CLUSTER RESHARD. Used by `sherd cluster move-slots`.",
+          "Starts moving a range of slots to a shard. Replies like CLUSTER RESHARD. Used by `sherd cluster move-slots`.",
         since: "",
         arity: -5,
         flags: ["admin", "stale"],
@@ -143,7 +144,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       {
         name: "cluster|myshardid",
         syntax: "CLUSTER MYSHARDID",
-        summary: "Returns the permanent ID of this node, because a node belongs to many shards.",
+        summary: "Returns the same ID as CLUSTER MYID, because a node belongs to many shards.",
         since: "7.2.0",
         arity: 2,
         flags: ["stale"],
@@ -162,7 +163,8 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|rebalance",
         syntax: "CLUSTER REBALANCE [BY <BYTES | LOAD>] [RATE bytes-per-second] [DRYRUN]",
         summary:
-          "Starts to even out the size and load of the shards. Replies like CLUSTER RESHARD. Used by `sherd cluster rebalance`.",
+          "Starts moving slots to even out the size and load of the shards. Replies like CLUSTER RESHARD. Used by " +
+          "`sherd cluster rebalance`.",
         since: "",
         arity: -2,
         flags: ["admin", "stale"],
@@ -216,7 +218,8 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
         name: "cluster|reshard",
         syntax: "CLUSTER RESHARD shards [RATE bytes-per-second] [DRYRUN]",
         summary:
-          "Starts to change the number of shards. Lists the moves, each as first slot, last slot, source and destination. Used by `sherd cluster reshard`.",
+          "Starts changing the number of shards, and returns the planned moves. Each move has a first slot, a last " +
+          "slot, a source shard and a destination shard. Used by `sherd cluster reshard`.",
         since: "",
         arity: -3,
         flags: ["admin", "stale"],
@@ -243,7 +246,9 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       {
         name: "cluster|slot-stats",
         syntax: "CLUSTER SLOT-STATS <ORDERBY metric [LIMIT count] [ASC | DESC] | SLOTSRANGE first last>",
-        summary: "Returns the number of keys, the size and the load of slots.",
+        summary:
+          "Returns the key count, size and load of each slot in a range, or of the slots that rank highest or lowest " +
+          "by one metric.",
         since: "8.0.0",
         arity: -4,
         flags: ["loading", "stale"],

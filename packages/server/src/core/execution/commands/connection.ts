@@ -73,7 +73,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   {
     name: "sherd.option",
     syntax: "SHERD.OPTION <ATOMIC-MULTI-KEY-COMMANDS | ORDERED-PIPELINES> [YES | NO | DEFAULT]",
-    summary: "Overrides a cluster setting for this connection. Without a value, it returns the current value.",
+    summary: "Overrides a cluster-wide setting for this connection. Without a value, it returns the current value.",
     since: "",
     arity: -2,
     flags: ["noscript", "loading", "stale", "fast"],
@@ -82,7 +82,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     name: "wait",
     syntax: "WAIT numreplicas milliseconds",
     summary:
-      "Waits until that many followers have this connection's writes on disk, and returns their number. An " +
+      "Waits until numreplicas followers have this connection's writes on disk, and returns their number. An " +
       "acknowledged write is already on a quorum.",
     since: "3.0.0",
     arity: 3,
@@ -94,7 +94,8 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
     name: "waitaof",
     syntax: "WAITAOF numlocal numreplicas milliseconds",
     summary:
-      "Works like WAIT, but returns two numbers: 1 if every shard's leader has the writes on its own disk, and the number of followers that have them.",
+      "Works like WAIT, but returns two numbers. The first is 1 if the shards' leaders have the writes on their " +
+      "own disks. The second is the number of followers that have them.",
     since: "7.2.0",
     arity: 4,
     flags: ["noscript", "skip_slowlog"],

@@ -109,7 +109,7 @@ export const evalCommands: readonly CommandSpec[] = defineCommands("scripting", 
   {
     name: "eval_ro",
     syntax: "EVAL_RO script numkeys [key ...] [argument ...]",
-    summary: "Runs a read-only Lua script. This is faster than EVAL, because nothing is written to the log.",
+    summary: "Runs a read-only Lua script. This is faster than EVAL, because nothing is written to the Raft log.",
     since: "7.0.0",
     complexity: "Depends on the script",
     opcode: 206,
@@ -152,7 +152,8 @@ export const evalCommands: readonly CommandSpec[] = defineCommands("scripting", 
     name: "fcall_ro",
     syntax: "FCALL_RO function numkeys [key ...] [argument ...]",
     summary:
-      "Runs a function that has the flag no-writes. This is faster than FCALL, because nothing is written to the log.",
+      "Runs a function that has the flag no-writes. This is faster than FCALL, because nothing is written to the " +
+      "Raft log.",
     since: "7.0.0",
     complexity: "Depends on the function",
     opcode: 561,

@@ -31,7 +31,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       name: "clusterscan",
       syntax: "CLUSTERSCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
       summary:
-        "Works like SCAN, but covers the whole cluster, or one slot, on both ports. Its cursors are not numbers.",
+        "Works like SCAN, but covers the whole cluster even on the cluster port. SLOT restricts it to one hash " +
+        "slot. Its cursors are not numbers.",
       since: "9.1.0",
       arity: -2,
       flags: ["readonly"],
@@ -41,7 +42,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "keys",
       syntax: "KEYS pattern",
-      summary: "Returns all keys that match a pattern. The limit is 512 MiB; use SCAN for more.",
+      summary: "Returns all keys that match a pattern. The reply is limited to 512 MiB; use SCAN for more keys.",
       since: "1.0.0",
       arity: 2,
       flags: ["readonly"],

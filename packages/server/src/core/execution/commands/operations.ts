@@ -149,8 +149,8 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
     name: "debug",
     syntax: "DEBUG subcommand [argument ...]",
     summary:
-      "SLEEP seconds stalls the node. SET-ACTIVE-EXPIRE 0 or 1 turns active expiry off or on. Requires the setting " +
-      "enable-debug-command.",
+      "DEBUG SLEEP blocks the node for a number of seconds. DEBUG SET-ACTIVE-EXPIRE turns the background " +
+      "deletion of expired keys off (0) or on (1). Both must be allowed with --enable-debug-command.",
     since: "1.0.0",
     arity: -2,
     flags: ["admin", "noscript", "loading", "stale"],
@@ -185,8 +185,8 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
     name: "role",
     syntax: "ROLE",
     summary:
-      "Returns `master`, the number of entries applied by the shards that this node leads, and each other node's " +
-      "replication progress.",
+      "Returns `master`, this node's replication offset, and the offsets of its followers. An offset is a sum of " +
+      "Raft log indexes over the shards that this node leads.",
     since: "2.8.12",
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast"],

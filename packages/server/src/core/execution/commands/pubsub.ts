@@ -63,7 +63,9 @@ export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
   {
     name: "ssubscribe",
     syntax: "SSUBSCRIBE shardchannel [shardchannel ...]",
-    summary: "Subscribes to shard channels. On the cluster port they must be in one slot that this node leads.",
+    summary:
+      "Subscribes to shard channels. On the cluster port they must be in one hash slot, and this node must lead " +
+      "that slot's shard.",
     since: "7.0.0",
     arity: -2,
     flags: ["pubsub", "noscript", "loading", "stale"],

@@ -6,7 +6,7 @@ export const replicationCommands: readonly CommandSpec[] = defineCommands("serve
   {
     name: "replconf",
     syntax: "REPLCONF [option value ...]",
-    summary: "Prepares SYNC. Only the options of `redis-cli --rdb` are accepted.",
+    summary: "Sets options for the next SYNC. Only the options that `redis-cli --rdb` sends are accepted.",
     since: "3.0.0",
     arity: -1,
     flags: ["admin", "noscript", "loading", "stale"],
@@ -14,7 +14,9 @@ export const replicationCommands: readonly CommandSpec[] = defineCommands("serve
   {
     name: "sync",
     syntax: "SYNC",
-    summary: "Sends a snapshot of the whole cluster as an RDB file, for `redis-cli --rdb`. No writes follow it.",
+    summary:
+      "Sends a snapshot of the whole cluster as an RDB file, for `redis-cli --rdb`. No replication stream " +
+      "follows the file.",
     since: "1.0.0",
     arity: 1,
     flags: ["admin", "noscript"],

@@ -76,8 +76,8 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
     name: "sherd.scripts",
     syntax: "SHERD.SCRIPTS [sha1]",
     summary:
-      "Returns about 1 MiB of the scripts cached by SCRIPT LOAD, each after its SHA-1. Pass the last SHA-1 to " +
-      "continue.",
+      "Lists the scripts that SCRIPT LOAD has cached, as pairs of SHA-1 and text. One call returns about 1 MiB; " +
+      "pass the last SHA-1 to get the next scripts.",
     since: "",
     arity: -1,
     flags: ["noscript"],
@@ -153,7 +153,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
       {
         name: "function|restore",
         syntax: "FUNCTION RESTORE serialized-value [FLUSH | APPEND | REPLACE]",
-        summary: "Loads the libraries that FUNCTION DUMP has returned, here or in Redis.",
+        summary: "Loads libraries from a value that FUNCTION DUMP returned in sherd or Redis.",
         since: "7.0.0",
         arity: -3,
         flags: ["write", "denyoom", "noscript"],

@@ -20,12 +20,18 @@ function subcommand(syntax: string, since: string, summary: string): NodeCommand
 export const sentinelCommand: CommandSpec = defineCommand("connection", {
   name: "sentinel",
   syntax: "SENTINEL subcommand [argument ...]",
-  summary: "Tells clients of Redis Sentinel which node to use.",
+  summary:
+    "Tells clients of Redis Sentinel which node to use. Every node acts as a sentinel, and reports the same " +
+    "elected node as the master.",
   since: "2.8.4",
   arity: -2,
   flags: [],
   subcommands: [
-    subcommand("CKQUORUM name", "2.8.4", "Reports whether this node knows a primary that a quorum has elected."),
+    subcommand(
+      "CKQUORUM name",
+      "2.8.4",
+      "Returns OK if this node can reach an elected master, and the error NOQUORUM otherwise.",
+    ),
     subcommand(
       "GET-MASTER-ADDR-BY-NAME name",
       "2.8.4",

@@ -105,7 +105,8 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
         name: "config|set",
         syntax: "CONFIG SET parameter value [parameter value ...]",
         summary:
-          "Changes settings atomically. Cluster settings are permanent, and other settings last until this node stops.",
+          "Changes settings atomically. Cluster-wide settings, such as read-leases, are permanent. The others apply " +
+          "only to this node, until it stops.",
         since: "2.0.0",
         arity: -4,
         repliesAsync: true,

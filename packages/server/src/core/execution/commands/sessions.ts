@@ -6,8 +6,9 @@ export const once: CommandSpec = defineCommand("sessions", {
   name: "sherd.once",
   syntax: "SHERD.ONCE session number acknowledged-below command [argument ...]",
   summary:
-    "Runs a write or EXEC at most once, however often it is resent with the same number. `sherd/client` uses it for " +
-    "retries.",
+    "Runs a write or EXEC at most once, however often it is resent with the same sequence number. The shard " +
+    "stores the reply until the client passes an acknowledged-below that is higher than that number. " +
+    "`sherd/client` uses this command for retries.",
   since: "",
   arity: -5,
   flags: ["noscript", "loading", "stale", "fast"],
@@ -16,7 +17,9 @@ export const once: CommandSpec = defineCommand("sessions", {
 export const openSession: CommandSpec = defineCommand("sessions", {
   name: "sherd.open",
   syntax: "SHERD.OPEN key base",
-  summary: "Opens a session for SHERD.ONCE on the key's shard and returns its ID. Sequence numbers start after base.",
+  summary:
+    "Opens a session for SHERD.ONCE on the key's shard and returns its ID. The session's first sequence number " +
+    "is base + 1.",
   since: "",
   complexity: "O(1)",
   arity: 3,
@@ -29,7 +32,9 @@ export const openSession: CommandSpec = defineCommand("sessions", {
 export const closeSession: CommandSpec = defineCommand("sessions", {
   name: "sherd.close",
   syntax: "SHERD.CLOSE key session base",
-  summary: "Closes a session. A session that is unused for 30 minutes expires by itself.",
+  summary:
+    "Closes a session on the key's shard. Pass the same base as to SHERD.OPEN. A session that is unused for 30 " +
+    "minutes expires by itself.",
   since: "",
   complexity: "O(1)",
   arity: 4,

@@ -112,7 +112,8 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     name: "delex",
     syntax: "DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
     summary:
-      "Deletes a key. With an option, it does so only if the string or its DIGEST equals, or differs from, the argument.",
+      "Deletes a key. IFEQ deletes it only if it holds the given string, and IFNE only if it holds another one. " +
+      "IFDEQ and IFDNE compare the string's DIGEST instead.",
     since: "8.4.0",
     complexity: "O(N) for a string of N bytes",
     opcode: 496,

@@ -192,7 +192,9 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     syntax:
       "MSETEX numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | " +
       "PXAT unix-time-milliseconds | KEEPTTL]",
-    summary: "Stores several strings with one TTL, and returns 1. NX requires that no key exists, and XX that all do.",
+    summary:
+      "Stores several strings with one TTL, and returns 1. NX requires that none of the keys exists, and XX that " +
+      "all of them do.",
     since: "9.1.0",
     complexity: "O(N) for N keys",
     opcode: 500,

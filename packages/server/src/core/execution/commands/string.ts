@@ -162,8 +162,9 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       "SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX " +
       "milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
     summary:
-      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. The IF options " +
-      "compare the current string or its DIGEST. GET returns the previous string.",
+      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. IFEQ and " +
+      "IFNE make the write depend on the current string, and IFDEQ and IFDNE on its DIGEST. GET returns the " +
+      "previous string.",
     since: "1.0.0",
     complexity: "O(1)",
     opcode: 2,

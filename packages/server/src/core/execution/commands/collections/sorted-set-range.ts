@@ -234,7 +234,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zrange",
     syntax: "ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-    summary: "Returns the members in a range of ranks, of scores (BYSCORE) or of names (BYLEX).",
+    summary: "Returns the members in a range of ranks, a range of scores (BYSCORE) or a lexicographical range (BYLEX).",
     since: "1.2.0",
     complexity: "O(log N + M) to return M of N members",
     opcode: 355,
@@ -298,7 +298,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zrangebylex",
     syntax: "ZRANGEBYLEX key min max [LIMIT offset count]",
-    summary: "Returns the members in a lexicographical range. Takes O(N) if their scores differ.",
+    summary: "Returns the members in a lexicographical range. Takes O(N) unless all scores in the set are equal.",
     since: "2.8.9",
     complexity: "O(log N + M) to return M of N members",
     opcode: 359,
@@ -314,7 +314,9 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zrevrangebylex",
     syntax: "ZREVRANGEBYLEX key max min [LIMIT offset count]",
-    summary: "Returns the members in a lexicographical range, in descending order. Takes O(N) if their scores differ.",
+    summary:
+      "Returns the members in a lexicographical range, in descending order. Takes O(N) unless all scores in the " +
+      "set are equal.",
     since: "2.8.9",
     complexity: "O(log N + M) to return M of N members",
     opcode: 360,
@@ -363,7 +365,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zlexcount",
     syntax: "ZLEXCOUNT key min max",
-    summary: "Counts the members in a lexicographical range. Takes O(N) if their scores differ.",
+    summary: "Counts the members in a lexicographical range. Takes O(N) unless all scores in the set are equal.",
     since: "2.8.9",
     complexity: "O(log N) for a set of N members",
     opcode: 363,
@@ -413,7 +415,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   {
     name: "zremrangebylex",
     syntax: "ZREMRANGEBYLEX key min max",
-    summary: "Removes the members in a lexicographical range. Takes O(N) if their scores differ.",
+    summary: "Removes the members in a lexicographical range. Takes O(N) unless all scores in the set are equal.",
     since: "2.8.9",
     complexity: "O(M log N) to remove M of N members",
     opcode: 366,

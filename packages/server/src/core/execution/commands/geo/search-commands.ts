@@ -19,7 +19,7 @@ const searching = (
   name: SearchCommand,
 ): Pick<ShardCommand, "name" | "complexity" | "level" | "isReplySelfContained" | "check" | "run"> => ({
   name,
-  complexity: "O(log N + M) for a set of N members, of which M are in the grid cells around the area",
+  complexity: "O(log N + M) for a set of N members, of which M are in the geohash cells that cover the area",
   level: 3,
   isReplySelfContained: true,
   check: toCheck((args) => new Query(name, args)),
@@ -56,8 +56,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
   {
     ...searching("geosearch"),
     syntax: `GEOSEARCH key ${PLACE} ${ORDER} ${DETAILS}`,
-    summary:
-      "Returns the members within a circle, a box or a polygon. BYPOLYGON is given without FROMMEMBER and FROMLONLAT.",
+    summary: "Returns the members within a circle, a box or a polygon. With BYPOLYGON, omit FROMMEMBER and FROMLONLAT.",
     since: "6.2.0",
     opcode: 487,
     arity: -7,
@@ -80,7 +79,9 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
   {
     ...searching("georadius"),
     syntax: `GEORADIUS key longitude latitude radius ${UNIT} ${DETAILS} ${ORDER} ${STORE}`,
-    summary: "Returns or stores the members within a distance of a position. It counts as a write; GEOSEARCH does not.",
+    summary:
+      "Returns or stores the members within a distance of a position. It is replicated like a write even without " +
+      "STORE, so prefer GEOSEARCH for reading.",
     since: "3.2.0",
     opcode: 489,
     arity: -6,
@@ -98,7 +99,9 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
   {
     ...searching("georadiusbymember"),
     syntax: `GEORADIUSBYMEMBER key member radius ${UNIT} ${DETAILS} ${ORDER} ${STORE}`,
-    summary: "Returns or stores the members within a distance of a member. It counts as a write; GEOSEARCH does not.",
+    summary:
+      "Returns or stores the members within a distance of a member. It is replicated like a write even without " +
+      "STORE, so prefer GEOSEARCH for reading.",
     since: "3.2.0",
     opcode: 491,
     arity: -5,

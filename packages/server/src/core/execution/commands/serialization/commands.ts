@@ -139,7 +139,9 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     ...DUMP,
     name: "sherd.dump",
     syntax: "SHERD.DUMP key <REDIS | VALKEY | ANY>",
-    summary: "Works like DUMP, for a given target. ANY encodes a stream so that Redis 7.0 accepts it too.",
+    summary:
+      "Works like DUMP, but encodes the value for the server that will restore it. VALKEY encodes field TTLs in " +
+      "Valkey's format. ANY encodes a stream so that Redis 7.0 accepts it too.",
     since: "",
     opcode: 624,
     arity: 3,
@@ -156,7 +158,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     ...RESTORE,
     name: "restore-asking",
     syntax: `RESTORE-ASKING ${RESTORE_ARGUMENTS}`,
-    summary: "Works like RESTORE. MIGRATE sends it from a node of a Redis Cluster.",
+    summary: "Works like RESTORE. A Redis Cluster node sends it instead of RESTORE when it runs MIGRATE.",
     since: "3.0.0",
     shownFlags: ["write", "denyoom", "asking"],
   },
@@ -164,7 +166,9 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     name: "migrate",
     syntax:
       'MIGRATE host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]',
-    summary: "Moves keys to a Redis, a Valkey or another sherd cluster. A key is deleted here once the target has it.",
+    summary:
+      "Moves keys to a Redis or Valkey server, or to another sherd cluster. A key is deleted here once the " +
+      "target has it.",
     since: "2.6.0",
     complexity: "O(N) for values of N bytes",
     arity: -6,

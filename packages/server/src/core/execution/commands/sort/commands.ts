@@ -86,8 +86,9 @@ export const sortCommands: readonly CommandSpec[] = defineCommands("sort", [
     name: "sort",
     syntax: `SORT key ${OPTIONS} [STORE destination]`,
     summary:
-      "Sorts a list, set or sorted set, as numbers or with ALPHA as bytes. BY and GET read the keys that result " +
-      "from replacing * with each element. STORE saves the result as a list.",
+      "Sorts a list, set or sorted set numerically, or byte by byte with ALPHA. For each element, BY and GET " +
+      "read another key, whose name is the pattern with * replaced by the element. STORE saves the result as a " +
+      "list.",
     since: "1.0.0",
     opcode: 493,
     flags: ["write", "denyoom"],
@@ -99,7 +100,7 @@ export const sortCommands: readonly CommandSpec[] = defineCommands("sort", [
   {
     name: "sort_ro",
     syntax: `SORT_RO key ${OPTIONS}`,
-    summary: "Works like SORT without STORE. This is faster, because nothing is written to the log.",
+    summary: "Works like SORT without STORE. This is faster, because nothing is written to the Raft log.",
     since: "7.0.0",
     opcode: 494,
     flags: ["readonly"],

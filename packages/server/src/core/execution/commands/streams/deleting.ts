@@ -101,8 +101,8 @@ export const deletingCommands: readonly CommandSpec[] = defineCommands("stream",
     name: "xdelex",
     syntax: "XDELEX key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
     summary:
-      "Deletes entries. DELREF also removes them from all pending lists. ACKED deletes only those that all groups " +
-      "have acknowledged. Returns 1 (deleted), 2 (kept) or -1 (missing) for each.",
+      "Deletes entries. DELREF also removes them from the pending entries of all groups. ACKED deletes only " +
+      "those that all groups have acknowledged. Returns 1 (deleted), 2 (kept) or -1 (missing) for each.",
     since: "8.2.0",
     complexity: "O(M G log N) for M IDs, G groups and N entries",
     opcode: 498,

@@ -164,8 +164,8 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     syntax:
       "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
     summary:
-      "Delivers new entries to a consumer (ID >), or returns its pending entries after an ID. With NOACK, the " +
-      "entries need no XACK.",
+      "With the ID >, delivers new entries to a consumer. With any other ID, returns the consumer's pending " +
+      "entries after that ID. With NOACK, the entries need no XACK.",
     since: "5.0.0",
     complexity: "O(M log N) to return M of N entries",
     opcode: 460,

@@ -115,7 +115,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
   {
     name: "xrange",
     syntax: "XRANGE key start end [COUNT count]",
-    summary: "Returns the entries between two IDs. The IDs - and + are the lowest and the highest one.",
+    summary: "Returns the entries between two IDs. Use - for the lowest possible ID and + for the highest.",
     since: "5.0.0",
     complexity: "O(log N + M) to return M of N entries",
     opcode: 455,
@@ -150,7 +150,8 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     name: "xread",
     syntax: "XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
     summary:
-      "Returns the entries after an ID in each stream. The ID $ is the last one, and + returns the last entry. BLOCK waits for new entries.",
+      "Returns the entries after an ID in each stream. Pass $ as the ID to get only new entries, or + to get the " +
+      "last entry. BLOCK waits for new entries.",
     since: "5.0.0",
     complexity: "O(log N + M) to return M of N entries",
     opcode: 457,

@@ -141,8 +141,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     syntax:
       "XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> " +
       "field value [field value ...]",
-    summary:
-      "Appends an entry to a stream and returns its ID. With ~, trimming waits until 100 entries can be removed.",
+    summary: "Appends an entry to a stream and returns its ID. MAXLEN and MINID also trim the stream, as in XTRIM.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
     opcode: 450,
@@ -163,8 +162,9 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     name: "xtrim",
     syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
     summary:
-      "Removes the oldest entries, down to a length or up to an ID. They are freed in the background. DELREF and " +
-      "ACKED work as in XDELEX.",
+      "Removes the oldest entries: those beyond a length (MAXLEN), or those below an ID (MINID). With ~, up to " +
+      "99 extra entries may remain. Removed entries are freed in the background. DELREF and ACKED work as in " +
+      "XDELEX.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
     opcode: 451,
