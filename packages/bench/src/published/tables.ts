@@ -68,7 +68,7 @@ function conditions({ versions, machine, seconds, loads }: Results): string {
   return [
     `These figures come from one run of sherd ${versions.sherd} on Node ${machine.node}, Valkey ${versions.valkey} and etcd ${versions.etcd}.`,
     `The machine has ${machine.processors} cores (${machine.model}). Each figure is the median of ${loads[0]?.rounds.length} rounds of ${seconds} s.`,
-    `The rounds are noisy: for a typical load, the ratio of sherd's rate to Valkey's varies between rounds by a factor of ${median(loads.map(spreadOf)).toFixed(1)}, and for the noisiest load by ${Math.max(...loads.map(spreadOf)).toFixed(1)}.`,
+    `The measurements are noisy. Between rounds, the ratio of sherd's rate to Valkey's varies by a factor of ${median(loads.map(spreadOf)).toFixed(1)} in a typical test, and of ${Math.max(...loads.map(spreadOf)).toFixed(1)} in the noisiest one.`,
   ].join("\n");
 }
 
@@ -95,8 +95,8 @@ export function partsOf(results: Results, chartFile: string): Record<string, str
   const sections = Object.keys(SECTIONS) as Section[];
   return {
     ...Object.fromEntries(sections.map((section) => [section, sectionTable(results, section)])),
-    overview: `${conditions(results)}\n\n![The rates of sherd and etcd as shares of Valkey's](${chartFile})`,
-    gathering: `The leaders had moved ${results.gatheringSeconds.toFixed(1)} s after the client's load began.`,
+    overview: `${conditions(results)}\n\n![The rates of sherd and etcd as fractions of Valkey's](${chartFile})`,
+    gathering: `It took ${results.gatheringSeconds.toFixed(1)} s of load until that node led all shards.`,
     failover: failoverTable(results),
     headlines: headlines(results),
   };
