@@ -174,8 +174,8 @@ export class Node implements NodeApi {
     this.components.mapChanges.changeUsers(change, complete);
   }
 
-  changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
-    this.components.mapChanges.changeMembers(make, complete);
+  changeMembers(change: ChangeMembers, complete: (reply: Reply) => void): void {
+    this.components.mapChanges.changeMembers(change, complete);
   }
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
@@ -283,8 +283,8 @@ export class Node implements NodeApi {
       eligibility.shuttingDown = true;
       hints.send();
     }
-    const led = leadership.transferAll();
+    const groupsStillLed = leadership.transferAll();
     this.env.requestIteration();
-    return led;
+    return groupsStillLed;
   }
 }

@@ -70,12 +70,12 @@ export class WasmRaftCore implements RaftCore {
   readonly #payloads: PayloadStore;
   readonly #reader: EventReader;
   #commands = new ByteWriter(COMMAND_BYTES_INITIAL);
-  #running = false;
+  #isInExec = false;
   /** The number of ticks since the last activity in each group. */
   readonly #idleTicks: Map<GroupId, number> = new Map();
   /** True if a command other than `applied` has been queued since the last `exec` began. */
   #hasQueuedCommands = false;
-  #header: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
+  #lastExecHeader: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
 
   constructor(instance: CoreInstance, payloads: PayloadStore) {
     this.#instance = instance;
@@ -88,11 +88,11 @@ export class WasmRaftCore implements RaftCore {
   }
 
   get counters(): RaftCounters {
-    return { ...this.#header, externalPayloads: this.#payloads.count };
+    return { ...this.#lastExecHeader, externalPayloads: this.#payloads.count };
   }
 
   open(start: GroupStart): void {
-    const out = this.#command(Command.open, start.group);
+    const out = this.#queueCommand(Command.open, start.group);
     out.u64(start.replica);
     out.u64(start.hardState.term);
     out.u64(start.hardState.vote);
@@ -111,14 +111,14 @@ export class WasmRaftCore implements RaftCore {
   }
 
   close(group: GroupId): void {
-    this.#command(Command.close, group);
+    this.#queueCommand(Command.close, group);
   }
 
   tick(group: GroupId, quiesceAfterTicks: number = Number.POSITIVE_INFINITY): boolean {
     const idle = (this.#idleTicks.get(group) ?? 0) + 1;
     this.#idleTicks.set(group, idle);
     if (idle > quiesceAfterTicks) return false;
-    this.#command(Command.tick, group);
+    this.#queueCommand(Command.tick, group);
     return true;
   }
 
@@ -129,92 +129,92 @@ export class WasmRaftCore implements RaftCore {
   propose(group: GroupId, proposalId: number, data: Uint8Array): void {
     // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
     assert(data.length > 0, "a proposal is not empty");
-    const large = this.#payloads.isExternal(data.length);
-    const out = this.#command(large ? Command.proposeExternal : Command.propose, group);
+    const isExternal = this.#payloads.isExternal(data.length);
+    const out = this.#queueCommand(isExternal ? Command.proposeExternal : Command.propose, group);
     out.u64(proposalId);
-    if (large) this.#writeExternalPayload(out, data);
+    if (isExternal) this.#writeExternalPayload(out, data);
     else out.block(data);
   }
 
   proposeConfChange(group: GroupId, proposalId: number, change: Uint8Array): void {
-    const out = this.#command(Command.proposeConfChange, group);
+    const out = this.#queueCommand(Command.proposeConfChange, group);
     out.u64(proposalId);
     out.block(change);
   }
 
   readIndex(group: GroupId, context: number): void {
-    this.#command(Command.readIndex, group).u64(context);
+    this.#queueCommand(Command.readIndex, group).u64(context);
   }
 
   step(group: GroupId, message: Uint8Array): void {
-    // `#command` resets the group's idle ticks. A heartbeat does not count as activity, so the count is restored
+    // `#queueCommand` resets the group's idle ticks. A heartbeat does not count as activity, so the count is restored
     // afterwards.
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
     const withPlaceholders = this.#payloads.isExternal(message.length)
       ? this.#payloads.extractPayloads(message)
       : undefined;
-    if (withPlaceholders === undefined) this.#command(Command.step, group).block(message);
-    else this.#command(Command.stepExternal, group).block(withPlaceholders);
+    if (withPlaceholders === undefined) this.#queueCommand(Command.step, group).block(message);
+    else this.#queueCommand(Command.stepExternal, group).block(withPlaceholders);
     if (idle !== undefined) this.#idleTicks.set(group, idle);
   }
 
   stepSnapshot(group: GroupId, receivedIndex: Index, message: Uint8Array): void {
-    const out = this.#command(Command.stepSnapshot, group);
+    const out = this.#queueCommand(Command.stepSnapshot, group);
     out.u64(receivedIndex);
     out.block(message);
   }
 
   persisted(group: GroupId, readyNumber: number): void {
-    this.#command(Command.persisted, group).u64(readyNumber);
+    this.#queueCommand(Command.persisted, group).u64(readyNumber);
   }
 
   applied(group: GroupId, index: Index): void {
-    this.#command(Command.applied, group).u64(index);
+    this.#queueCommand(Command.applied, group).u64(index);
   }
 
   applyConfChange(group: GroupId, entry: Entry): void {
-    writeEntry(this.#command(Command.applyConfChange, group), entry);
+    writeEntry(this.#queueCommand(Command.applyConfChange, group), entry);
   }
 
   truncated(group: GroupId, index: Index): void {
-    this.#command(Command.truncated, group).u64(index);
+    this.#queueCommand(Command.truncated, group).u64(index);
   }
 
   transferLeader(group: GroupId, to: ReplicaId): void {
-    this.#command(Command.transferLeader, group).u64(to);
+    this.#queueCommand(Command.transferLeader, group).u64(to);
   }
 
   forgetLeader(group: GroupId): void {
-    this.#command(Command.forgetLeader, group);
+    this.#queueCommand(Command.forgetLeader, group);
   }
 
   campaign(group: GroupId): void {
-    this.#command(Command.campaign, group);
+    this.#queueCommand(Command.campaign, group);
   }
 
   setVoteOnly(group: GroupId, isVoteOnly: boolean): void {
-    this.#command(Command.setVoteOnly, group).u8(isVoteOnly ? 1 : 0);
+    this.#queueCommand(Command.setVoteOnly, group).u8(isVoteOnly ? 1 : 0);
   }
 
   reportUnreachable(group: GroupId, peer: ReplicaId): void {
-    this.#command(Command.reportUnreachable, group).u64(peer);
+    this.#queueCommand(Command.reportUnreachable, group).u64(peer);
   }
 
   reportSnapshot(group: GroupId, peer: ReplicaId, arrived: boolean): void {
-    const out = this.#command(Command.reportSnapshot, group);
+    const out = this.#queueCommand(Command.reportSnapshot, group);
     out.u64(peer);
     out.u8(arrived ? 1 : 0);
   }
 
   provideEntries(group: GroupId, peer: ReplicaId, entries: readonly Entry[]): void {
-    const out = this.#command(Command.provideEntries, group);
+    const out = this.#queueCommand(Command.provideEntries, group);
     out.u64(peer);
     this.#writeEntries(out, entries);
   }
 
   provideSnapshot(group: GroupId, peer: ReplicaId, index: Index, term: Term, confState: ConfState): void {
     assert(index > 0 && term > 0, "a snapshot covers at least one entry");
-    const out = this.#command(Command.provideSnapshot, group);
+    const out = this.#queueCommand(Command.provideSnapshot, group);
     out.u64(peer);
     out.u64(index);
     out.u64(term);
@@ -222,18 +222,18 @@ export class WasmRaftCore implements RaftCore {
   }
 
   exec(events: RaftEvents): boolean {
-    assert(!this.#running, "exec is not nested, and not called again after it failed");
-    this.#running = true;
+    assert(!this.#isInExec, "exec is not nested, and not called again after it failed");
+    this.#isInExec = true;
     this.#announcePayloads();
     this.#hasQueuedCommands = false;
     const reader = this.#reader;
     reader.begin(this.#instance.exec(this.#commands.view()));
     if (this.#commands.length > COMMAND_BYTES_RETAINED) this.#commands = new ByteWriter(COMMAND_BYTES_INITIAL);
     else this.#commands.reset();
-    this.#header = reader.header();
+    this.#lastExecHeader = reader.header();
     reader.deliver(events);
-    this.#running = false;
-    return this.#header.more || this.#hasQueuedCommands;
+    this.#isInExec = false;
+    return this.#lastExecHeader.more || this.#hasQueuedCommands;
   }
 
   progress(group: GroupId): PeerProgress[] {
@@ -276,7 +276,7 @@ export class WasmRaftCore implements RaftCore {
     out.u64(added.end);
   }
 
-  #command(kind: number, group: GroupId): ByteWriter {
+  #queueCommand(kind: number, group: GroupId): ByteWriter {
     if (kind !== Command.applied) this.#hasQueuedCommands = true;
     if (!BACKGROUND_COMMANDS.has(kind)) this.#idleTicks.delete(group);
     const out = this.#commands;

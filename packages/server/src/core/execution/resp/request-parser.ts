@@ -87,7 +87,7 @@ export class RequestParser {
   /** The length of the argument whose header has been read, or -1. */
   #bulkBytes = -1;
   /**
-   * The start and end of each argument, relative to `#base` in `#source`. Only the first `#argCount` pairs are valid.
+   * The start and end of each argument, relative to `#startInSource` in `#source`. Only the first `#argCount` pairs are valid.
    */
   readonly #bounds: number[] = [];
   #argCount = 0;
@@ -96,7 +96,7 @@ export class RequestParser {
   /** Caches `#source.buffer`, because that getter calls into native code each time. */
   #sourceBuffer: ArrayBufferLike | undefined;
   /** The offset of that command in `#source`. */
-  #base = 0;
+  #startInSource = 0;
   /** The command was rejected, and its remainder is being skipped. */
   #skipping = false;
   /** The bytes of the current argument that are still to be skipped, including its line ending. */
@@ -168,11 +168,11 @@ export class RequestParser {
   }
 
   argStart(arg: number): number {
-    return this.#base + (this.#bounds[arg * 2] as number);
+    return this.#startInSource + (this.#bounds[arg * 2] as number);
   }
 
   argEnd(arg: number): number {
-    return this.#base + (this.#bounds[arg * 2 + 1] as number);
+    return this.#startInSource + (this.#bounds[arg * 2 + 1] as number);
   }
 
   /** Returns a view of the argument, which stays valid. */
@@ -182,7 +182,7 @@ export class RequestParser {
     return new Uint8Array(this.#sourceBuffer, this.#source.byteOffset + from, this.argEnd(arg) - from);
   }
 
-  #pointInto(source: Uint8Array): void {
+  #setSource(source: Uint8Array): void {
     if (source === this.#source) return;
     this.#source = source;
     this.#sourceBuffer = undefined;
@@ -191,7 +191,7 @@ export class RequestParser {
   /** Appends input. The parser takes ownership of the chunk, so the caller must not modify it afterwards. */
   push(chunk: Uint8Array): void {
     if (this.#start === this.#end) {
-      this.#release();
+      this.#releaseBuffer();
       this.#bytes = chunk;
       this.#start = 0;
       this.#at = 0;
@@ -217,7 +217,7 @@ export class RequestParser {
 
   /** Releases the memory, and discards the buffered input. */
   close(): void {
-    this.#release();
+    this.#releaseBuffer();
     this.#bytes = EMPTY_BYTES;
     this.#start = 0;
     this.#at = 0;
@@ -238,7 +238,7 @@ export class RequestParser {
         if (this.#at === this.#end) {
           // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
           this.close();
-          this.#pointInto(EMPTY_BYTES);
+          this.#setSource(EMPTY_BYTES);
           if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.needsInput;
         }
@@ -263,10 +263,10 @@ export class RequestParser {
       }
       const parsed = this.#skipping ? this.#skipArgs() : this.#parseArgs();
       if (parsed !== Parsed.command) return parsed;
-      this.#base = this.#start;
+      this.#startInSource = this.#start;
       this.#start = this.#at;
       if (!this.#skipping) {
-        this.#pointInto(this.#bytes);
+        this.#setSource(this.#bytes);
         return parsed;
       }
     }
@@ -396,9 +396,9 @@ export class RequestParser {
     }
     // As in Redis, this check prevents cross-protocol scripting. A web page can make a browser send an HTTP request to
     // this port, with commands in the request's body.
-    if (HTTP.test(latin1(first))) return this.#protocolError("this is not an HTTP server");
-    this.#pointInto(new Uint8Array(first.buffer));
-    this.#base = 0;
+    if (HTTP_FIRST_WORD.test(latin1(first))) return this.#protocolError("this is not an HTTP server");
+    this.#setSource(new Uint8Array(first.buffer));
+    this.#startInSource = 0;
     this.#argCount = args.length;
     for (const [i, arg] of args.entries()) {
       this.#bounds[i * 2] = arg.byteOffset;
@@ -469,11 +469,11 @@ export class RequestParser {
     this.#isOwnBuffer = true;
   }
 
-  #release(): void {
+  #releaseBuffer(): void {
     if (this.#reservedBytes > 0) this.#budget.release(this.#reservedBytes);
     this.#reservedBytes = 0;
     this.#isOwnBuffer = false;
   }
 }
 
-const HTTP = /^(post|host:)$/i;
+const HTTP_FIRST_WORD = /^(post|host:)$/i;

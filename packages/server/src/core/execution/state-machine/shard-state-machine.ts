@@ -193,9 +193,9 @@ export class ShardStateMachine implements StateMachine {
     const decoder = this.#decoder;
     const runner = this.#runner;
     const { staging } = this.#features;
-    for (let warmedCommands = 0; this.#hasNextCommand; warmedCommands -= 1) {
+    for (let prefetchedLeft = 0; this.#hasNextCommand; prefetchedLeft -= 1) {
       // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
-      if (warmedCommands <= 0) warmedCommands = prefetcher.warmCpuCacheForEntry(decoder);
+      if (prefetchedLeft <= 0) prefetchedLeft = prefetcher.warmCpuCacheForEntry(decoder);
       // A command that is too large for one entry is logged in parts, followed by the operation `runStaged`. That
       // operation is replaced here by the assembled command.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);

@@ -30,7 +30,7 @@ export class Applier {
    */
   #confChange: Entry | undefined;
   /** The end of the current time slice. */
-  #untilMs = 0;
+  #timeSliceEndMs = 0;
   #isInLongCommand = false;
 
   constructor(
@@ -108,7 +108,7 @@ export class Applier {
     if (this.#queue.length === 0) return false;
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
-    this.#untilMs = startedMs + this.#node.admission.limits.applyMs;
+    this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
     const isOutOfTime = this.#applyEntries();
     store.addApplyTime(env.monotonicMs() - startedMs);
     return isOutOfTime;
@@ -141,7 +141,7 @@ export class Applier {
     return false;
   }
 
-  readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
+  readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#timeSliceEndMs;
 
   /** Returns false if the entry is only partly applied, because a command waits for rows or the time slice has ended. */
   #applyEntry(entry: Entry): boolean {

@@ -57,7 +57,7 @@ export class Proposal implements ReplySink {
   load: SlotLoad | undefined = undefined;
   #isCompleted = false;
   /** How many requests have received their replies while the entry is being applied. */
-  #replied = 0;
+  #repliedCount = 0;
 
   constructor(
     data: Uint8Array,
@@ -81,7 +81,7 @@ export class Proposal implements ReplySink {
 
   reply(position: number, reply: Reply): void {
     if (this.#isCompleted) return;
-    this.#replied = position + 1;
+    this.#repliedCount = position + 1;
     const request = this.requests[position];
     if (request === undefined) return;
     this.load?.countReply(request, reply);
@@ -99,7 +99,8 @@ export class Proposal implements ReplySink {
   completeAll(reply: Reply): void {
     if (this.#isCompleted) return;
     this.#isCompleted = true;
-    for (let at = this.#replied; at < this.requests.length; at += 1) (this.requests[at] as Request).complete(reply);
+    for (let at = this.#repliedCount; at < this.requests.length; at += 1)
+      (this.requests[at] as Request).complete(reply);
   }
 
   /** Fails all requests with this reply. The proposal must certainly have had no effect. */

@@ -17,7 +17,7 @@ import { type Clocks, logTimeOf, type Proposal, ProposalBuilder } from "./propos
 import type { PendingRequest, Request } from "./types.ts";
 import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
 
-const NOT_BEGUN: ErrorReply = {
+const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = {
   type: "error",
   kind: "CLUSTERDOWN",
   text: "The shard could not begin the write in time: it had no effect",
@@ -51,7 +51,7 @@ export class Proposals {
   /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
   readonly #lengths: ValueLengthBounds;
-  readonly #costMax: number;
+  readonly #inLogCostMax: number;
 
   /**
    * `appliedLengthOf` is needed to estimate what applying a write will cost (see `ValueLengthBounds`). Only tests set
@@ -65,7 +65,7 @@ export class Proposals {
   ) {
     this.#largeLimits = largeLimits;
     this.#largeWrites = new LargeWrites(largeLimits);
-    this.#costMax = inFlightCostMax;
+    this.#inLogCostMax = inFlightCostMax;
     const lengths = new ValueLengthBounds(appliedLengthOf, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
     this.#builder = new ProposalBuilder(
@@ -107,7 +107,7 @@ export class Proposals {
     // A proposal of an older term may still turn out to be lost. Its writes would then be routed again, so nothing may
     // overtake them.
     const oldest = this.#inLog[0];
-    return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#costMax);
+    return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#inLogCostMax);
   }
 
   /** Returns the entry to propose under this id. `canPropose` must be true. */
@@ -228,8 +228,8 @@ export class Proposals {
    */
   expire(arrivedBeforeMs: number): void {
     // These were never proposed, because the memtable is full or the outcome of earlier writes is unknown.
-    for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(NOT_BEGUN);
-    this.#largeWrites.expire(arrivedBeforeMs, NOT_BEGUN);
+    for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(TIMED_OUT_WITHOUT_EFFECT);
+    this.#largeWrites.expire(arrivedBeforeMs, TIMED_OUT_WITHOUT_EFFECT);
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
       this.#applying.completeAll(INDETERMINATE);
     for (const proposal of this.#inLog) {

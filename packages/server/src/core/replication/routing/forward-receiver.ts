@@ -51,9 +51,13 @@ import type { Request, TermConfirmation } from "../replica/index.ts";
 const WRONG_SLOT: ErrorReply = err(
   "the shard's leader finds the keys in another slot or shard; the nodes run incompatible versions",
 );
-const NO_USERS: ErrorReply = err("the change of users cannot be read; the nodes run incompatible versions");
-const NO_MEMBERS: ErrorReply = err("the change of members cannot be read; the nodes run incompatible versions");
-const NO_NODE: ErrorReply = err("the announcement names no node; the nodes run incompatible versions");
+const UNREADABLE_USERS_CHANGE: ErrorReply = err(
+  "the change of users cannot be read; the nodes run incompatible versions",
+);
+const UNREADABLE_MEMBERS_CHANGE: ErrorReply = err(
+  "the change of members cannot be read; the nodes run incompatible versions",
+);
+const UNREADABLE_ANNOUNCEMENT: ErrorReply = err("the announcement names no node; the nodes run incompatible versions");
 
 /**
  * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an
@@ -69,10 +73,11 @@ export function validateForward(
     const [argument, ...rest] = args;
     const hasOneArgument = argument !== undefined && rest.length === 0;
     if (opcode === ANNOUNCE.opcode)
-      return hasOneArgument && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : NO_NODE;
-    if (opcode === USERS.opcode) return hasOneArgument && decodeUsersChange(argument) !== undefined ? USERS : NO_USERS;
+      return hasOneArgument && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : UNREADABLE_ANNOUNCEMENT;
+    if (opcode === USERS.opcode)
+      return hasOneArgument && decodeUsersChange(argument) !== undefined ? USERS : UNREADABLE_USERS_CHANGE;
     if (opcode === MEMBERS.opcode)
-      return hasOneArgument && decodeMembersChange(argument) !== undefined ? MEMBERS : NO_MEMBERS;
+      return hasOneArgument && decodeMembersChange(argument) !== undefined ? MEMBERS : UNREADABLE_MEMBERS_CHANGE;
     if (opcode === EDIT_MAP.opcode && hasOneArgument && decodeMapEdit(argument) !== undefined) return EDIT_MAP;
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknownCommand(opcode);
@@ -145,7 +150,7 @@ export class ForwardedRequest implements Request {
   readonly #respond: ReplyTarget;
   readonly #traced: boolean;
   /** The read has been retried, so later requests may have run before it. */
-  #late = false;
+  #isLate = false;
 
   constructor(validated: CommandSpec | ErrorReply, forward: Forward, from: NodeId, respond: ReplyTarget) {
     const refused = "kind" in validated;
@@ -167,7 +172,7 @@ export class ForwardedRequest implements Request {
   }
 
   complete(reply: Reply): void {
-    const response = { id: this.#id, reply, late: this.#late };
+    const response = { id: this.#id, reply, late: this.#isLate };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
     // Flow control may replace the reply to a repeatable command with "send it again". For a write in a session, the
     // sender would wrongly conclude that the write has not run. So only commands without a session are repeatable.
@@ -192,7 +197,7 @@ export class ForwardedRequest implements Request {
   }
 
   retried(): void {
-    this.#late = true;
+    this.#isLate = true;
   }
 
   returnToSender(): void {

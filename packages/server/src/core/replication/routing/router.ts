@@ -23,10 +23,10 @@ import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
-const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
+const QUEUE_FULL: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
 /** The reason in the error for a write that has timed out while waiting for a higher format level. */
-const NOT_YET = "the newest level is not in force yet";
+const LEVEL_WAIT_TIMED_OUT = "the newest level is not in force yet";
 
 /**
  * The state of this node's replica of a shard.
@@ -103,9 +103,9 @@ export class Router {
     const maySkipQueue = queue === undefined || isFromCoordinator(request.spec.opcode);
     if (maySkipQueue && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
-      return refuse(request, TOO_MANY);
+      return refuse(request, QUEUE_FULL);
     }
-    this.#push(group, [{ request, args, arrivedMs }]);
+    this.#enqueue(group, [{ request, args, arrivedMs }]);
   }
 
   /**
@@ -121,19 +121,19 @@ export class Router {
    * requests must have had no effect so far.
    */
   requeue(group: GroupId, items: readonly PendingRequest[]): void {
-    const again: PendingRequest[] = [];
+    const requeued: PendingRequest[] = [];
     for (const item of items) {
       if (item.request.returnToSender !== undefined) item.request.returnToSender();
       else {
         item.request.retried?.();
-        again.push(item);
+        requeued.push(item);
       }
     }
-    if (again.length === 0) return;
+    if (requeued.length === 0) return;
     const queue = this.#queues.get(group) ?? [];
     this.#queues.delete(group);
     for (const item of queue) this.#countWaiting(item, -1);
-    this.#push(group, again.concat(queue));
+    this.#enqueue(group, requeued.concat(queue));
   }
 
   /**
@@ -143,14 +143,14 @@ export class Router {
   drain(group: GroupId): void {
     const queue = this.#queues.get(group);
     if (queue === undefined) return;
-    let done = 0;
+    let dispatched = 0;
     for (const item of queue) {
       if (!this.#dispatch(group, item.request, item.args, item.arrivedMs)) break;
       this.#countWaiting(item, -1);
-      done += 1;
+      dispatched += 1;
     }
-    if (done === queue.length) this.#queues.delete(group);
-    else if (done > 0) this.#queues.set(group, queue.slice(done));
+    if (dispatched === queue.length) this.#queues.delete(group);
+    else if (dispatched > 0) this.#queues.set(group, queue.slice(dispatched));
   }
 
   /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
@@ -164,28 +164,28 @@ export class Router {
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
-      const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
-      const arrivedBeforeMs = this.#arrivals.nowMs() - timeoutExtensionMs - holdMs;
-      const expired = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
-      if (expired.length === 0) continue;
+      const waitMsMax = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
+      const arrivedBeforeMs = this.#arrivals.nowMs() - timeoutExtensionMs - waitMsMax;
+      const timedOut = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
+      if (timedOut.length === 0) continue;
       const kept = queue.filter((item) => item.arrivedMs > arrivedBeforeMs);
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
       coverageProbe("router: no leader for too long");
       const error = hasLeader ? LEADER_OVERLOADED : noLeaderError(map.current, group);
-      for (const item of expired) {
+      for (const item of timedOut) {
         this.#countWaiting(item, -1);
-        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : error);
+        refuse(item.request, this.#waitsForHigherLevel(group, item) ? levelTooLowError(LEVEL_WAIT_TIMED_OUT) : error);
       }
     }
   }
 
-  #isTooNew(group: GroupId, { request, args }: PendingRequest): boolean {
+  #waitsForHigherLevel(group: GroupId, { request, args }: PendingRequest): boolean {
     const replica = this.#dependencies.replicas.get(group);
-    return replica?.leads === true && replica.requests.canSubmit && isTooNew(replica, request, args);
+    return replica?.leads === true && replica.requests.canSubmit && needsHigherLevel(replica, request, args);
   }
 
-  #push(group: GroupId, items: readonly PendingRequest[]): void {
+  #enqueue(group: GroupId, items: readonly PendingRequest[]): void {
     const queue = this.#queues.get(group);
     if (queue === undefined) this.#queues.set(group, [...items]);
     else queue.push(...items);
@@ -204,7 +204,7 @@ export class Router {
     const route = ROUTES[this.#kindOf(group, request)][role];
     switch (route) {
       case "local":
-        return this.#submit(replica as Replica, request, args, arrivedMs);
+        return this.#submitToLocalLeader(replica as Replica, request, args, arrivedMs);
       case "localStale":
         if (replica?.requests.hasRoomForReads !== true) return false;
         replica.requests.readStale(request, args, arrivedMs);
@@ -257,7 +257,7 @@ export class Router {
   }
 
   /** Passes the request to the local leader, or rejects it. Returns false if the request has to wait. */
-  #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+  #submitToLocalLeader(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { coordinator } = this.#dependencies;
     const isCoordinated = coordinator.handles(replica.group, request);
     const canSubmit = isCoordinated
@@ -265,11 +265,11 @@ export class Router {
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
     let refusal = leaderErrorFor(replica, request, this.#dependencies);
-    if (refusal === undefined && isTooNew(replica, request, args)) {
+    if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       // If nothing blocks the upgrade, the write waits for the new format level.
       if (obstacle === undefined) return false;
-      refusal = tooNew(obstacle);
+      refusal = levelTooLowError(obstacle);
     }
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
@@ -325,7 +325,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  * Whether the write needs a higher format level than the shard has, so that some replica might be unable to decode it.
  * Reads are never too new, because they are not logged.
  */
-const isTooNew = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
+const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   stateMachine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > stateMachine.level;
 
 /**
@@ -335,7 +335,7 @@ const isTooNew = ({ stateMachine }: Replica, { spec, slot }: Request, args: read
 const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Request): boolean =>
   stateMachine.level < LEVEL_3 && sessionHeader?.isFromClient === true && stateMachine.applied.term !== term;
 
-const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
+const levelTooLowError = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
 /**
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.

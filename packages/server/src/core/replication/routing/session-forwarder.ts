@@ -23,7 +23,7 @@ import { noLeaderError } from "./no-leader.ts";
 import type { ReplyOffer } from "./reply-receiver.ts";
 import type { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
-const NOT_TAKEN: Reply = {
+const TIMED_OUT_WITHOUT_EFFECT: Reply = {
   type: "error",
   kind: "CLUSTERDOWN",
   text: "The shard's leader could not take the write in time: it had no effect",
@@ -192,13 +192,13 @@ export class SessionForwarder {
     // The timeouts below are checked against this earlier time, which extends them all.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
-      this.#expire(session, delayedNowMs);
+      this.#failTimedOutWrites(session, delayedNowMs);
       // The shard expires idle sessions, and a write that is retried in an expired session has an unknown outcome. This
       // node therefore stops using a session after half the idle time.
       if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
         session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
-      if (isLost(session, delayedNowMs)) this.#rewind(session);
+      if (seemsLost(session, delayedNowMs)) this.#rewind(session);
       this.retarget(session.group);
     }
     // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
@@ -399,9 +399,9 @@ export class SessionForwarder {
   }
 
   /** Fails writes that have waited too long. The oldest write decides, because later ones cannot run before it. */
-  #expire(session: ForwardSession, delayedNowMs: number): void {
-    const first = session.writes.find((write) => !write.isCompleted);
-    if (first === undefined) return;
+  #failTimedOutWrites(session: ForwardSession, delayedNowMs: number): void {
+    const oldest = session.writes.find((write) => !write.isCompleted);
+    if (oldest === undefined) return;
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
@@ -409,32 +409,32 @@ export class SessionForwarder {
     // Large writes and writes to the coordinator get a longer timeout. The extra time must not prolong the wait for a
     // missing leader, so it is limited to the time between the write's arrival and the last moment at which the shard
     // had a leader.
-    const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - first.arrivedMs));
-    if (mayTakeEffect(first)) {
-      if (delayedNowMs - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
+    const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - oldest.arrivedMs));
+    if (mayTakeEffect(oldest)) {
+      if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
     // A write that has queued behind others for seconds must not fail because of an ordinary election.
     if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADER_WAIT_MS : REQUEST_MS_MAX);
-    if (first.arrivedMs > deadlineMs) return;
+    if (oldest.arrivedMs > deadlineMs) return;
     coverageProbe("forward: write timed out before it was sent");
-    const expired = session.writes.filter(
+    const timedOut = session.writes.filter(
       (write) => !write.isCompleted && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
     );
-    for (const write of expired) {
+    for (const write of timedOut) {
       write.isCompleted = true;
       this.#inFlight.remove(write);
     }
     // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
     this.#abandon(session);
-    const error = leaderless ? noLeaderError(map, session.group) : NOT_TAKEN;
-    for (const write of expired) write.request.complete(error);
+    const error = leaderless ? noLeaderError(map, session.group) : TIMED_OUT_WITHOUT_EFFECT;
+    for (const write of timedOut) write.request.complete(error);
   }
 }
 
 /** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
-function isLost(
+function seemsLost(
   { sentCount, isOpening, writes, activeMs, completedSentMs, extraMs }: ForwardSession,
   nowMs: number,
 ): boolean {

@@ -56,7 +56,7 @@ export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
 export const INFLIGHT_PER_NODE_MAX = 8_192;
 
 /** The number of words before the wrapped command in `SHERD.ONCE session number acknowledged-below COMMAND ...`. */
-const ONCE_ARGS = 4;
+const ONCE_HEADER_WORDS = 4;
 
 /** An opcode identifies a command in Raft entries. A command that never runs on a shard, such as PING, has none. */
 const NO_OPCODE = 0;
@@ -65,7 +65,7 @@ const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
   subcommand !== undefined && word(subcommand) === "caching";
 
 /** A local command that has to wait before it can run. */
-interface HeldLocal {
+interface LocalCall {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   /** The session and sequence number of an EXEC that is wrapped in SHERD.ONCE. */
@@ -97,7 +97,7 @@ export class CommandIntake {
   readonly #largeCommands: LargeCommands;
   readonly #sessionCommands: SessionCommands;
   /** The oldest command that has not started. */
-  #held: InFlightRequest | HeldLocal | undefined;
+  #held: InFlightRequest | LocalCall | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #userOfHeld: User | undefined;
   /** A local command that has started and will reply asynchronously. No later command starts until it has replied. */
@@ -136,8 +136,8 @@ export class CommandIntake {
     if (this.#largeCommands.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= INFLIGHT_PER_CONNECTION_MAX) return false;
-    const unused = INFLIGHT_PER_NODE_MAX - this.#shared.requestsInFlight;
-    return length === 0 || length < unused;
+    const roomOnNode = INFLIGHT_PER_NODE_MAX - this.#shared.requestsInFlight;
+    return length === 0 || length < roomOnNode;
   }
 
   #isSelectInFlight(): boolean {
@@ -217,26 +217,32 @@ export class CommandIntake {
    */
   #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
-    const given = Array.from({ length: Math.min(parser.argCount - 1, ONCE_ARGS) }, (_, at) => parser.arg(at + 1));
-    if (!arityFits(spec, given.length)) return this.#reject(spec, given, wrongArity(spec.name));
-    const [session, sequence, ackedBelow] = given as [Uint8Array, Uint8Array, Uint8Array];
+    const onceArgs = Array.from({ length: Math.min(parser.argCount - 1, ONCE_HEADER_WORDS) }, (_, at) =>
+      parser.arg(at + 1),
+    );
+    if (!arityFits(spec, onceArgs.length)) return this.#reject(spec, onceArgs, wrongArity(spec.name));
+    const [session, sequence, ackedBelow] = onceArgs as [Uint8Array, Uint8Array, Uint8Array];
     const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
-    if ("kind" in sessionHeader) return this.#reject(spec, given, sessionHeader);
-    const inner = findCommand(parser.source, parser.argStart(ONCE_ARGS), parser.argEnd(ONCE_ARGS));
+    if ("kind" in sessionHeader) return this.#reject(spec, onceArgs, sessionHeader);
+    const inner = findCommand(parser.source, parser.argStart(ONCE_HEADER_WORDS), parser.argEnd(ONCE_HEADER_WORDS));
     // Among the commands without an opcode, only EXEC can be wrapped. An unknown command gets its own error later, and
     // a subcommand may turn out to run on a shard.
     const isAllowed =
       inner === undefined || inner.opcode !== NO_OPCODE || inner.subcommands !== undefined || inner.name === "exec";
     return isAllowed
-      ? this.#checkAndStart(inner, ONCE_ARGS, sessionHeader)
-      : this.#reject(spec, given, NOT_ALLOWED_IN_ONCE);
+      ? this.#checkAndStart(inner, ONCE_HEADER_WORDS, sessionHeader)
+      : this.#reject(spec, onceArgs, NOT_ALLOWED_IN_ONCE);
   }
 
   /** Checks and starts the parsed command. `nameAt` is the index of its name, which is 0 except after SHERD.ONCE. */
-  #checkAndStart(named: CommandSpec | undefined, nameAt: number, sessionHeader: SessionHeader | undefined): boolean {
+  #checkAndStart(
+    namedSpec: CommandSpec | undefined,
+    nameAt: number,
+    sessionHeader: SessionHeader | undefined,
+  ): boolean {
     const parser = this.#parser;
     const count = parser.argCount - nameAt;
-    let spec = named;
+    let spec = namedSpec;
     const args = new Array<Uint8Array>(count - 1);
     for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(nameAt + i);
     // A subcommand such as OBJECT ENCODING runs on a shard, although its container has no opcode.
@@ -266,8 +272,9 @@ export class CommandIntake {
       return this.#reject(spec, args, NO_DATABASE_SELECTED);
     }
     if (this.#transactions !== undefined) {
-      const queued = this.#transactions.queue(spec, parser.arg(nameAt), args);
-      if (queued !== undefined) return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
+      const queueReply = this.#transactions.queue(spec, parser.arg(nameAt), args);
+      if (queueReply !== undefined)
+        return queueReply.type === "error" ? this.#reject(spec, args, queueReply) : this.#reply(queueReply);
     }
     if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(nameAt), args));
     return spec.opcode === NO_OPCODE
@@ -307,7 +314,7 @@ export class CommandIntake {
   }
 
   #retryHeld(): boolean {
-    const held = this.#held as InFlightRequest | HeldLocal;
+    const held = this.#held as InFlightRequest | LocalCall;
     this.#held = undefined;
     const denied = this.#recheckHeld(held);
     if (denied !== undefined) {
@@ -322,7 +329,7 @@ export class CommandIntake {
   }
 
   /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
-  #recheckHeld(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
+  #recheckHeld(held: InFlightRequest | LocalCall): ErrorReply | undefined {
     const client = this.#client;
     if (client.user !== this.#userOfHeld) {
       const denied =
@@ -336,7 +343,7 @@ export class CommandIntake {
   }
 
   /** Holds a command that must wait, and returns false. */
-  #hold(held: InFlightRequest | HeldLocal): boolean {
+  #hold(held: InFlightRequest | LocalCall): boolean {
     this.#held = held;
     this.#userOfHeld = this.#client.user;
     return false;
@@ -379,8 +386,8 @@ export class CommandIntake {
     return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
   }
 
-  #runWhenAdmitted(held: HeldLocal, run: () => boolean): boolean {
-    return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(held);
+  #runWhenAdmitted(call: LocalCall, run: () => boolean): boolean {
+    return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(call);
   }
 
   /** Handles SHERD.OPEN and SHERD.CLOSE. */
@@ -437,14 +444,14 @@ export class CommandIntake {
     // asks admission control later, when the shard has replied.
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
-    const held = { spec, args, sessionHeader };
+    const call = { spec, args, sessionHeader };
     return needsAdmission
-      ? this.#runWhenAdmitted(held, () => this.#runTransactionCommand(held))
-      : this.#runTransactionCommand(held);
+      ? this.#runWhenAdmitted(call, () => this.#runTransactionCommand(call))
+      : this.#runTransactionCommand(call);
   }
 
-  #runTransactionCommand(held: HeldLocal): boolean {
-    const { spec, args, sessionHeader } = held;
+  #runTransactionCommand(call: LocalCall): boolean {
+    const { spec, args, sessionHeader } = call;
     const transactions = this.#transactions as Transactions;
     const result = transactions.handle(spec, args);
     if (result instanceof InFlightRequest) {
@@ -457,7 +464,7 @@ export class CommandIntake {
       this.#shared.timer.countLocal(spec, result);
       return this.#reply(result);
     }
-    return this.#hold(held);
+    return this.#hold(call);
   }
 
   /** Replies to a command that is rejected before it starts. */

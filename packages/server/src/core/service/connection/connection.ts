@@ -243,9 +243,9 @@ export class Connection extends Client implements ScheduledWork {
     // again, and the two stalls must not be timed as one.
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#isProcessingInput = true;
-    let mayHaveMore = true;
-    for (let started = 1; mayHaveMore && !this.#isClosing && this.#intake.mayStart; started += 1) {
-      mayHaveMore = this.#intake.startNext();
+    let mayHaveMoreInput = true;
+    for (let started = 1; mayHaveMoreInput && !this.#isClosing && this.#intake.mayStart; started += 1) {
+      mayHaveMoreInput = this.#intake.startNext();
       this.replies.endCommand();
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
       if (started % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
@@ -254,14 +254,14 @@ export class Connection extends Client implements ScheduledWork {
       }
     }
     this.#isProcessingInput = false;
-    this.#hasWaitingInput = mayHaveMore || this.#intake.hasHeldCommand;
+    this.#hasWaitingInput = mayHaveMoreInput || this.#intake.hasHeldCommand;
     this.#writeOutput();
     if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
       this.#sender.repeatReads();
       // A repeated read fails at once if the ACL rules no longer allow it, and that error must be written too.
       this.#writeOutput();
     }
-    const isDone = !this.hasPendingCommands && this.#shouldClose(mayHaveMore);
+    const isDone = !this.hasPendingCommands && this.#shouldClose(mayHaveMoreInput);
     if (isDone) this.#isClosing = true;
     this.#applyBackpressure();
     if (isDone) this.socket.close();
@@ -302,9 +302,11 @@ export class Connection extends Client implements ScheduledWork {
     return this.replies.isBackedUp || this.blockedBy !== undefined;
   }
 
-  #shouldClose(mayHaveMore: boolean): boolean {
+  #shouldClose(mayHaveMoreInput: boolean): boolean {
     if (this.#isClosing) return true;
-    return !mayHaveMore && (this.#isInputEnded || (this.#isShuttingDown && !this.hasPartialInput && this.#isIdle()));
+    return (
+      !mayHaveMoreInput && (this.#isInputEnded || (this.#isShuttingDown && !this.hasPartialInput && this.#isIdle()))
+    );
   }
 
   /** Closing right after a reply could lose the next command, which the client sends as soon as it sees that reply. */

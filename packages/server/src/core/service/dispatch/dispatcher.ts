@@ -131,9 +131,9 @@ export class Dispatcher {
     database: number,
     client: KeyScope,
   ): Slot | CoordinatorRoute | Reply {
-    const slot = this.#validate(spec, args, database, this.shardLookupFor(client));
-    if (typeof slot === "number" || !isCrossSlotError(slot)) return slot;
-    return this.#routeToCoordinator(spec, args, database, client, slot);
+    const slotOrError = this.#validate(spec, args, database, this.shardLookupFor(client));
+    if (typeof slotOrError === "number" || !isCrossSlotError(slotOrError)) return slotOrError;
+    return this.#routeToCoordinator(spec, args, database, client, slotOrError);
   }
 
   #routeToCoordinator(
@@ -144,8 +144,8 @@ export class Dispatcher {
     crossSlotError: Reply,
   ): CoordinatorRoute | Reply {
     if (!this.mayCoordinate(client)) return crossSlotError;
-    const slot = this.#validate(spec, args, database, ONE_SHARD);
-    return typeof slot === "number" ? new CoordinatorRoute(slot) : slot;
+    const slotOrError = this.#validate(spec, args, database, ONE_SHARD);
+    return typeof slotOrError === "number" ? new CoordinatorRoute(slotOrError) : slotOrError;
   }
 
   #validate(
@@ -154,8 +154,8 @@ export class Dispatcher {
     database: number,
     shardOf: ShardOf | undefined,
   ): Slot | Reply {
-    const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
-    return typeof slot === "number" && database !== 0 ? withDatabaseNumber(database, slot) : slot;
+    const slotOrError = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
+    return typeof slotOrError === "number" && database !== 0 ? withDatabaseNumber(database, slotOrError) : slotOrError;
   }
 
   /** Whether a script may use keys outside the shard that it is sent to, judging by its recent runs. */

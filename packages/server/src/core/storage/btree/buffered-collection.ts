@@ -70,47 +70,47 @@ export class BufferedCollection {
   }
 
   get trees(): readonly Tree[] {
-    return this.#shapes.map((_, number) => this.tree(number));
+    return this.#shapes.map((_, treeNumber) => this.tree(treeNumber));
   }
 
-  tree(number: number): Tree {
-    let tree = this.#trees[number];
+  tree(treeNumber: number): Tree {
+    let tree = this.#trees[treeNumber];
     if (tree === undefined) {
-      tree = this.#open(number);
-      this.#trees[number] = tree;
+      tree = this.#open(treeNumber);
+      this.#trees[treeNumber] = tree;
     }
     return tree;
   }
 
-  #open(number: number): Tree {
-    const shape = this.#shapes[number] as Shape;
+  #open(treeNumber: number): Tree {
+    const shape = this.#shapes[treeNumber] as Shape;
     const payload = this.#payload;
-    if (number >= this.#storedTreeCount) return new Tree(this.pages, shape, rootNumber(number), undefined, 0);
-    const at = this.#rootOffsets[number] as number;
-    const length = u16At(payload, at);
-    if (length === 0)
+    if (treeNumber >= this.#storedTreeCount) return new Tree(this.pages, shape, rootNumber(treeNumber), undefined, 0);
+    const at = this.#rootOffsets[treeNumber] as number;
+    const leafBytes = u16At(payload, at);
+    if (leafBytes === 0)
       return new Tree(
         this.pages,
         shape,
-        rootNumber(number),
-        this.pages.read(rootNumber(number)),
+        rootNumber(treeNumber),
+        this.pages.read(rootNumber(treeNumber)),
         u32At(payload, at + 2),
       );
-    const root = payload.subarray(at + 2, at + 2 + length);
-    return new Tree(this.pages, shape, rootNumber(number), root, entryCountOf(root));
+    const root = payload.subarray(at + 2, at + 2 + leafBytes);
+    return new Tree(this.pages, shape, rootNumber(treeNumber), root, entryCountOf(root));
   }
 
   /** Returns the number of elements in a tree, without reading a page. */
-  countOf(number: number): number {
-    const tree = this.#trees[number];
+  countOf(treeNumber: number): number {
+    const tree = this.#trees[treeNumber];
     if (tree !== undefined) return tree.count;
-    if (number >= this.#storedTreeCount) return 0;
-    const at = this.#rootOffsets[number] as number;
-    return u16At(this.#payload, at) === 0 ? u32At(this.#payload, at + 2) : this.tree(number).count;
+    if (treeNumber >= this.#storedTreeCount) return 0;
+    const at = this.#rootOffsets[treeNumber] as number;
+    return u16At(this.#payload, at) === 0 ? u32At(this.#payload, at + 2) : this.tree(treeNumber).count;
   }
 
-  #hadRootPage(number: number): boolean {
-    return number < this.#storedTreeCount && u16At(this.#payload, this.#rootOffsets[number] as number) === 0;
+  #hadRootPage(treeNumber: number): boolean {
+    return treeNumber < this.#storedTreeCount && u16At(this.#payload, this.#rootOffsets[treeNumber] as number) === 0;
   }
 
   /** Encodes the new head row, and returns it with the changes to the pages. */
@@ -123,8 +123,8 @@ export class BufferedCollection {
       else if (this.#hadRootPage(i)) pages.delete(rootNumber(i));
     }
     const id = this.id === 0 && pages.changes.size > 0 ? this.#store.allocateValueId() : this.id;
-    let trees = this.#shapes.length;
-    while (trees > 1 && this.countOf(trees - 1) === 0) trees -= 1;
+    let treeCount = this.#shapes.length;
+    while (treeCount > 1 && this.countOf(treeCount - 1) === 0) treeCount -= 1;
     out.reset();
     out.u8(
       (id === 0 ? 0 : HAS_VALUE_ID) |
@@ -136,8 +136,8 @@ export class BufferedCollection {
       out.u32(pages.nextNumber);
     }
     if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
-    out.u8(trees);
-    for (let i = 0; i < trees; i += 1) this.#writeRoot(i);
+    out.u8(treeCount);
+    for (let i = 0; i < treeCount; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
     // If a payload fills its whole buffer, callers keep it instead of copying it (`canRetainWithoutCopy`). But `out` is
     // reused, so return a copy in that case.
@@ -145,13 +145,13 @@ export class BufferedCollection {
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }
 
-  #writeRoot(number: number): void {
-    const tree = this.#trees[number];
-    if (tree === undefined && number < this.#storedTreeCount) {
-      out.bytes(this.#payload.subarray(this.#rootOffsets[number], this.#rootOffsets[number + 1]));
+  #writeRoot(treeNumber: number): void {
+    const tree = this.#trees[treeNumber];
+    if (tree === undefined && treeNumber < this.#storedTreeCount) {
+      out.bytes(this.#payload.subarray(this.#rootOffsets[treeNumber], this.#rootOffsets[treeNumber + 1]));
       return;
     }
-    const { isLeaf, root, count } = tree ?? this.tree(number);
+    const { isLeaf, root, count } = tree ?? this.tree(treeNumber);
     out.u16(isLeaf ? root.length : 0);
     if (isLeaf) out.bytes(root);
     else out.u32(count);

@@ -31,7 +31,7 @@ export class InPlaceCollection implements Pages {
   readonly #edits: PageEdit[] = [];
   /** The offset of each tree's root in `head`. */
   readonly #rootOffsets: number[] = [0, 0];
-  #id = 0;
+  #valueId = 0;
   #slot: Slot | undefined;
   #pages: EditablePageStore | undefined;
 
@@ -46,7 +46,7 @@ export class InPlaceCollection implements Pages {
     this.head = head;
     this.#pages = pages;
     this.#slot = slot;
-    this.#id = hasValueId ? u64At(head, 1) : 0;
+    this.#valueId = hasValueId ? u64At(head, 1) : 0;
     let at = hasValueId ? 1 + ID_AND_NEXT_PAGE_BYTES : 1;
     this.nextExpiryMs = 0;
     if ((flags & HAS_EXPIRIES) !== 0) {
@@ -63,15 +63,15 @@ export class InPlaceCollection implements Pages {
         tree.openEmpty();
         continue;
       }
-      const length = u16At(head, at);
+      const leafBytes = u16At(head, at);
       this.#rootOffsets[i] = at;
       at += 2;
-      if (length === 0) tree.open(undefined, u32At(head, at));
+      if (leafBytes === 0) tree.open(undefined, u32At(head, at));
       else {
-        const root = head.subarray(at, at + length);
+        const root = head.subarray(at, at + leafBytes);
         tree.open(root, entryCountOf(root));
       }
-      at += length === 0 ? 4 : length;
+      at += leafBytes === 0 ? 4 : leafBytes;
     }
     this.typeDataAt = at;
   }
@@ -103,21 +103,21 @@ export class InPlaceCollection implements Pages {
   applyPageEdits(): void {
     const pages = this.#pages as EditablePageStore;
     for (let i = 0; i < this.#edits.length; i += 1)
-      pages.editPage(this.#slot as Slot, this.#id, this.#edits[i] as PageEdit);
+      pages.editPage(this.#slot as Slot, this.#valueId, this.#edits[i] as PageEdit);
   }
 
   // --- `Pages`, through which the trees read their pages
 
   has(pageNumber: number): boolean {
-    return this.#pages?.page(this.#slot as Slot, this.#id, pageNumber) !== undefined;
+    return this.#pages?.page(this.#slot as Slot, this.#valueId, pageNumber) !== undefined;
   }
 
   read(pageNumber: number): Uint8Array {
-    return this.#pages?.page(this.#slot as Slot, this.#id, pageNumber) ?? abortCommand();
+    return this.#pages?.page(this.#slot as Slot, this.#valueId, pageNumber) ?? abortCommand();
   }
 
   peek(pageNumber: number, bytes: number): Uint8Array | undefined {
-    return this.#pages?.peekPage(this.#slot as Slot, this.#id, pageNumber, bytes);
+    return this.#pages?.peekPage(this.#slot as Slot, this.#valueId, pageNumber, bytes);
   }
 
   chargeCopy(bytes: number): void {

@@ -132,7 +132,7 @@ class WriteAheadLog implements Log {
   #onClosed: (() => void) | undefined;
   #closed = false;
   #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
-  readonly #syncs: DurationHistogram = new DurationHistogram();
+  readonly #writeDurations: DurationHistogram = new DurationHistogram();
   /** The time at which the write in flight was submitted to the disk. */
   #submittedAtMs = 0;
 
@@ -232,7 +232,7 @@ class WriteAheadLog implements Log {
   }
 
   get stats(): LogStats {
-    return { ...this.#stats, rewrites: this.#retention.rewrites, syncs: this.#syncs };
+    return { ...this.#stats, rewrites: this.#retention.rewrites, syncs: this.#writeDurations };
   }
 
   // --- appending
@@ -381,7 +381,7 @@ class WriteAheadLog implements Log {
   }
 
   #onWritten(frame: Frame): void {
-    this.#syncs.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
+    this.#writeDurations.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
     // The frame names the oldest segment that is still needed, so older files can now be recycled.

@@ -139,9 +139,9 @@ export class Hash extends Collection {
   get nextLiveExpiryMs(): number {
     const expiries = this.#ttlTree();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
-    const expired = expiries.rank();
-    if (expired > 0 && expiries.seekAt(expired - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
-    return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
+    const expiredCount = expiries.rank();
+    if (expiredCount > 0 && expiries.seekAt(expiredCount - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
+    return expiries.seekAt(expiredCount) ? expiryAt(expiries.key, 0) : 0;
   }
 
   /**

@@ -35,6 +35,7 @@ import {
 import { TableMemory } from "./table-memory.ts";
 
 const NOT_EDITABLE = REPLACED | Flag.external | Flag.shared;
+const SAMPLE_ROWS_PER_BLOCK = 64;
 
 // `find` returns a positive address if the key's row is in memory, and otherwise one of these:
 /** The key does not exist. */
@@ -98,8 +99,8 @@ export class MemoryRows {
   /** The key on which `find`, `put` and the other methods with a key index and a slot work. */
   readonly currentKey: KeyHash;
   readonly arena: RowArena;
-  readonly #tables: TableMemory = new TableMemory();
-  readonly #keyIndexes: KeyIndexes = new KeyIndexes(this.#tables);
+  readonly #tableMemory: TableMemory = new TableMemory();
+  readonly #keyIndexes: KeyIndexes = new KeyIndexes(this.#tableMemory);
   readonly #evictor: Evictor;
   readonly #smallValueBytesMax: number;
   /** The largest payload that can be edited in place. */
@@ -119,7 +120,7 @@ export class MemoryRows {
     this.currentKey = new KeyHash(...seeds);
     const blocks = new BlockPool(blockWords ?? BLOCK_WORDS, spareBytesMax);
     this.arena = new RowArena(blocks);
-    this.prefetcher = new CpuCachePrefetcher(this.#tables, blocks, this.frequencies);
+    this.prefetcher = new CpuCachePrefetcher(this.#tableMemory, blocks, this.frequencies);
     this.#smallValueBytesMax = smallValueBytesMax;
     this.#capacityBytesMax = Math.min(this.arena.externalBytesMin - 1, CAPACITY_BYTES_MAX);
     this.#keyIndexBytesMax = keyIndexBytesMax;
@@ -127,7 +128,7 @@ export class MemoryRows {
   }
 
   get keyIndexBytes(): number {
-    return this.#tables.bytes;
+    return this.#tableMemory.bytes;
   }
 
   /**
@@ -135,11 +136,11 @@ export class MemoryRows {
    * when the indexes were full.
    */
   get keyIndexHalfEmpty(): boolean {
-    return this.#tables.bytes <= this.#keyIndexBytesMax / 2;
+    return this.#tableMemory.bytes <= this.#keyIndexBytesMax / 2;
   }
 
   get keyIndexFull(): boolean {
-    return this.#tables.bytes > this.#keyIndexBytesMax;
+    return this.#tableMemory.bytes > this.#keyIndexBytesMax;
   }
 
   /** Creates an empty index. Pass `isComplete` if the engine has no rows under this key prefix either. */
@@ -173,20 +174,20 @@ export class MemoryRows {
     const key = this.currentKey;
     const { table } = keyIndex;
     const { hashCode } = key;
-    let cold = -1;
+    let coldEntry = -1;
     for (let at = table.seek(slot, hashCode); at >= 0; at = table.next(hashCode, at)) {
       const address = table.words[at + 1] as number;
       if (address < 0) {
         // A cold entry has a fingerprint of its key in place of an address (`key-entry.ts`).
-        if ((address & ~COLD_FLAGS) === key.fingerprint) cold = at;
+        if ((address & ~COLD_FLAGS) === key.fingerprint) coldEntry = at;
       } else if (this.#hasCurrentKey(address)) {
         this.#lastEntry = at;
         this.lastAddress = address;
         return address;
       }
     }
-    this.#lastEntry = cold;
-    if (cold >= 0) return ((table.words[cold + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
+    this.#lastEntry = coldEntry;
+    if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
     return slot < keyIndex.completeBelowSlot ? ABSENT : UNKNOWN;
   }
 
@@ -344,11 +345,11 @@ export class MemoryRows {
 
   /** Visits about `rowsMax` rows, spread evenly over the blocks. */
   sample(rowsMax: number, visit: RowVisitor): void {
-    const step = Math.max(1, Math.ceil(this.arena.blockNumberEnd / Math.max(1, rowsMax / 64)));
+    const step = Math.max(1, Math.ceil(this.arena.blockNumberEnd / Math.max(1, rowsMax / SAMPLE_ROWS_PER_BLOCK)));
     for (let number = 0; number < this.arena.blockNumberEnd; number += step) {
       const block = this.arena.blockByNumber(number);
       if (block === undefined) continue;
-      let left = 64;
+      let left = SAMPLE_ROWS_PER_BLOCK;
       for (let at = FIRST_WORD; at < block.top && left > 0; at += sizeAt(block.words, at)) {
         left -= 1;
         if (((block.words[at + Word.flags] as number) & REPLACED) !== 0) continue;
