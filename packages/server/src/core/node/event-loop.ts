@@ -189,9 +189,11 @@ export class EventLoop {
     links.writeQueued();
   }
 
+  /** Does the periodic work of all components, such as checking their timeouts. */
   #processTick(): void {
     const { env, log, store, admission, routing, hints, clockSkew, eligibility, leadership, mapChanges } = this.#deps;
     const { elapsed } = this.#ticks;
+    // At startup, the preferred leaders campaign at once, without waiting for an election timeout.
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
@@ -236,8 +238,9 @@ export class EventLoop {
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // A quiescent replica is ticked only once per HINT_TICKS. The offset by group id staggers the replicas. It is a
-      // multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node skips the ticks in between.
+      // A quiescent replica is ticked only once per HINT_TICKS. An offset from the group id spreads the replicas over
+      // that interval. The offset is a multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node skips all other
+      // ticks.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }

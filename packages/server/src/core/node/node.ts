@@ -76,6 +76,7 @@ export class Node implements NodeApi {
    * its level just after it has started, and a write that needs the higher limits waits for that.
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
+    // Either the node already refuses peers below level 3, or nothing keeps the cluster from raising its level.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
     return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }

@@ -66,8 +66,8 @@ export class PersistQueue {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     const pending: PendingReady = { ready, durable: false };
     this.#pending.push(pending);
-    if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(pending);
     // A change of the commit index alone needs no write (`mustSync` is false), so it is saved with the next write.
+    if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(pending);
     this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#onDurable(pending));
   }
 
@@ -75,6 +75,7 @@ export class PersistQueue {
   #installSnapshot(ready: Ready, snapshot: NonNullable<Ready["snapshot"]>): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     this.#replica.transfers.install(snapshot.index, () => {
+      // The reset needs no callback, because it is durable no later than the write that follows it.
       this.#log.reset(this.#group, snapshot.index, snapshot.term, this.#hardState, () => {});
       this.#write(ready);
       for (const deferred of this.#deferredBySnapshot.splice(0)) this.push(deferred);

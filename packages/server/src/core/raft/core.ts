@@ -1,4 +1,12 @@
-/** Encodes the commands that `packages/raft-core/src/node.rs` decodes. See docs/formats/raft-core.md. */
+/**
+ * The driver of the Raft core, which is raft-rs in WebAssembly. A method such as `propose` does not call into the Raft
+ * core. It only appends a command to a buffer. `exec` then runs all buffered commands in one call, and passes the
+ * results to `RaftEvents`.
+ *
+ * In this file, a command is an instruction to the Raft core, not a Redis command. `packages/raft-core/src/node.rs`
+ * decodes them, and docs/formats/raft-core.md describes their bytes.
+ */
+
 import { assert, ByteWriter, type GroupId, groupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
 import { EventReader, type ExecHeader } from "./events.ts";
 import type { CoreInstance } from "./instance.ts";
@@ -49,7 +57,10 @@ const EXTERNAL_PAYLOAD_FLAG = 0x80;
 
 const NO_GROUP = groupId(0);
 
-/** The commands that do not count as activity, and so do not wake a quiescent group. */
+/**
+ * A group without activity becomes quiescent: it is no longer ticked. These commands do not count as activity, and so
+ * do not wake such a group.
+ */
 const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
   Command.tick,
   Command.persisted,
@@ -57,7 +68,7 @@ const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
   Command.truncated,
 ]);
 
-/** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is the first field of a message. */
+/** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is byte 1 of an encoded message. */
 const HEARTBEATS: ReadonlySet<number | undefined> = new Set([8, 9]);
 
 /** A command buffer that has grown beyond this size is released after the `exec`. */
@@ -73,7 +84,7 @@ export class WasmRaftCore implements RaftCore {
   #isInExec = false;
   /** The number of ticks since the last activity in each group. */
   readonly #idleTicks: Map<GroupId, number> = new Map();
-  /** True if a command other than `applied` has been queued since the last `exec` began. */
+  /** A command has been queued since the last `exec` began. `applied` does not count, because it is not urgent. */
   #hasQueuedCommands = false;
   #lastExecHeader: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
 

@@ -50,7 +50,9 @@ export class RespSockets {
   readonly open: Map<Socket, Connection> = new Map();
   readonly #connections: Connections;
   readonly #redirect: boolean;
+  /** Limits the input that the port reads at a time, so that clients with large values cannot delay all others. */
   readonly #throttle = new InputThrottle();
+  /** Discards a socket's input after its last reply. Closing it with unread input could lose that reply. */
   readonly #lingering = new LingeringSockets();
 
   constructor(connections: Connections, redirect: boolean) {

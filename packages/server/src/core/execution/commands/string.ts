@@ -60,6 +60,7 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
     // Any other result is an error or `ABORTED`.
     if (isMet !== true) return isMet;
   }
+  // XX requires that the key exists, and NX that it does not.
   if (row === null ? options.xx : options.nx) return oldValue ?? NIL;
   putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
   return oldValue ?? OK;
@@ -83,6 +84,7 @@ function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditio
 function readsValue(args: readonly Uint8Array[]): boolean {
   for (let at = 2; at < args.length; at += 1) {
     const name = args[at] as Uint8Array;
+    // Only the option's name matters here, so any operand will do.
     if (isWord(name, "get") || conditionOf(name, name) !== undefined) return true;
   }
   return false;
@@ -187,6 +189,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       // buffer that is never overwritten.
       const payload = args[1] as Uint8Array;
       const row = newRow(RowKind.string, NO_TTL, context.version, payload);
+      // A value that is too long for one row is written as pages, and `put` then gets their head row.
       context.put(slot, key, pagedIfLarge(context, slot, key, row));
       return OK;
     },

@@ -86,16 +86,14 @@ export class RequestParser {
   #argsLeft = 0;
   /** The length of the argument whose header has been read, or -1. */
   #bulkBytes = -1;
-  /**
-   * The start and end of each argument, relative to `#startInSource` in `#source`. Only the first `#argCount` pairs are valid.
-   */
+  /** The start and end of each argument, relative to `#startInSource`. Only the first `#argCount` pairs are valid. */
   readonly #bounds: number[] = [];
   #argCount = 0;
   /** The bytes of the command that `next` returned last. For an inline command, they are an unescaped copy. */
   #source: Uint8Array = EMPTY_BYTES;
   /** Caches `#source.buffer`, because that getter calls into native code each time. */
   #sourceBuffer: ArrayBufferLike | undefined;
-  /** The offset of that command in `#source`. */
+  /** The offset in `#source` at which the command starts. */
   #startInSource = 0;
   /** The command was rejected, and its remainder is being skipped. */
   #skipping = false;
@@ -140,8 +138,8 @@ export class RequestParser {
   }
 
   /**
-   * Whether the command has more than 16,384 arguments or about 8 MiB. Those are the limits of format level 2. The
-   * thresholds of `isLargeRequest`, above which a request is replicated in parts, are higher.
+   * Whether the command exceeds the limits of format level 2: 16,384 arguments, or about 8 MiB. The connection then
+   * reserves memory for it. Only above the higher thresholds of `isLargeRequest` is it also replicated in parts.
    */
   get exceedsLevel2Limits(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
@@ -239,6 +237,7 @@ export class RequestParser {
           // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
           this.close();
           this.#setSource(EMPTY_BYTES);
+          // An idle client must not keep the memory for the bounds of a very long command either.
           if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.needsInput;
         }
@@ -397,6 +396,7 @@ export class RequestParser {
     // As in Redis, this check prevents cross-protocol scripting. A web page can make a browser send an HTTP request to
     // this port, with commands in the request's body.
     if (HTTP_FIRST_WORD.test(latin1(first))) return this.#protocolError("this is not an HTTP server");
+    // `splitInline` returns all arguments as views of one buffer.
     this.#setSource(new Uint8Array(first.buffer));
     this.#startInSource = 0;
     this.#argCount = args.length;
@@ -434,6 +434,7 @@ export class RequestParser {
 
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
   #reserve(capacity: number): boolean {
+    // The first INPUT_BYTES_EXEMPT bytes of a buffer do not count against the budget.
     const bytes = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_EXEMPT);
     if (bytes > this.#reservedBytes && !this.#budget.reserve(bytes - this.#reservedBytes)) return false;
     if (bytes < this.#reservedBytes) this.#budget.release(this.#reservedBytes - bytes);

@@ -51,11 +51,12 @@ export class CommandRunner {
     context.seed = lsn | 0;
     context.begin(limits);
     context.locks = this.#state.participant.lockingBatch;
+    // If the reply refers to no stored bytes, the rows that the command reads may later be edited in place.
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     context.notifier.beginWrite(context);
     const { args } = command;
-    // The meter otherwise counts only the work on rows, and parsing the arguments touches none.
+    // Parsing many arguments takes time too, but touches no row, so the meter would not count it otherwise.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const mayYield = isExec(spec) || spec.runsInSlices === true;
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);

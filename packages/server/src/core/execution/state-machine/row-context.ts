@@ -144,8 +144,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
     // A value id is marked as used when a page is stored under it. But the copy of a collection can have a value id and
-    // no pages, so the id is marked here too. Format level 2 does not do that, and so can give the id to a second
-    // value. Old entries must keep their effect when they are replayed, so the fix applies only from level 3 on.
+    // no pages, so the id is marked here too. Format level 2 lacks this step, and so can give the id to a second value.
+    // That bug is fixed only from level 3 on, because old entries must keep their effect when they are replayed.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);
@@ -161,7 +161,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     const slot = slotFor(commandSlot, key);
     this.#announceChange(slot, key, true);
     this.workLeft -= edit.chargedBytes;
-    // With the address 0, the store looks the key up again.
+    // If the command has just read the row, its address saves the store a second lookup. 0 means that it is unknown.
     const address = this.takeLastLookup(slot, key) === undefined ? 0 : this.lastRowAddress;
     this.readyKeys?.written(slot, key);
     const buffer = this.keyspace.editRowInPlace(slot, key, edit.lengthAfter, this.version, address);

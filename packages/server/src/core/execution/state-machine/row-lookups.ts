@@ -68,7 +68,10 @@ export class RowLookups extends CommandBudget implements PageBudget {
   protected logTimeMs = 0;
   /** The command has seen an expired key or hash field. */
   hasSeenExpiry = false;
-  /** The read has seen a key that has expired by `nowMs` but not by log time (see `StateReader.awaitsLogTime`). */
+  /**
+   * The read has seen a key that has expired by `nowMs` but not by log time. Its reply must wait until log time has
+   * caught up, because a later leader with a slower clock could otherwise show the key again.
+   */
   awaitsLogTime = false;
 
   /** The rows that the command needs and that are not in memory. */
@@ -143,6 +146,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     }
     this.keyHits += 1;
     if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
+    // Some rows without a TTL are stored with a placeholder as their expiry time (see `isReadyToReplace`).
     return withoutPlaceholderExpiry(row);
   }
 
@@ -159,6 +163,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     }
     if (metadata === null || !this.isUnexpired(metadata.expiresAtMs)) {
       this.keyMisses += 1;
+      // An expired key counts as missing, but the command may go on to replace its row.
       return metadata === null || this.isReadyToReplace(slot, key) ? null : undefined;
     }
     // A value that would exceed the command's limit is not fetched.

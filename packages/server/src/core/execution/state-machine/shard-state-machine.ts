@@ -37,7 +37,8 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
  *
  * Each command passes through these steps:
  * 1. `#runAndTrackRestarts` notes whether an earlier run of the command was aborted by a cache miss.
- * 2. `#runWithGuards` lets the guards check the command. A guard may reply in its place, for example to a retry.
+ * 2. `#runWithGuards` passes the command to the guards, which are the checks of features such as sessions. A guard may
+ *    reply instead of letting the command run. The sessions' guard, for example, gives a retry its stored reply.
  * 3. `#dispatch` passes a client's command to `CommandRunner`, and a log operation to its `ShardFeature`.
  *
  * A command that needs a row that is not in memory aborts without effect. `apply` then returns the missing rows, and
@@ -173,7 +174,10 @@ export class ShardStateMachine implements StateMachine {
     return undefined;
   }
 
-  /** Starts to decode an entry, and skips the commands that were applied before a crash or a snapshot. */
+  /**
+   * Starts to decode an entry. A flush or a snapshot can capture the state in the middle of an entry, so this skips the
+   * commands that are already applied.
+   */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
     decoder.open(entry.data, this.#locationOf(entry));
@@ -195,6 +199,7 @@ export class ShardStateMachine implements StateMachine {
     const { staging } = this.#features;
     for (let prefetchedLeft = 0; this.#hasNextCommand; prefetchedLeft -= 1) {
       // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
+      // `prefetchedLeft` counts those commands down.
       if (prefetchedLeft <= 0) prefetchedLeft = prefetcher.warmCpuCacheForEntry(decoder);
       // A command that is too large for one entry is logged in parts, followed by the operation `runStaged`. That
       // operation is replaced here by the assembled command.
@@ -206,6 +211,7 @@ export class ShardStateMachine implements StateMachine {
         // Either a long transaction has used up its time slice, or the command has had a cache miss.
         if (runner.transactions.isSuspended) return NO_ROWS;
         this.databaseToList = context.databaseToList;
+        // The missing rows of the following commands are fetched together with those of this one.
         return prefetcher.addFollowing(decoder, context.missingRows);
       }
 
@@ -251,7 +257,10 @@ export class ShardStateMachine implements StateMachine {
     return reply;
   }
 
-  /** Runs a command after a cache miss. `restarts` decides whether this run may use blocking reads of the engine. */
+  /**
+   * Runs a command after a cache miss. If the command has been restarted often, `restarts` lets it read further missing
+   * rows from the engine synchronously (blocking reads) instead of aborting again.
+   */
   #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) restarts.beginRun();

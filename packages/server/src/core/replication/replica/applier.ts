@@ -29,7 +29,6 @@ export class Applier {
    * reported the new configuration.
    */
   #confChange: Entry | undefined;
-  /** The end of the current time slice. */
   #timeSliceEndMs = 0;
   #isInLongCommand = false;
 
@@ -58,7 +57,7 @@ export class Applier {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;
   }
 
-  /** The next command is a transaction that is paused between time slices, or it waits for thousands of rows. */
+  /** The current command is paused between time slices, as a long transaction is, or it waits for thousands of rows. */
   get isInLongCommand(): boolean {
     return this.#isInLongCommand && this.#queue.length > 0;
   }
@@ -110,10 +109,14 @@ export class Applier {
     const startedMs = env.monotonicMs();
     this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
     const isOutOfTime = this.#applyEntries();
+    // A restart would spend this time again on replaying the entries, so the store flushes when the total gets long.
     store.addApplyTime(env.monotonicMs() - startedMs);
     return isOutOfTime;
   }
 
+  /**
+   * Returns true if the time slice has ended although more could be applied, and false if there is nothing to do now.
+   */
   #applyEntries(): boolean {
     while (this.#confChange === undefined) {
       // Check before every entry, because an entry can write far more than its own size: a short APPEND rewrites a
@@ -127,6 +130,7 @@ export class Applier {
       if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
+      // The previous leader may still serve reads under its lease, and those reads would miss a new write.
       if (this.#replica.lease.delaysApplying) {
         coverageProbe("replica: new leader waits for a lease to end");
         return false;
@@ -134,6 +138,7 @@ export class Applier {
       // Applying entries can take long, so the loop yields after each time slice. Heartbeats and the node's other
       // replicas run between time slices.
       if (this.#applyEntry(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
+      // If the current command waits for rows, their arrival wakes the replica. Otherwise the time slice has ended.
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
       return true;
@@ -158,6 +163,7 @@ export class Applier {
       this.#replica.wake();
       return true;
     }
+    // An empty entry is a new leader's no-op.
     if (entry.data.length === 0) this.#stateMachine.applied.advance(entry.index, entry.term);
     else if (!this.#applyCommands(entry)) return false;
     this.#finishEntry(entry);
@@ -175,6 +181,7 @@ export class Applier {
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
       if (applied.commandsApplied > commandsApplied) this.#queue.onCommandApplied();
+      // A command such as KEYS may also need the list of all keys of a database.
       const { databaseToList } = this.#stateMachine;
       if (databaseToList !== undefined) this.#queue.waitForKeys(databaseToList);
       if (missing.length > 0) this.#queue.wait(missing);
@@ -191,6 +198,8 @@ export class Applier {
     this.#queue.applied(entry.index);
     this.#keyspace.setAppliedIndex(entry.index);
     this.#proposals.onEntryApplied();
+    // If the entry has opened a cluster snapshot, the replica must keep the present state of its rows readable. If it
+    // has closed one, the replica releases that state.
     const steps = this.#stateMachine.takeClusterSnapshotSteps?.();
     if (steps !== undefined) for (const step of steps) this.#replica.clusterSnapshots.follow(step, this.#stateMachine);
   }

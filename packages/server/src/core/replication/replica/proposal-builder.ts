@@ -79,6 +79,7 @@ export class Proposal implements ReplySink {
     this.arrivedMs = totals.arrivedMs;
   }
 
+  /** The state machine calls this with the reply to the command at `position` in the entry. */
   reply(position: number, reply: Reply): void {
     if (this.#isCompleted) return;
     this.#repliedCount = position + 1;
@@ -88,6 +89,7 @@ export class Proposal implements ReplySink {
     request.complete(reply);
   }
 
+  /** Identifies the client of a command, if that client wants no invalidations for its own writes (NOLOOP). */
   writerAt(position: number): WriterId | undefined {
     return this.requests[position]?.writer;
   }
@@ -184,7 +186,10 @@ export class ProposalBuilder {
     return this.#finishedBytes + this.#encoder.bytes + this.#growth;
   }
 
-  /** The sum of `Proposal.bytes` over all writes so far, including those that were never applied. */
+  /**
+   * The sum of `Proposal.bytes` over all writes so far, including those that were never applied. `ValueLengthBounds`
+   * uses it to compute how much longer the unapplied writes can make a value.
+   */
   get cumulativeBytes(): number {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }
@@ -230,7 +235,7 @@ export class ProposalBuilder {
 
   /**
    * Removes and returns each proposal whose oldest request arrived before `arrivedBeforeMs`. The proposal's newer
-   * requests are removed with it.
+   * requests are removed with it. These proposals are never logged, so they need no timestamp.
    */
   takeOlder(arrivedBeforeMs: number): Proposal[] {
     const older: Proposal[] = [];

@@ -27,12 +27,15 @@ const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = {
  * The writes of one replica, from their arrival until their outcome is known. The writes of one entry are a `Proposal`,
  * which goes through these steps:
  * 1. `ProposalBuilder` collects the writes. A write that is too large for one entry goes to `LargeWrites` instead.
- * 2. `next` submits the proposal to the Raft core.
+ * 2. `next` returns the proposal's entry, which the caller submits to the Raft core.
  * 3. The Raft core appends it to the log (`accepted`), or does not (`dropped`).
  * 4. `matchCommitted` finds that the proposal was committed, or that another leader has replaced it.
  * 5. The entry is applied, and the writes get their replies.
  *
  * The writes of a dropped or replaced proposal had no effect, so they are routed again.
+ *
+ * The cost of a write is an estimate of the bytes that applying it loads and creates. It is limited per entry, and for
+ * all unapplied entries together, so that applying them cannot stall the replicas.
  */
 export class Proposals {
   readonly #builder: ProposalBuilder;
@@ -93,10 +96,12 @@ export class Proposals {
     return !this.#largeWrites.isEmpty || this.#largeWrites.inFlight > 0 || isProposed;
   }
 
+  /** The number of waiting writes, not counting large ones. */
   get commands(): number {
     return this.#builder.commands;
   }
 
+  /** The size of those writes. */
   get bytes(): number {
     return this.#builder.bytes;
   }
@@ -230,6 +235,7 @@ export class Proposals {
     // These were never proposed, because the memtable is full or the outcome of earlier writes is unknown.
     for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(TIMED_OUT_WITHOUT_EFFECT);
     this.#largeWrites.expire(arrivedBeforeMs, TIMED_OUT_WITHOUT_EFFECT);
+    // The other writes are in the log, so they may still take effect.
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
       this.#applying.completeAll(INDETERMINATE);
     for (const proposal of this.#inLog) {

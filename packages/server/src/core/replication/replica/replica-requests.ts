@@ -48,9 +48,11 @@ export class ReplicaRequests {
       // may count as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
+      // `mayMove` means that an unapplied write, such as RENAME, may give this key the value of another.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
-    // A large write is split into parts. The meta group's state machine cannot join them, and its writes are small.
+    // A large write is split into parts, which the meta group's state machine cannot join. The meta group therefore
+    // ignores the node's limits, which the simulator lowers. Its writes are far below the default limits.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
     this.proposals = new Proposals(appliedLengthOf, undefined, undefined, largeLimits);
   }
@@ -95,6 +97,7 @@ export class ReplicaRequests {
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#node.slotLoad.countRequest(request, args);
     const { confirmation } = request;
+    // A follower sends its term with a forwarded read. That may prove the leadership, so that no round is needed.
     if (confirmation !== undefined && confirmsLeader(confirmation, this.#replica)) {
       this.#readQueue.addConfirmed({ request, args, arrivedMs }, this.#replica.committed, this.#node.env);
     } else this.#readQueue.add(request, args, arrivedMs);
@@ -125,6 +128,7 @@ export class ReplicaRequests {
     const node = this.#node;
     const lease = this.#lease.check();
     const nowMs = node.env.monotonicMs();
+    // As in raft-rs, the context is the id of a ReadIndex round.
     let context: number | undefined;
     if (lease === "none") context = this.#readQueue.beginRound(() => node.nextNumber(), nowMs);
     else this.#readQueue.confirmWaiting(this.#replica.committed, nowMs);
@@ -178,7 +182,7 @@ export class ReplicaRequests {
 
   // --- Changes of the state and of the role
 
-  /** Serves the reads whose read index has been applied, and resumes the reads that waited for an entry. */
+  /** Serves the reads whose read index has been applied, and resumes those that waited for a lock or for log time. */
   serveReads(applied: Index): void {
     const reads = this.#readQueue.takeServable(applied);
     if (reads !== undefined) this.#readServer.serve(reads, false);

@@ -1,3 +1,8 @@
+/**
+ * The receiving side of forwarding. `ForwardReceiver` validates a command that a node has sent in a `Forward` message,
+ * and turns it into a `ForwardedRequest`. That request then goes through the `Router` like one of a local client.
+ */
+
 import {
   type GroupId,
   hashSlotOf,
@@ -69,6 +74,7 @@ export function validateForward(
   shardOf: ShardOf,
 ): CommandSpec | ErrorReply {
   const { group, opcode, args } = forward;
+  // The meta group takes only changes of the cluster map, and the query for its version.
   if (group === META_GROUP) {
     const [argument, ...rest] = args;
     const hasOneArgument = argument !== undefined && rest.length === 0;
@@ -82,6 +88,7 @@ export function validateForward(
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknownCommand(opcode);
   }
+  // A shard takes internal reads, log operations and the commands of clients.
   if (opcode === Opcode.replicationProgress) {
     const isValid = args.length <= 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
     return (isValid ? commandOf(opcode) : undefined) ?? unknownCommand(opcode);
@@ -149,7 +156,7 @@ export class ForwardedRequest implements Request {
   readonly #from: NodeId;
   readonly #respond: ReplyTarget;
   readonly #traced: boolean;
-  /** The read has been retried, so later requests may have run before it. */
+  /** The read has been retried, so later requests may have run before it. The response tells the sender so. */
   #isLate = false;
 
   constructor(validated: CommandSpec | ErrorReply, forward: Forward, from: NodeId, respond: ReplyTarget) {
@@ -192,6 +199,7 @@ export class ForwardedRequest implements Request {
     return `${this.#from} ${this.#id}`;
   }
 
+  /** This node has no memory for the read's reply. The sender sends the read again later. */
   postpone(bytes: number): void {
     this.#respond(this.#from, { id: this.#id, reply: undefined, declinedReplyBytes: bytes }, false);
   }
@@ -200,6 +208,7 @@ export class ForwardedRequest implements Request {
     this.#isLate = true;
   }
 
+  /** A response without a reply tells the sender that the command has not run. */
   returnToSender(): void {
     this.#respond(this.#from, { id: this.#id, reply: undefined }, false);
   }
@@ -234,8 +243,8 @@ export class Refusal implements Request {
   }
 
   /**
-   * The refusal has not been logged, for example because this node has stopped leading. A command of one of this node's
-   * own clients has no sender to return to, so that client gets an error after which it retries.
+   * The refusal has not been logged, for example because this node has stopped leading. If the command comes from this
+   * node's own client, there is no node to return it to. The client then gets an error that makes it retry.
    */
   returnToSender(): void {
     if (this.#request.returnToSender === undefined) this.#request.complete(REFUSAL_NOT_LOGGED);

@@ -39,12 +39,14 @@ type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
 
 /**
  * The kinds of requests that are routed differently.
- * - `forwarded`: a request that another node has forwarded, or that this node has forwarded to itself.
+ * - `forwarded`: a request that another node has forwarded. It may also come from this node, if the node became the
+ *   leader while it was forwarding the request.
  * - `staleRead`: a read that any replica may serve.
  * - `write`: a write whose order this node has to keep.
  * - `nextWrite`: a `write` that arrives while earlier writes to the shard are still being forwarded. It must not
  *   overtake them.
- * - `unordered`: a linearizable read, or a write whose sender keeps the order itself.
+ * - `unordered`: a request whose order this node need not keep. That is a linearizable read, or a write whose sender
+ *   keeps the order itself.
  */
 type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
 
@@ -53,7 +55,8 @@ type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordere
  * - `local`: to the local replica, which is the leader.
  * - `localStale`: to the local replica, without a ReadIndex round.
  * - `remote`: to the leader's node. The request is forwarded, or the client is redirected with MOVED.
- * - `session`: into the same session as the writes that are being forwarded, after them (see `SessionForwarder`).
+ * - `session`: behind the writes that are being forwarded. Those are numbered in a session, which keeps their order
+ *   even across a change of leader (see `SessionForwarder`).
  * - `return`: back to the node that forwarded it.
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
@@ -74,9 +77,10 @@ type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInS
 
 /**
  * Chooses the route of each request from the table `ROUTES`. A request that has no route at present waits in its
- * group's FIFO queue. After LEADER_WAIT_MS it fails with CLUSTERDOWN, which promises that it had no effect. A
- * request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX. A write
- * that times out while it waits for a higher format level gets SHERD_LEVEL_NOT_YET instead of CLUSTERDOWN.
+ * group's FIFO queue. After LEADER_WAIT_MS it fails with CLUSTERDOWN, which promises that it had no effect. There are
+ * two exceptions:
+ * - A request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX.
+ * - A write that times out while it waits for a higher format level gets SHERD_LEVEL_NOT_YET instead of CLUSTERDOWN.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -153,7 +157,10 @@ export class Router {
     else if (dispatched > 0) this.#queues.set(group, queue.slice(dispatched));
   }
 
-  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
+  /**
+   * Tries all waiting requests again, and fails those that have waited too long. Requests get `timeoutExtensionMs` of
+   * extra time, because a long command has blocked this node or a peer.
+   */
   tick(timeoutExtensionMs = 0): void {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
@@ -274,7 +281,7 @@ export class Router {
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
-    // The coordinator's fetch of rows needs no ReadIndex round, because two-phase commit validates the rows later.
+    // With FETCH, the coordinator reads rows. It needs no ReadIndex round, because two-phase commit validates them.
     else if (request.spec === FETCH) replica.requests.readStale(request, args, arrivedMs);
     else replica.requests.submitRead(request, args, arrivedMs);
     return true;
@@ -308,8 +315,9 @@ export class Router {
     if (this.#forwarder.isFull && !isCoordinatorMessage) return false;
     // The encoding of a client's session header depends on the version of the leader's node, which must be known first.
     if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
-    // Three kinds of writes are safe to repeat without this node's session: writes to the meta group, messages from the
-    // coordinator, and writes in a client's own session.
+    // A forwarded write may have to be repeated, so it normally goes into this node's session, which deduplicates it.
+    // Three kinds of writes are safe to repeat without that: writes to the meta group, messages from the coordinator,
+    // and writes in a client's own session.
     const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.sessionHeader !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write"))
       this.#forwarder.sendInSession(group, request, args, arrivedMs);
@@ -323,7 +331,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
 
 /**
  * Whether the write needs a higher format level than the shard has, so that some replica might be unable to decode it.
- * Reads are never too new, because they are not logged.
+ * Reads never need a higher level, because they are not logged.
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   stateMachine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > stateMachine.level;

@@ -30,8 +30,8 @@ const TIMED_OUT_WITHOUT_EFFECT: Reply = {
 };
 
 /**
- * After these errors the write is sent again, and the shard deduplicates it. If the shard has forgotten the session,
- * only writes that certainly have not run are sent again (see `#abandon`).
+ * After these errors the write is sent again, and the shard deduplicates it. `unknown` means that the shard has
+ * forgotten the session. In that case, only writes that certainly have not run are sent again (see `#abandon`).
  */
 const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
@@ -157,8 +157,8 @@ export class SessionForwarder {
   }
 
   /**
-   * Handles a response, and ignores it if its write is already completed. `offer` is set if the reply has to be
-   * fetched.
+   * Handles the leader's response, and ignores it if its write is already completed. `offer` is set if the leader has
+   * sent only the size of a large reply, which this node then has to fetch.
    */
   onReply(response: ForwardReply, offer?: ReplyOffer): void {
     const attempt = this.#attempts.get(response.id);
@@ -187,7 +187,10 @@ export class SessionForwarder {
     for (const session of this.#allSessions()) if (session.target === node) this.#rewind(session);
   }
 
-  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
+  /**
+   * Fails the writes that have waited too long, and resends those that seem lost. All timeouts are extended by
+   * `timeoutExtensionMs`, because a long command has blocked this node or a peer.
+   */
   tick(timeoutExtensionMs: number): void {
     // The timeouts below are checked against this earlier time, which extends them all.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
@@ -201,7 +204,8 @@ export class SessionForwarder {
       if (seemsLost(session, delayedNowMs)) this.#rewind(session);
       this.retarget(session.group);
     }
-    // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
+    // In V8, a Map with a high turnover keeps its old hash tables, and the writes in them, alive across minor garbage
+    // collections. Recreating the Map prevents that (docs/inside/speed.md).
     this.#attempts = new Map(this.#attempts);
   }
 
@@ -308,6 +312,7 @@ export class SessionForwarder {
     }
   }
 
+  /** Completes the write if the response is final. Otherwise the write is sent again, or the session is abandoned. */
   #onWriteReply(session: ForwardSession, write: Write, response: ForwardReply): void {
     session.activeMs = this.#dependencies.env.monotonicMs();
     const { reply } = response;
@@ -349,6 +354,7 @@ export class SessionForwarder {
 
   #complete(session: ForwardSession, write: Write, reply: Reply): void {
     this.#remove(session, write);
+    // Handling a large write stalls the event loop, so the work meter tells the peers that this node is busy.
     if (session.extraMs > 0) this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
     write.request.complete(reply);
   }
@@ -406,9 +412,8 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get a longer timeout. The extra time must not prolong the wait for a
-    // missing leader, so it is limited to the time between the write's arrival and the last moment at which the shard
-    // had a leader.
+    // Large writes and writes to the coordinator get a longer timeout. That must not prolong the wait for a missing
+    // leader, so the extra time is at most the time from the write's arrival until the shard last had a leader.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - oldest.arrivedMs));
     if (mayTakeEffect(oldest)) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

@@ -64,7 +64,7 @@ const NO_OPCODE = 0;
 const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
   subcommand !== undefined && word(subcommand) === "caching";
 
-/** A local command that has to wait before it can run. */
+/** A local command with its arguments, which is all that is needed to start it later. */
 interface LocalCall {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -225,8 +225,8 @@ export class CommandIntake {
     const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
     if ("kind" in sessionHeader) return this.#reject(spec, onceArgs, sessionHeader);
     const inner = findCommand(parser.source, parser.argStart(ONCE_HEADER_WORDS), parser.argEnd(ONCE_HEADER_WORDS));
-    // Among the commands without an opcode, only EXEC can be wrapped. An unknown command gets its own error later, and
-    // a subcommand may turn out to run on a shard.
+    // Only commands that run on a shard, and EXEC, can be wrapped. An unknown command passes here, because it gets its
+    // own error later. So does a command with subcommands, because its subcommand may run on a shard.
     const isAllowed =
       inner === undefined || inner.opcode !== NO_OPCODE || inner.subcommands !== undefined || inner.name === "exec";
     return isAllowed
@@ -245,7 +245,7 @@ export class CommandIntake {
     let spec = namedSpec;
     const args = new Array<Uint8Array>(count - 1);
     for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(nameAt + i);
-    // A subcommand such as OBJECT ENCODING runs on a shard, although its container has no opcode.
+    // A subcommand such as OBJECT ENCODING runs on a shard, although OBJECT itself has no opcode.
     if (spec?.opcode === NO_OPCODE) spec = shardCommandOf(spec, args);
     const isInMulti = this.#transactions?.isInMulti === true;
     if (!isInMulti) this.#client.tracker?.beginCommand(spec);
@@ -271,6 +271,7 @@ export class CommandIntake {
       this.#transactions?.abort();
       return this.#reject(spec, args, NO_DATABASE_SELECTED);
     }
+    // After MULTI, most commands are only queued. `queue` returns undefined for a command that must run now.
     if (this.#transactions !== undefined) {
       const queueReply = this.#transactions.queue(spec, parser.arg(nameAt), args);
       if (queueReply !== undefined)
@@ -298,6 +299,7 @@ export class CommandIntake {
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
+    // A restricted user's script carries the user's ACL rules, so that every replica can check the script's calls.
     const wrappedScript = withAclRules(client.user, spec, args);
     const request =
       wrappedScript === undefined
@@ -353,16 +355,14 @@ export class CommandIntake {
     this.#shared.monitors.show(this.#client, spec, args, this.#shared.serverInfo.wallMs());
   }
 
-  /** Like `#sendOrHold`, for a request that may be an EXEC with a SELECT in its transaction. */
+  /** Like `#sendOrHold`, but if the request is an EXEC that contains SELECT, later commands wait for it. */
   #sendOrHoldWithSelect(request: InFlightRequest): boolean {
     const isStarted = this.#sendOrHold(request);
     if (isStarted && request instanceof ExecRequest && request.selects) this.#execWithSelect = request;
     return isStarted;
   }
 
-  /**
-   * Calls `RequestSender.start`, by way of `LargeCommands`, which makes a large request wait until it can run alone.
-   */
+  /** Sends the request, or holds it if it must wait. `LargeCommands` lets a large request start only alone. */
   #sendOrHold(request: InFlightRequest): boolean {
     return this.#largeCommands.start(request, this.#sender) || this.#hold(request);
   }
@@ -464,6 +464,7 @@ export class CommandIntake {
       this.#shared.timer.countLocal(spec, result);
       return this.#reply(result);
     }
+    // There is no result yet, because the command must wait for earlier ones.
     return this.#hold(call);
   }
 

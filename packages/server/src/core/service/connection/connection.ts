@@ -97,6 +97,7 @@ export class Connection extends Client implements ScheduledWork {
   beginShutdown(): void {
     this.#isShuttingDown = true;
     this.#shared.isShuttingDown = true;
+    // Release the commands that wait for the end of CLIENT PAUSE, or for the ACL users to load.
     this.#shared.unpause();
     this.#shared.stopAwaitingUsers();
     this.#processInput();
@@ -122,6 +123,7 @@ export class Connection extends Client implements ScheduledWork {
     // A read is repeated later if an earlier read must run again first, or if its reply is too large to buffer.
     if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
+    // The reply of a traced request lists the commands that its scripts have called, which MONITOR shows.
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
     this.#sender.onCompleted(request);
@@ -192,6 +194,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#scheduleIteration();
   }
 
+  /** Sends a RESP3 push, such as an invalidation, without waiting for the replies of commands in flight. */
   override pushAhead(message: PushedMessage): void {
     for (const bytes of message.bytes(3)) this.replies.out.encoded(bytes);
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
@@ -265,6 +268,7 @@ export class Connection extends Client implements ScheduledWork {
     if (isDone) this.#isClosing = true;
     this.#applyBackpressure();
     if (isDone) this.socket.close();
+    // A client that has closed its side must not stay in a blocking command.
     else if (this.#isHalfClosed) this.blockedBy?.unblock?.();
   }
 
@@ -340,6 +344,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.outputBytes += replies.writeToSocket();
     if (!wasStreaming) return;
     this.activeMs = this.#shared.nowMs;
+    // If a piece is left but the socket is full, `onDrain` continues instead.
     if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;
     this.#scheduleIteration();
   }

@@ -11,8 +11,9 @@ import { EscalatedRequests, type InFlightRequest, type ShardOrder, TO_COORDINATO
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * Passes one client's requests to the node, each as soon as its order (`ShardOrder`) and admission control allow. A
- * request goes to the shard that owns its keys, or to the coordinator if its keys are in several shards.
+ * Passes one client's requests to the node, each as soon as the client's earlier requests (`ShardOrder`) and admission
+ * control allow. A request goes to the shard that owns its keys, or to the coordinator if its keys are in several
+ * shards.
  *
  * This class also sends a request a second time in two cases, which `requests/index.ts` explains:
  * - A shard has escalated the request to the coordinator.
@@ -54,6 +55,7 @@ export class RequestSender {
     const client = this.#client;
     const { ownerChanges } = this.#node;
     if (ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
+    // With the setting `ordered-pipelines`, a request also waits for the earlier requests to other shards.
     const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
@@ -75,6 +77,8 @@ export class RequestSender {
     this.#order.started(request);
     this.#shared.requestsInFlight += 1;
     client.replies.enqueue(request);
+    // A script or EXEC runs other commands. If any client uses MONITOR, the request is traced, which means that its
+    // reply lists the calls of its scripts. The commands may also publish messages, which must not overtake the reply.
     if (request.mayCallCommands) {
       request.traced = this.#shared.monitors.size > 0;
       client.replies.holdMessagesAfter(request);
@@ -106,6 +110,7 @@ export class RequestSender {
 
   #send(request: InFlightRequest): void {
     if (request.group !== TO_COORDINATOR) return this.#node.execute(request);
+    // A later WAIT must know which shards the client has written to.
     if (request.isWrite) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
     this.#node.coordinate(request);
   }

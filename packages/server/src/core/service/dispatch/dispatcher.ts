@@ -48,7 +48,7 @@ export class CoordinatorRoute {
 export interface RoutedRequest extends Request {
   /** The route is `CoordinatorRoute`. */
   readonly isCoordinated?: boolean;
-  /** The result of `scriptIdOf`. */
+  /** Identifies the script that the request runs, if any (see `scriptIdOf`). */
   readonly scriptId?: number;
 }
 
@@ -69,6 +69,7 @@ const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec)
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
   readonly handlers: NodeHandlers<KeyspaceClient>;
+  /** Predicts from a script's recent runs whether it should go to its shard, or straight to the coordinator. */
   readonly scripts: ScriptRoutes = new ScriptRoutes();
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
@@ -136,6 +137,10 @@ export class Dispatcher {
     return this.#routeToCoordinator(spec, args, database, client, slotOrError);
   }
 
+  /**
+   * Routes a command whose keys are in several shards. If the client may not use the coordinator, the command keeps its
+   * CROSSSLOT error. Otherwise it is validated again, as if all keys were in one shard.
+   */
   #routeToCoordinator(
     spec: CommandSpec,
     args: readonly Uint8Array[],
@@ -173,8 +178,11 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new value for `Request.pipelineId`. Each node counts up from a random start, so two nodes rarely use the
-   * same id. If they do, the only harm is that a shard may escalate a write needlessly.
+   * Returns a new pipeline id. A connection marks its writes with such an id, so that a shard that escalates one of
+   * them to the coordinator escalates the later ones too, and they stay in order.
+   *
+   * Each node counts up from a random start, so two nodes rarely use the same id. If they do, the only harm is that a
+   * shard may escalate a write needlessly.
    */
   nextPipelineId(): number {
     if (this.#lastPipelineId === NO_PIPELINE) this.#lastPipelineId = u32At(this.#randomBytes(4), 0);

@@ -14,6 +14,7 @@ import type { PageStore } from "./page-store.ts";
 import type { Shape } from "./shape.ts";
 import { Tree } from "./tree.ts";
 
+/** The buffer in which every head row is encoded. */
 const out = new ByteWriter(4096);
 
 /**
@@ -63,6 +64,8 @@ export class BufferedCollection {
     at += 1;
     for (let i = 0; i < this.#storedTreeCount; i += 1) {
       this.#rootOffsets[i] = at;
+      // Skip a 2-byte length and a leaf of that length. A length of 0 means that the root is a separate page, and a
+      // 4-byte element count follows instead.
       at += 2 + (u16At(payload, at) || 4);
     }
     this.#rootOffsets[this.#storedTreeCount] = at;
@@ -119,10 +122,12 @@ export class BufferedCollection {
     for (let i = 0; i < this.#shapes.length; i += 1) {
       const tree = this.#trees[i];
       if (tree === undefined || !tree.isRootChanged) continue;
+      // A root that is a leaf is stored in the head row. Any other root has its own page.
       if (!tree.isLeaf) pages.put(rootNumber(i), tree.root);
       else if (this.#hadRootPage(i)) pages.delete(rootNumber(i));
     }
     const id = this.id === 0 && pages.changes.size > 0 ? this.#store.allocateValueId() : this.id;
+    // Empty trees at the end are not stored, except for the first tree.
     let treeCount = this.#shapes.length;
     while (treeCount > 1 && this.countOf(treeCount - 1) === 0) treeCount -= 1;
     out.reset();

@@ -35,11 +35,12 @@ export class InPlaceCollection implements Pages {
   #slot: Slot | undefined;
   #pages: EditablePageStore | undefined;
 
+  /** `shapes` has one item for each tree, with sizes such as that of its leaves. */
   constructor(shapes: readonly Shape[]) {
     this.trees = shapes.map((shape, treeNumber) => new InPlaceTree(this, shape, treeNumber));
   }
 
-  /** Decodes a head row. This reads no page. */
+  /** Decodes a head row, whose layout is in `head-row.ts`. This reads no page. */
   open(head: Uint8Array, pages: EditablePageStore, slot: Slot): void {
     const flags = head[0] as number;
     const hasValueId = (flags & HAS_VALUE_ID) !== 0;
@@ -63,6 +64,8 @@ export class InPlaceCollection implements Pages {
         tree.openEmpty();
         continue;
       }
+      // A tree that is a single leaf is stored here, after its length. A length of 0 means that the root is a separate
+      // page, and the tree's element count follows instead.
       const leafBytes = u16At(head, at);
       this.#rootOffsets[i] = at;
       at += 2;
@@ -87,6 +90,7 @@ export class InPlaceCollection implements Pages {
   recordEdit(treeNumber: number, edit: PageEdit, delta: number): void {
     const tree = this.trees[treeNumber] as InPlaceTree;
     const rootOffset = this.#rootOffsets[treeNumber] as number;
+    // A tree that is a single leaf is stored in the head row, so no page changes.
     if (tree.isLeaf) return this.headEdit.editRoot(rootOffset, edit);
     tree.collectEdits(edit, delta, this.#edits);
     if (delta !== 0) this.headEdit.addToCount(rootOffset, delta);

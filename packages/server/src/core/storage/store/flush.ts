@@ -70,6 +70,7 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
+  /** Adds rows until `batch.full` says that this iteration has done its share. Returns true once all are added. */
   fill(batch: BatchWriter): boolean {
     return this.#fillRows(batch) && this.#fillDatabases(batch);
   }
@@ -110,6 +111,7 @@ export class FlushJob implements WriteJob {
     if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
     const expiresAtMs = expiryAt(words, at);
+    // No index row is needed if the key has no expiry time, or if an earlier flush has already indexed that time.
     if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0) return;
     codec.buildExpiry(keyIndex.prefix, slotIn(words[at + Word.flags] as number) as Slot, keyAt(block, at), expiresAtMs);
     batch.put(codec.key, codec.value);

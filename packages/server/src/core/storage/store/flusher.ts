@@ -32,12 +32,12 @@ export class Flusher {
     this.schedule = new FlushSchedule(dependencies.env, options.flushAgeMs ?? FLUSH_AGE_MS);
   }
 
-  /** See `Store.flush`. */
+  /** Calls `done` when all changes so far are durable in the engine. */
   flush(done: () => void): void {
     this.#queueFlush().waiters.push(done);
   }
 
-  /** See `Store.flushToTables`. */
+  /** Like `flush`, but also makes LevelDB write its own memtable to an SSTable before `done` is called. */
   flushToTables(done: () => void): void {
     this.flush(() => this.#dependencies.engine.writeMemtable(done));
   }
@@ -53,8 +53,8 @@ export class Flusher {
   }
 
   /**
-   * Called when the engine has moved its log files up to `engineLogNumber` into SSTables. Tells each replica which
-   * applied index the SSTables now cover.
+   * Called when the contents of LevelDB's own log files, up to the file `engineLogNumber`, are in SSTables. Tells each
+   * replica which applied index the SSTables now cover.
    */
   onFlushedToTables(engineLogNumber: number): void {
     for (const { flushState, lifecycle } of this.#dependencies.keyspaces.all) {

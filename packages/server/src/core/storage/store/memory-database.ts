@@ -21,7 +21,7 @@ export interface FrozenPrefix {
   /** The prefix that the previous flush used, if the database was cleared since then. Its rows become garbage. */
   readonly oldPrefix: PrefixId | undefined;
   /**
-   * True if the engine has no prefix record for this database yet: the row that says which database a prefix holds.
+   * True if the engine has no prefix record for this database yet. That record says which database a prefix holds.
    */
   readonly isNew: boolean;
   /**
@@ -35,8 +35,8 @@ export interface FrozenPrefix {
  * One of the 16 Redis databases of a keyspace. The methods that `Keyspace` also has are documented there. Slots are
  * plain hash slots here, without a database number.
  *
- * The rows themselves are in `MemoryRows`, which all databases of the node share. A database owns only two hash indexes
- * that point to its rows, one for keys and one for pages.
+ * The rows themselves are in `MemoryRows`, which all databases of the node share. A database owns only two in-memory
+ * indexes (`KeyIndex`) that point to its rows. One finds a row by its key, and the other finds a page by its name.
  *
  * In the engine, all keys of a database start with the same 4-byte key prefix. `clear` takes constant time because it
  * only switches to empty indexes and a new prefix. Until that switch has been flushed, a database therefore has up to
@@ -179,6 +179,7 @@ export class MemoryDatabase implements Database {
   ): Uint8Array | undefined {
     const rows = this.#rows;
     this.#changed = true;
+    // If the caller knows the row's address, the key need not be looked up again.
     if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version);
     rows.currentKey.set(key);
     return rows.editInPlace(this.#keyIndex, slot, length, version);

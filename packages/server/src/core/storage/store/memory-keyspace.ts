@@ -37,8 +37,8 @@ import {
 /**
  * The rows of one replica. `Keyspace` documents the methods. This class only passes each call to the right part:
  * - `databases` has the keys and pages, in one `MemoryDatabase` per Redis database.
- * - `systemRows` has the replica's metadata.
- * - `flushState` tracks the applied index, and how much of it is on disk.
+ * - `systemRows` has the replica's own state, such as its sessions.
+ * - `flushState` tracks the applied index, and up to which index the changes are on disk.
  * - `lifecycle` says whether the keyspace is in use, and handles corruption.
  *
  * The rest of the store uses these parts directly.
@@ -53,7 +53,7 @@ export class MemoryKeyspace implements Keyspace {
   readonly lifecycle: Lifecycle;
   readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
-  /** Set while lookups may read a missing row from the engine with a blocking read. */
+  /** Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. */
   #blockingReads: BlockingReadPolicy | undefined;
 
   /**
@@ -119,7 +119,9 @@ export class MemoryKeyspace implements Keyspace {
     this.#blockingReads = policy;
   }
 
-  /** Reads a row that is not in memory, if blocking reads are allowed. Returns true if the row was read. */
+  /**
+   * Reads a missing row from the engine synchronously, if `allowBlockingReads` permits. Returns true if it was read.
+   */
   #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
     const policy = this.#blockingReads;
     if (policy === undefined || this.lifecycle.state !== "live") return false;

@@ -1,3 +1,10 @@
+/**
+ * The write-ahead log (WAL), which holds the Raft logs of all groups on a node. Its bytes are organized in three units:
+ * - A record has new entries of one group, and that group's hard state.
+ * - A frame has the records of one synchronous disk write.
+ * - A segment is a file that is filled with frames.
+ */
+
 import {
   assert,
   coverageProbe,
@@ -35,9 +42,7 @@ import { WriteWatch } from "./write-watch.ts";
 
 const MIB = 1024 * 1024;
 
-/** The size of a segment, which is one file of the WAL. */
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
-/** The maximum size of a frame, which is the data of one disk write. */
 const LOG_FRAME_BYTES_MAX = 32 * MIB;
 /** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
 export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
@@ -58,8 +63,8 @@ const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;
  */
 const SYNC_MARKER_IDLE_MS = 1_000;
 /**
- * The WAL is quiet if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in this time. A quiet WAL frees unneeded
- * disk space.
+ * The WAL is quiet if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in this time. A quiet WAL deletes the
+ * segment files that it does not need.
  */
 const LOG_QUIET_MS = 30_000;
 /**
@@ -67,8 +72,9 @@ const LOG_QUIET_MS = 30_000;
  */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * The most bytes that the WAL copies to its end for one group, in order to free an old segment. The WAL first requests
- * a flush of the store, so that the group's applied entries need not be copied.
+ * A few entries of one group can keep an old segment in use. To free the segment, the WAL copies (rewrites) those
+ * entries to its end, up to this many bytes. It first requests a flush of the store, so that the group's applied
+ * entries need not be copied.
  *
  * A flush cannot release uncommitted entries, so the limit is the most that a leader may have uncommitted, plus a
  * margin. The margin is for the entries' headers, and for a large entry that an earlier leader has left uncommitted.
@@ -122,7 +128,9 @@ class WriteAheadLog implements Log {
   #endsWithSyncMarker = false;
   #lastTickMs: number;
   #writingSinceMs = 0;
+  /** Detects a slow or hanging disk. */
   readonly #writeWatch: WriteWatch = new WriteWatch();
+  /** The time since the last write ended. */
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
@@ -350,7 +358,10 @@ class WriteAheadLog implements Log {
 
   // --- writing
 
-  /** This is also called again when a segment has been prepared, in case `#writing` was waiting for that segment. */
+  /**
+   * Writes the oldest frame, unless a write is in flight. If the frame's segment file is not ready, the frame waits in
+   * `#writing` until `#onSegmentPrepared` calls this method again.
+   */
   startWrite(): void {
     if (this.#writing === undefined) {
       const frame = this.#frames.take();
@@ -372,6 +383,7 @@ class WriteAheadLog implements Log {
     if (mustWait) return;
     this.#isSubmitted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
+    // Padding to the end of an OS page saves the kernel from reading that page before it writes.
     const zeros = zerosAfter(frame, segment.bytes);
     if (zeros > 0) parts.push(PADDING_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
@@ -384,7 +396,7 @@ class WriteAheadLog implements Log {
     this.#writeDurations.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
-    // The frame names the oldest segment that is still needed, so older files can now be recycled.
+    // `firstLive` is the oldest segment that is still needed. That fact is now durable, so older files can be recycled.
     this.#segments.release(frame.firstLive);
     this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.
@@ -418,6 +430,7 @@ class WriteAheadLog implements Log {
     const lastTickMs = this.#lastTickMs;
     const passedMs = Math.min(nowMs - lastTickMs, TICK_MS_COUNTED_MAX);
     this.#lastTickMs = nowMs;
+    // Count only the part of this tick during which the write was in flight.
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
     this.#writeWatch.decayExtraTime(passedMs);
     this.#reader.tick();

@@ -15,6 +15,10 @@ type Args = readonly Uint8Array[];
 /**
  * The fast path for hashes: the common reads, such as HGET and HGETALL, and writes that change one field in place.
  * `Hash` is the slow path. One instance serves all commands, and refers to the hash that was opened last.
+ *
+ * `tree` is the hash's B+tree, and also a cursor that `seek` moves to a field. A stored value starts with a header: a
+ * flag byte, followed by the expiry time if the field has a TTL (`hash-field.ts`). Such a field is also in a second
+ * tree, the TTL tree, which only the slow path changes.
  */
 class FastHash extends InPlaceEditor {
   // --- Writes
@@ -79,6 +83,7 @@ class FastHash extends InPlaceEditor {
   /** The value of the field at the cursor. */
   get fieldValue(): Uint8Array {
     const { tree } = this;
+    // `locate` gives the value's offsets in its leaf. It returns false for a long element, which has overflow pages.
     if (tree.locate())
       return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
     return tree.value.subarray(headerBytesOf(tree.valuePrefix[0]));
@@ -88,7 +93,7 @@ class FastHash extends InPlaceEditor {
     return this.tree.valueLength - headerBytesOf(this.tree.valuePrefix[0]);
   }
 
-  /** Appends the value of the field at the cursor to the reply. */
+  /** Appends the value of the field at the cursor to the reply, which `packer` encodes straight from the pages. */
   packFieldValue(): void {
     const { tree } = this;
     if (tree.locate())

@@ -14,6 +14,9 @@ const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
  * The slow path for hashes. Each field with a TTL is also in a second tree, the TTL tree, which is ordered by
  * expiry time. An expired field stays stored until a background job of the shard's leader deletes it. Until then it is
  * invisible to all commands except HLEN.
+ *
+ * Each tree is also a cursor, which `seek` moves to an element. In the TTL tree, an element's `key` is an expiry time,
+ * and its `name` is the field.
  */
 export class Hash extends Collection {
   #expiriesChanged = false;
@@ -152,7 +155,7 @@ export class Hash extends Collection {
     this.context.isUnexpired(expiresAtMs);
   }
 
-  /** True if all fields have expired. */
+  /** True if all fields have expired: each has a TTL, and the latest expiry time has passed. */
   get isFullyExpired(): boolean {
     const expiries = this.#ttlTree();
     const last = this.tree.count - 1;

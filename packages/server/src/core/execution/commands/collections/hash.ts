@@ -46,6 +46,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   const hash = Hash.open(context, slot, arg(args, 0));
   let added = 0;
   const fields = args.filter((_, at) => at % 2 === 1);
+  // Copy each leaf once for the whole command, instead of once for each field.
   if (fields.length > 1) hash.tree.editLeavesInPlace();
   eachMember(hash, fields, (field, at) => {
     if (hash.set(field, arg(args, 2 + at * 2), NO_TTL)) added += 1;

@@ -32,14 +32,14 @@ export class InPlaceEditor extends CollectionReader {
   }
 
   /**
-   * Plans to insert a member into a tree that is ordered by hash codes. Call it after a `seek` that did not find the
-   * member.
+   * Plans to insert a member, such as a hash's field, into a tree that is ordered by the members' hash codes. Call it
+   * after a `seek` that did not find the member. That `seek` has also computed `hashCode`.
    */
   planInsert(member: Uint8Array, value: Uint8Array, tree: InPlaceTree = this.tree): PageEdit | undefined {
     return tree.planInsert(this.hashCode, member, value);
   }
 
-  /** Applies a command's only edit. `delta` is the change in the number of elements: 1, 0 or -1. */
+  /** Applies a command's only edit, to the first tree. `delta` is the change in the number of elements: 1, 0 or -1. */
   applyEdit(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();

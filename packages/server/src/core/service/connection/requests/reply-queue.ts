@@ -25,6 +25,7 @@ export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
  *   Such a read loses its reply, but keeps its position in the queue.
  */
 export class ReplyQueue {
+  /** The encoded replies that have not been written to the socket yet. */
   readonly out: ReplyWriter = new ReplyWriter();
   readonly streamed: StreamedReplies;
   /** The number of items in the queue. */
@@ -188,6 +189,7 @@ export class ReplyQueue {
       if (item !== request) this.#countWaiting(item.reply, -1);
       const bytes = this.#encode(item.reply);
       if (item instanceof InFlightRequest) this.#timer.checkReply(item, bytes);
+      // `tracked` is set if the client may cache the reply (CLIENT TRACKING).
       item.tracked?.replied(item.reply);
       this.length -= 1;
       if (item === this.#messagesAfter) this.#messagesAfter = undefined;
@@ -213,6 +215,7 @@ export class ReplyQueue {
       // A read whose reply was dropped for its size has been counted already.
       if (item.droppedReplyBytes === undefined) this.readsToRepeat += 1;
       if (item.reply === undefined) continue;
+      // The read had already completed. It loses its reply, and counts as in flight again.
       this.#countWaiting(item.reply, -1);
       this.#order.started(item);
       item.dropReply();
@@ -305,8 +308,8 @@ export class ReplyQueue {
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
     // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
-    // Dropping the oldest reply helps only while the client has too much unread output. At any other time, the read
-    // would be repeated at once. A later reply is kept if nothing else is buffered.
+    // The oldest reply is dropped only if the client has too much unread output, because its read would otherwise be
+    // repeated at once. A later reply is dropped only if something else is buffered.
     if (bufferedBytes <= (isOldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
     return bufferedBytes + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }

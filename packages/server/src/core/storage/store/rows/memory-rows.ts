@@ -83,10 +83,12 @@ export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
  * All rows that a node has in memory: the memtable, with the changes that are not flushed yet, and the row cache.
  *
  * The rows are not JavaScript objects, which would take three times the memory and cause long garbage collections. They
- * are bytes in large blocks, and a row's *address* is its block and offset. The files of this folder divide the work:
+ * are bytes in large blocks, measured in 32-bit words. A row's address is one number that holds its block and its
+ * offset in that block. The files of this folder divide the work:
  * - `row-layout.ts` defines the bytes of a row.
  * - `row-arena.ts` appends rows to blocks, which come from `block-pool.ts`.
- * - `key-index.ts` maps the keys of one database to addresses. It uses the hash table in `key-table.ts`.
+ * - `key-index.ts` maps the keys of one database to addresses. It uses the hash table in `key-table.ts`. An entry
+ *   of that table has two words: the key's hash code, and the row's address (`key-entry.ts`).
  * - `evictor.ts` frees blocks.
  *
  * Rows are copy-on-write: a change appends a new row and points the key's index entry to it. A flush in flight
@@ -178,7 +180,7 @@ export class MemoryRows {
     for (let at = table.seek(slot, hashCode); at >= 0; at = table.next(hashCode, at)) {
       const address = table.words[at + 1] as number;
       if (address < 0) {
-        // A cold entry has a fingerprint of its key in place of an address (`key-entry.ts`).
+        // The entry is cold: its row is only in the engine. In place of an address, it has a fingerprint of the key.
         if ((address & ~COLD_FLAGS) === key.fingerprint) coldEntry = at;
       } else if (this.#hasCurrentKey(address)) {
         this.#lastEntry = at;
@@ -188,6 +190,7 @@ export class MemoryRows {
     }
     this.#lastEntry = coldEntry;
     if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
+    // The key has no entry. That proves its absence only if the index has all keys of this slot.
     return slot < keyIndex.completeBelowSlot ? ABSENT : UNKNOWN;
   }
 
@@ -210,6 +213,7 @@ export class MemoryRows {
 
   /**
    * Sets the CLOCK reference bit of the row that `find` has just returned, which protects it from the next eviction.
+   * The bit is not set while the row's block is pinned.
    */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.blockAt(address).pins > 0) return;
@@ -253,6 +257,7 @@ export class MemoryRows {
     const address = this.find(keyIndex, slot);
     if (address === ABSENT) return NO_ROW;
     if (address === UNKNOWN) return undefined;
+    // A cold entry says whether the key has an expiry time, but not which.
     if (address === COLD)
       return ((keyIndex.table.words[this.#lastEntry + 1] as number) & HAS_EXPIRY) === 0 ? 0 : undefined;
     const { words } = this.arena.blockAt(address);
@@ -467,6 +472,7 @@ export class MemoryRows {
   nextFrozen(block: Block, from: number): number {
     const { words, flushNumber } = block;
     let at = from;
+    // Skip the rows that were replaced, or whose database was cleared or dropped, before the block was frozen.
     for (; at < block.top; at += sizeAt(words, at)) {
       const wasReplaced = ((words[at + Word.flags] as number) & Flag.replacedBeforeFreeze) !== 0;
       if (!wasReplaced && this.keyIndexOf(block, at).droppedInFlush > flushNumber) break;
