@@ -133,8 +133,8 @@ export class Node implements NodeApi {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group !== undefined) return this.components.routing.route(group, request, request.args);
-    // A shard escalates EVALSHA if it lacks the script. NOSCRIPT makes the client send the script's text, which the
-    // shard can run without the coordinator.
+    // There is no coordinator yet. An EVALSHA may have been escalated only because its shard lacks the script. It gets
+    // NOSCRIPT, so that the client sends the script's text, which the shard can run without the coordinator.
     request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 

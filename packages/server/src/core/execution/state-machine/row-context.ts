@@ -85,8 +85,9 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   }
 
   /**
-   * Resets the context before each run of a command, including a restart. The shard's format level selects the limits.
-   * It differs from `level` only in a read, which follows the newest rules on any shard.
+   * Resets the context before each run of a command, including a restart. `shardLevel` is the shard's format level,
+   * which selects the limits. `this.level` is the level whose rules the command follows. The two differ only for a
+   * read, which is not logged and so can follow the newest rules even on a shard with an older level.
    */
   begin(limits: CommandLimits, shardLevel: Level = this.level): void {
     this.resetBudget(limits, shardLevel);

@@ -81,8 +81,8 @@ export class Applier {
    * snapshot's configuration at once. Applying a queued configuration change would corrupt that configuration.
    */
   discardForSnapshot(): void {
-    // An iteration runs the Raft core before it applies entries, and the Raft core reports the result of
-    // `applyConfChange` before its next Ready.
+    // No configuration change can be pending here. `applyConfChange` is called only after an iteration has run the Raft
+    // core. In its next run, the Raft core reports the result before any Ready, including one with a snapshot.
     assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }

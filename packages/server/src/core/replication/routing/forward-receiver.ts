@@ -151,7 +151,7 @@ export class ForwardedRequest implements Request {
    */
   readonly refusal: ErrorReply | undefined;
   readonly #id: number;
-  /** The sender's number for the client. */
+  /** For a read: the client's id on the sending node. The leader uses it to serve the clients' reads fairly. */
   readonly #client: number | undefined;
   readonly #from: NodeId;
   readonly #respond: ReplyTarget;

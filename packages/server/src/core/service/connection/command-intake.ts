@@ -362,7 +362,7 @@ export class CommandIntake {
     return isStarted;
   }
 
-  /** Sends the request, or holds it if it must wait. `LargeCommands` lets a large request start only alone. */
+  /** Sends the request, or holds it if it must wait. A large request waits for all earlier commands. */
   #sendOrHold(request: InFlightRequest): boolean {
     return this.#largeCommands.start(request, this.#sender) || this.#hold(request);
   }

@@ -242,8 +242,8 @@ export class Connection extends Client implements ScheduledWork {
       this.#applyBackpressure();
       return;
     }
-    // Record the end of a stall (see `#isStalled`) before any command starts. The commands below may stall the client
-    // again, and the two stalls must not be timed as one.
+    // A client that stays stalled (see `#isStalled`) for too long may be disconnected. The commands below may stall
+    // it again, so first record the end of its previous stall. Otherwise the two would count as one long stall.
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#isProcessingInput = true;
     let mayHaveMoreInput = true;

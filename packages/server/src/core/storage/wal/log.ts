@@ -396,7 +396,8 @@ class WriteAheadLog implements Log {
     this.#writeDurations.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
-    // `firstLive` is the oldest segment that is still needed. That fact is now durable, so older files can be recycled.
+    // Each frame records the oldest segment that is still needed (`firstLive`). Now that this frame is durable, the
+    // files of older segments can be recycled.
     this.#segments.release(frame.firstLive);
     this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.

@@ -162,7 +162,10 @@ export class Hash extends Collection {
     return expiries.count > last && expiries.seekAt(last) && expiryAt(expiries.key, 0) <= this.context.nowMs;
   }
 
-  /** If the command changes TTLs, this also fetches the pages for the field's entry in the TTL tree. */
+  /**
+   * Seeks a field only so that its missing pages are queued for fetching (see `eachMember`). If the command changes
+   * TTLs, it does the same for the field's entry in the TTL tree.
+   */
   override prefetch(field: Uint8Array): void {
     if (this.seek(field) && this.#expiriesChanged && this.expiresAtMs !== 0)
       this.#ttlTree().seek(expiryKey(this.expiresAtMs), field);

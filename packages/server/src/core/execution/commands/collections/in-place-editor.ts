@@ -46,8 +46,8 @@ export class InPlaceEditor extends CollectionReader {
   }
 
   /**
-   * Charges the command for the recorded edits, and applies them to the pages and the head row. This is the command's
-   * first write.
+   * Charges the command for the recorded edits, and applies them to the pages and the head row. The command has
+   * changed nothing before this call, so it can still abort if the charge exceeds its limit.
    */
   save(): void {
     if (!this.context.charge(this.changedBytes)) abortCommand();
