@@ -239,8 +239,8 @@ export class EventLoop {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // A quiescent replica is ticked only once per HINT_TICKS. An offset from the group id spreads the replicas over
-      // that interval. The offset is a multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node skips all other
-      // ticks.
+      // that interval. A quiescent node normally processes only the ticks whose number is a multiple of
+      // QUIESCENT_TICK_INTERVAL, so the offset must be such a multiple too.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }

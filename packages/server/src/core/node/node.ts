@@ -76,7 +76,8 @@ export class Node implements NodeApi {
    * its level just after it has started, and a write that needs the higher limits waits for that.
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
-    // Either the node already refuses peers below level 3, or nothing keeps the cluster from raising its level.
+    // `minPeerLevel` is the lowest level that another node must support to connect. If it is 3, no older node can
+    // return. If there is no obstacle, the cluster is about to raise its level without the operator's help.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
     return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }

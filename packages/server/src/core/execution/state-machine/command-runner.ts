@@ -51,7 +51,8 @@ export class CommandRunner {
     context.seed = lsn | 0;
     context.begin(limits);
     context.locks = this.#state.participant.lockingBatch;
-    // If the reply refers to no stored bytes, the rows that the command reads may later be edited in place.
+    // A reply may hold views of the rows that the command has read, and later writes must then not edit those rows in
+    // place. A self-contained reply holds no such views.
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     context.notifier.beginWrite(context);

@@ -264,12 +264,12 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- What a later `put` or `delete` of the key needs
 
   /**
-   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. To
-   * replace or delete a value other than a plain string, they need the old row. If that row is not in memory, this
-   * method records a cache miss and returns false.
+   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. If the
+   * old value may have pages or field TTLs, they need its row to clean those up. Unless that row is in memory or is a
+   * plain string, this method records a cache miss and returns false.
    *
-   * A value with pages or field TTLs is always stored with an expiry time, which is NEVER_MS if its key has no TTL
-   * (see `placeholder-expiry.ts`). So only a row with an expiry time needs this check.
+   * Callers skip this check for a row without an expiry time. That is safe because a value with pages or field TTLs is
+   * always stored with one. If its key has no TTL, it gets the placeholder NEVER_MS (see `placeholder-expiry.ts`).
    */
   protected isReadyToReplace(slot: Slot, key: Uint8Array): boolean {
     const kind = this.keyspace.kindOf(slot, key);

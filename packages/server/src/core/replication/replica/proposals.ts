@@ -221,8 +221,8 @@ export class Proposals {
   }
 
   /**
-   * The proposal has been applied or lost, so it can no longer make a value longer. Large writes bypass the builder,
-   * so their bytes were never counted.
+   * `#lengths` counts the bytes of unapplied writes, because those writes may make values longer. This method removes a
+   * proposal that has been applied or lost from that count. Large writes bypass the builder, and were never counted.
    */
   #stopCountingBytes(proposal: Proposal): void {
     if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);

@@ -51,8 +51,8 @@ export class ReplicaRequests {
       // `mayMove` means that an unapplied write, such as RENAME, may give this key the value of another.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
-    // A large write is split into parts, which the meta group's state machine cannot join. The meta group therefore
-    // ignores the node's limits, which the simulator lowers. Its writes are far below the default limits.
+    // `largeRequests` sets the size above which a write is split into parts, and the simulator lowers that size. The
+    // meta group's state machine cannot join parts, so it always uses the default size, which its writes never reach.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
     this.proposals = new Proposals(appliedLengthOf, undefined, undefined, largeLimits);
   }

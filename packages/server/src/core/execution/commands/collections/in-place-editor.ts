@@ -39,7 +39,10 @@ export class InPlaceEditor extends CollectionReader {
     return tree.planInsert(this.hashCode, member, value);
   }
 
-  /** Applies a command's only edit, to the first tree. `delta` is the change in the number of elements: 1, 0 or -1. */
+  /**
+   * Applies a command's only edit. The edit must be for tree 0, which holds the collection's elements. `delta` is the
+   * change in the number of elements: 1, 0 or -1.
+   */
   applyEdit(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();

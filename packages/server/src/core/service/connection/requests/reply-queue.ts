@@ -308,8 +308,9 @@ export class ReplyQueue {
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
     // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
-    // Keep the oldest reply unless the client has too much unread output. Dropping it would gain nothing, because its
-    // read would be repeated at once. Keep a later reply if nothing else is buffered.
+    // In two cases a reply is kept even if it exceeds the limit below:
+    // - It is the oldest, and the client has little unread output. A dropped read would then be repeated at once.
+    // - It is a later one, and nothing else is buffered.
     if (bufferedBytes <= (isOldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
     return bufferedBytes + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
