@@ -238,9 +238,9 @@ export class EventLoop {
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // A quiescent replica is ticked only once per HINT_TICKS. An offset from the group id spreads the replicas over
-      // that interval. A quiescent node normally processes only the ticks whose number is a multiple of
-      // QUIESCENT_TICK_INTERVAL, so the offset must be such a multiple too.
+      // The replica of a quiescent group still checks its timeouts and runs its jobs, but only once per HINT_TICKS.
+      // The group id selects the tick, so that the replicas do not all run in the same one. That tick's number is
+      // always a multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node normally skips all other ticks.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }

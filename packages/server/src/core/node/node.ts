@@ -77,7 +77,8 @@ export class Node implements NodeApi {
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
     // `minPeerLevel` is the lowest level that another node must support to connect. If it is 3, no older node can
-    // return. If there is no obstacle, the cluster is about to raise its level without the operator's help.
+    // return. `obstacleTo` says why a level must wait for the operator, for example because a node runs an older
+    // version. If it returns undefined, the cluster is about to raise its level by itself.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
     return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }

@@ -185,8 +185,8 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const key = args[0] as Uint8Array;
       // The old value is not needed. But `put` must know whether the key exists, to count keys and to free old pages.
       if (context.exists(slot, key) === undefined) return ABORTED;
-      // The argument's buffer may be overwritten after this call, so `put` normally copies the value. It skips the copy
-      // only for a large value whose buffer is known never to change (`canRetainWithoutCopy`).
+      // Unlike the RESP parser, the caller of a handler does not promise that the arguments stay valid. So `put` copies
+      // the value, unless the value is large and its buffer is known never to change (`canRetainWithoutCopy`).
       const payload = args[1] as Uint8Array;
       const row = newRow(RowKind.string, NO_TTL, context.version, payload);
       // A value that is too long for one row is written as pages, and `put` then gets their head row.

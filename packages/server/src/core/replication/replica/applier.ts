@@ -81,9 +81,9 @@ export class Applier {
    * snapshot's configuration at once. Applying a queued configuration change would corrupt that configuration.
    */
   discardForSnapshot(): void {
-    // No configuration change can be pending here. Entries are applied between two calls of `RaftCore.exec`, so a
-    // change is queued before the next call begins. That call reports the change's result first, and only then its
-    // Readys, such as the one with this snapshot.
+    // No configuration change can be pending here. This class passes a change to the Raft core only between two calls
+    // of `RaftCore.exec`. The next call reports that the change has been applied before it reports any Ready, including
+    // the Ready with this snapshot.
     assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }

@@ -182,7 +182,10 @@ export class ReplicaRequests {
 
   // --- Changes of the state and of the role
 
-  /** Serves the reads whose read index has been applied, and resumes those that waited for a lock or for log time. */
+  /**
+   * Serves the reads whose read index has been applied. It also resumes the reads that waited for a lock, or for log
+   * time to reach the expiry time of a key that they had found expired (see `LogTimeWaits`).
+   */
   serveReads(applied: Index): void {
     const reads = this.#readQueue.takeServable(applied);
     if (reads !== undefined) this.#readServer.serve(reads, false);

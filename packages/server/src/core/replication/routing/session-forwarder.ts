@@ -412,8 +412,8 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get extra time, which must not prolong the wait for a missing leader.
-    // It is therefore capped at the time from the write's arrival until the shard last had a leader.
+    // Large writes and writes to the coordinator get extra time, but it must not prolong the wait for a missing leader.
+    // So a write gets at most as much extra time as it had already waited when a leader was last seen.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - oldest.arrivedMs));
     if (mayTakeEffect(oldest)) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

@@ -304,7 +304,8 @@ export class ReplyQueue {
     if (request.isWrite) return false;
     const isOldest = request === this.#first;
     const bytes = replyBytes(request.reply as Reply);
-    // A large reply is kept only if streaming it can begin at once, because `ReplyMemory` counts only streamed replies.
+    // A large reply is kept only if streaming it can begin at once. While it waited in this queue, it would not count
+    // against the node's memory limit for large replies (`ReplyMemory`).
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
     // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
