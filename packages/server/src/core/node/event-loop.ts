@@ -193,7 +193,8 @@ export class EventLoop {
   #processTick(): void {
     const { env, log, store, admission, routing, hints, clockSkew, eligibility, leadership, mapChanges } = this.#deps;
     const { elapsed } = this.#ticks;
-    // At startup, the preferred leaders campaign at once, without waiting for an election timeout.
+    // The cluster map names one replica of each group as its preferred leader. At startup, that replica campaigns at
+    // once, without waiting for an election timeout.
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
@@ -239,8 +240,8 @@ export class EventLoop {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // The replica of a quiescent group still checks its timeouts and runs its jobs, but only once per HINT_TICKS.
-      // The group id selects the tick, so that the replicas do not all run in the same one. That tick's number is
-      // always a multiple of QUIESCENT_TICK_INTERVAL, because a quiescent node normally skips all other ticks.
+      // An offset from the group id spreads the replicas over different ticks. A quiescent node normally processes only
+      // one tick in QUIESCENT_TICK_INTERVAL, so the offset is a multiple of that interval and hits such a tick.
       const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
       if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }

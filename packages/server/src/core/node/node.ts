@@ -76,9 +76,10 @@ export class Node implements NodeApi {
    * its level just after it has started, and a write that needs the higher limits waits for that.
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
-    // `minPeerLevel` is the lowest level that another node must support to connect. If it is 3, no older node can
-    // return. `obstacleTo` says why a level must wait for the operator, for example because a node runs an older
-    // version. If it returns undefined, the cluster is about to raise its level by itself.
+    // Either condition is enough:
+    // - Other nodes must support level 3 to connect (`minPeerLevel`), so no node with an older version can rejoin.
+    // - The cluster is about to raise its level by itself. That is so unless the operator has to act first, for example
+    //   to upgrade a node, in which case `obstacleTo` returns the reason.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
     return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }

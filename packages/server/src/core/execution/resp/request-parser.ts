@@ -139,7 +139,8 @@ export class RequestParser {
 
   /**
    * Whether the command exceeds the limits of format level 2: 16,384 arguments, or about 8 MiB. The connection then
-   * reserves memory for it. Only above the higher thresholds of `isLargeRequest` is it also replicated in parts.
+   * reserves memory for it. Such a command is not always replicated in parts: `isLargeRequest` decides that, and has
+   * higher thresholds.
    */
   get exceedsLevel2Limits(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;

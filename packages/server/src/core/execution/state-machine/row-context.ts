@@ -144,9 +144,10 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #putHeadRow(slot: Slot, key: Uint8Array, row: Row, oldFieldExpiryMs: number): void {
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
-    // A value id is marked as used when a page is stored under it. But the copy of a collection can have a value id and
-    // no pages, so the id is marked here too. Format level 2 lacks this step, and so can give the id to a second value.
-    // That bug is fixed only from level 3 on, because old entries must keep their effect when they are replayed.
+    // Storing a page marks its value id as used. That is not enough for a collection that once had pages and now fits
+    // in its head row: copying it allocates a new id, but stores no page. The id is therefore marked here too.
+    // Format level 2 lacks this step, and so can give the id to a second value. That bug is fixed only from level 3 on,
+    // because old entries must keep their effect when they are replayed.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);

@@ -43,12 +43,13 @@ export class ReplicaRequests {
     this.#readServer = new ReadServer(node, replica, this);
     const appliedLengthOf: AppliedLengthOf = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
-      // The value's length is used to estimate the cost of a write. Only format level 1 needs a safe upper bound,
-      // because it loads all rows of an entry at once. Later levels load rows command by command, so an unknown length
-      // may count as 0.
+      // The value's length is used to estimate the cost of a write. Above format level 1, rows are loaded command by
+      // command, so a rough estimate is enough, and an unknown length counts as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
-      // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
-      // `mayMove` means that an unapplied write, such as RENAME, may give this key the value of another.
+      // Level 1 loads all rows of an entry at once, so the estimate must never be too low. The result is therefore
+      // undefined, which makes the caller assume the maximum length, if the value may still be replaced:
+      // - by an earlier leader's entry, until this leader has applied an entry of its own term
+      // - by an unapplied write that moves values between keys, such as RENAME (`mayMove`)
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
     // `largeRequests` sets the size above which a write is split into parts, and the simulator lowers that size. The

@@ -413,7 +413,7 @@ export class SessionForwarder {
     const map = this.#dependencies.map.current;
     const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
     // Large writes and writes to the coordinator get extra time, but it must not prolong the wait for a missing leader.
-    // So a write gets at most as much extra time as it had already waited when a leader was last seen.
+    // The extra time is therefore capped at the time from the write's arrival until a leader was last seen.
     const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - oldest.arrivedMs));
     if (mayTakeEffect(oldest)) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);

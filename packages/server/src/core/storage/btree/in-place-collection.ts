@@ -35,7 +35,7 @@ export class InPlaceCollection implements Pages {
   #slot: Slot | undefined;
   #pages: EditablePageStore | undefined;
 
-  /** `shapes` has one item for each tree, with sizes such as that of its leaves. */
+  /** `shapes` has one `Shape` per tree, which gives the tree's key length and maximum leaf size. */
   constructor(shapes: readonly Shape[]) {
     this.trees = shapes.map((shape, treeNumber) => new InPlaceTree(this, shape, treeNumber));
   }

@@ -209,8 +209,9 @@ export class MemoryDatabase implements Database {
   }
 
   /**
-   * Records that the engine has a page that the page index lacks. Unlike the key index, the page index is never loaded
-   * from the engine, so from now on every page that it lacks is looked up in the engine.
+   * Marks the page index as incomplete, because a snapshot's page goes to the engine without an index entry. A page
+   * that is not in the index must then be looked up in the engine. The index stays incomplete, because only key indexes
+   * are ever loaded from the engine.
    */
   addSnapshotPage(): void {
     this.#pageIndex.completeBelowSlot = 0;

@@ -310,8 +310,9 @@ export class ReplyQueue {
     // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
     // In two cases a reply is kept even if it exceeds the limit below:
-    // - It is the oldest, and the client has little unread output. A dropped read would then be repeated at once.
-    // - It is a later one, and nothing else is buffered.
+    // - It is the oldest reply, and the client has little unread output. Dropping it would gain nothing, because the
+    //   read would be repeated at once.
+    // - It is not the oldest reply, and nothing else is buffered.
     if (bufferedBytes <= (isOldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
     return bufferedBytes + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
