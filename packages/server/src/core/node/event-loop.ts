@@ -28,7 +28,7 @@ import { type MovedSlotRouter } from "./moved-slot-router.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
-import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
+import { type TickListener, TickSchedule } from "./tick-schedule.ts";
 
 /**
  * The interval, in ticks, at which a node sends its leader hints: a message that tells the other nodes which groups
@@ -239,11 +239,8 @@ export class EventLoop {
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // The replica of a quiescent group still checks its timeouts and runs its jobs, but only once per HINT_TICKS.
-      // An offset from the group id spreads the replicas over different ticks. A quiescent node normally processes only
-      // one tick in QUIESCENT_TICK_INTERVAL, so the offset is a multiple of that interval and hits such a tick.
-      const isDue = (this.#ticks.elapsed + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
-      if (isActive || isDue) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
+      // A quiescent replica still has to check its timeouts and run its background jobs from time to time.
+      if (isActive || this.#ticks.isTurnOf(replica.group)) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }
     if (isQuiescent) this.#ticks.quiesce();
   }

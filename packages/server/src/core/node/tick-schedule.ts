@@ -1,4 +1,4 @@
-import { TICK_MS } from "../base/index.ts";
+import { type GroupId, TICK_MS } from "../base/index.ts";
 
 /**
  * Called with the monotonic time, every TICK_MS or, while the node is quiescent, every few ticks. Returns the time by
@@ -35,6 +35,15 @@ export class TickSchedule {
     let againMs = Number.POSITIVE_INFINITY;
     for (const listener of this.#listeners) againMs = Math.min(againMs, listener(nowMs) ?? againMs);
     this.#listenersDueIn = Math.max(1, Math.ceil((againMs - nowMs) / TICK_MS));
+  }
+
+  /**
+   * Whether the replica of a quiescent group runs in this tick. Such replicas take turns, so that they do not all run
+   * at once: even group ids run in the ticks 0, 10, 20 and so on, and odd ones in the ticks 5, 15, 25. A quiescent node
+   * processes all those ticks.
+   */
+  isTurnOf(group: GroupId): boolean {
+    return this.elapsed % (2 * QUIESCENT_TICK_INTERVAL) === (group % 2) * QUIESCENT_TICK_INTERVAL;
   }
 
   /** Records that the timer has fired, `elapsedTicks` after the last processed tick. */

@@ -411,10 +411,7 @@ export class SessionForwarder {
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
-    const queueMs = session.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // Large writes and writes to the coordinator get extra time, but it must not prolong the wait for a missing leader.
-    // The extra time is therefore capped at the time from the write's arrival until a leader was last seen.
-    const extraMs = Math.min(session.extraMs + queueMs, Math.max(0, session.leaderSeenMs - oldest.arrivedMs));
+    const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map));
     if (mayTakeEffect(oldest)) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
@@ -447,4 +444,17 @@ function seemsLost(
   if (oldest === undefined && !isOpening) return false;
   if (nowMs - activeMs >= FORWARD_RETRY_MS + (isOpening ? 0 : extraMs)) return true;
   return oldest !== undefined && completedSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
+}
+
+/**
+ * Returns the time that is added to a write's timeout. A leader needs extra time for a large write, and so does the
+ * coordinator, which queues its writes.
+ *
+ * Only a leader can use that time, so a write gets no more of it than it has spent with a leader. For example, if the
+ * leader fails 1 s after the write has arrived, the timeout is extended by at most 1 s.
+ */
+function extraTimeOf(write: Write, session: ForwardSession, isForCoordinator: boolean): number {
+  const allowedMs = session.extraMs + (isForCoordinator ? COORDINATOR_QUEUE_MS : 0);
+  const withLeaderMs = Math.max(0, session.leaderSeenMs - write.arrivedMs);
+  return Math.min(allowedMs, withLeaderMs);
 }
