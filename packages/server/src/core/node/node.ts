@@ -77,7 +77,7 @@ export class Node implements NodeApi {
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
     // Either condition is enough:
-    // - Other nodes must support level 3 to connect (`minPeerLevel`), so no node with an older version can rejoin.
+    // - This node already refuses peers that do not support level 3 (`minPeerLevel`), so no older version can rejoin.
     // - The cluster is about to raise its level by itself. That is so unless the operator has to act first, for example
     //   to upgrade a node, in which case `obstacleTo` returns the reason.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;

@@ -281,6 +281,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const valueId = idOf(payload);
     const mayFreePages = valueId !== 0 && !this.#isApplyingRemoteChanges;
+    // The top pages are those that the head row refers to directly. Garbage collection finds the others through them.
     if (mayFreePages && !isStillReferenced(this, slot, key, payload, nextRow, this.#retainedValues))
       this.pages.unlink(slot, valueId, topPagesOf(payload));
     return nextExpiryOf(payload);

@@ -126,8 +126,8 @@ export class Applier {
         coverageProbe("replica: applying waits for a flush");
         return false;
       }
-      // A cluster snapshot, such as a backup, needs the next flush to capture the rows exactly as they are now. That
-      // flush wakes this replica when it begins.
+      // A cluster snapshot has just been opened, for example for a backup. The rows must not change until the next
+      // flush has captured them. That flush wakes this replica when it begins.
       if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;

@@ -306,8 +306,8 @@ export class SessionForwarder {
       session.nextSequence = 1;
       this.#sendWrites(session);
     } else {
-      // Keep waiting for this id. The error may come from a former leader, and a later attempt may still open the
-      // session.
+      // Keep the request in `#attempts`. The error may come from a former leader, and a later attempt with the same
+      // `openingId` may still open the session.
       session.target = undefined;
     }
   }

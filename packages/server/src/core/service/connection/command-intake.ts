@@ -440,8 +440,8 @@ export class CommandIntake {
       this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
       this.#client.transaction = this.#transactions;
     }
-    // The local commands of a transaction run after its commands on keys. If there are commands on keys, `ExecRequest`
-    // asks admission control later, when the shard has replied.
+    // Expensive local commands need admission control just before they run. That is now, unless the transaction needs a
+    // shard. In that case they run after the shard has replied, and `ExecRequest` asks for admission then.
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const call = { spec, args, sessionHeader };

@@ -288,8 +288,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * A paused socket is not resumed as soon as its backlog has moved into the parser. It stays paused until those
-   * commands have started, unless the client is stalled.
+   * A paused socket stays paused until the commands from its backlog have started, even if they have all moved into the
+   * parser already. The exception is a stalled client.
    */
   #mustStayPaused(): boolean {
     return this.#isSocketPaused && this.#hasWaitingInput && !this.#isStalled();

@@ -68,8 +68,8 @@ export class RequestSender {
     // The first request after a move of slots is a barrier too, because its keys may now be in several shards.
     request.isBarrier ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // A write with a pipeline id may be escalated, so the coordinator must be able to run it. That excludes log
-    // operations such as opening a session, which have no `spec.run`.
+    // A log operation, such as opening a session, has no `spec.run` and gets no pipeline id. With an id it could be
+    // escalated, and the coordinator could not run it.
     if (request.isWrite && request.group !== TO_COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;

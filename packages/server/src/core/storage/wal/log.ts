@@ -1,6 +1,6 @@
 /**
  * The write-ahead log (WAL), which holds the Raft logs of all groups on a node. Its bytes are organized in three units:
- * - A record has new entries of one group, and that group's hard state.
+ * - A record has new entries of one group, and that group's hard state. An image record replaces the group's whole log.
  * - A frame has the records of one synchronous disk write.
  * - A segment is a file that is filled with frames.
  */
@@ -433,6 +433,7 @@ class WriteAheadLog implements Log {
     this.#lastTickMs = nowMs;
     // Count only the part of this tick during which the write was in flight.
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
+    // After heavy writing, a write gets extra time before it counts as slow. That allowance shrinks on every tick.
     this.#writeWatch.decayExtraTime(passedMs);
     this.#reader.tick();
     this.#retention.tick(nowMs);

@@ -19,6 +19,8 @@ type Args = readonly Uint8Array[];
  * `tree` is the hash's B+tree, and also a cursor that `seek` moves to a field. A stored value starts with a header: a
  * flag byte, followed by the expiry time if the field has a TTL (`hash-field.ts`). Such a field is also in a second
  * tree, the TTL tree, which only the slow path changes.
+ *
+ * `tree.valuePrefix` returns the first bytes of the value, including that header, without reading an overflow page.
  */
 class FastHash extends InPlaceEditor {
   // --- Writes

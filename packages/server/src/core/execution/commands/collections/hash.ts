@@ -46,7 +46,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   const hash = Hash.open(context, slot, arg(args, 0));
   let added = 0;
   const fields = args.filter((_, at) => at % 2 === 1);
-  // Copy each leaf once for the whole command, instead of once for each field.
+  // Normally each change copies its leaf. With several fields, copy a leaf only once, and then edit that copy in place.
   if (fields.length > 1) hash.tree.editLeavesInPlace();
   eachMember(hash, fields, (field, at) => {
     if (hash.set(field, arg(args, 2 + at * 2), NO_TTL)) added += 1;
@@ -395,6 +395,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
       const hash = Hash.find(context, slot, arg(args, 0));
       return scanMembers(hash, options, hash?.tree, (tree, items) => {
         if (hash?.isLive !== true) return;
+        // `tree.name` is the name of the field at the tree's cursor.
         items.bulk(tree.name);
         if (!options.isNamesOnly) items.bulk(hash.fieldValue);
       });

@@ -189,6 +189,7 @@ export class MemoryRows {
       }
     }
     this.#lastEntry = coldEntry;
+    // A cold entry with the flag REMOVED stands for a deleted key.
     if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
     // The key has no entry. That proves its absence only if the index has all keys of this slot.
     return slot < keyIndex.completeBelowSlot ? ABSENT : UNKNOWN;
@@ -213,7 +214,7 @@ export class MemoryRows {
 
   /**
    * Sets the CLOCK reference bit of the row that `find` has just returned, which protects it from the next eviction.
-   * The bit is not set while the row's block is pinned.
+   * The bit is not set while the row's block is pinned, which means that a fetch keeps the block in memory (`pin`).
    */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.blockAt(address).pins > 0) return;
