@@ -14,7 +14,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has stopped
-          description: The replica's data is corrupt. The other replicas serve the shard. Run `sherd status` for details.
+          description: The replica's data is corrupt, or it cannot apply a log entry. Run `sherd status` for details.
       - alert: SherdReplicaDamaged
         expr: sherd_replica_damaged == 1
         for: 15m

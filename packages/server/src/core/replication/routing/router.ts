@@ -271,7 +271,7 @@ export class Router {
       ? coordinator.canSubmit
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
-    let refusal = leaderErrorFor(replica, request, this.#dependencies);
+    let refusal = leaderErrorFor(request, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       // If nothing blocks the upgrade, the write waits for the new format level.
@@ -348,11 +348,7 @@ const levelTooLowError = (why: string): ErrorReply => err(new SherdError("SHERD_
 /**
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.
  */
-function leaderErrorFor(
-  replica: Replica,
-  request: Request,
-  { eligibility, name }: RoutingDependencies,
-): ErrorReply | undefined {
+function leaderErrorFor(request: Request, { eligibility, name }: RoutingDependencies): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   return errorReply(
