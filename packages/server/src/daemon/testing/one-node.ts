@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePortRange } from "@sherd/testkit";
 import { pino } from "pino";
 import { LARGE_MEMORY_BUDGET } from "../../core/base/index.ts";
 import { addressesOf, type ClusterFile, checkClusterFile } from "../cluster-file.ts";
@@ -80,8 +81,6 @@ export async function takenPort(): Promise<{ readonly port: number; readonly fre
   };
 }
 
-export async function freePort(): Promise<number> {
-  const { port, free } = await takenPort();
-  await free();
-  return port;
+export function freePort(): Promise<number> {
+  return freePortRange(1);
 }
