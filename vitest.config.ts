@@ -25,12 +25,16 @@ const TIMED = ["test/e2e/{failover,peer-kill,start}.test.ts"];
 /** CI runs these files (`npm run slow`), but `npm test` does not, so that it stays under 10 minutes. */
 const SLOW_UNIT = [
   "packages/sim/src/**/{porcupine,power-loss,run,minimize,keyspace,stale-membership,snapshots,members,short-reads}.test.ts",
+  "packages/sim/src/{blocked-clients,corruption}.test.ts",
+  "packages/server/src/platform/leveldb/{compaction-policy,reclaim}.test.ts",
+  "packages/server/src/core/{raft/hostile,replication/cluster/controller}.test.ts",
   "packages/server/src/daemon/**/{host-agent,launcher,closing}.test.ts",
-  "packages/server/src/core/**/{cold-collections,large-sizes}.test.ts",
+  "packages/server/src/core/**/{cold-collections,cold-work,large-sizes}.test.ts",
 ];
 const SLOW_E2E = [
   "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,keyspace,large-pipelines}.test.ts",
-  "test/e2e/{operations,refusals,reshard,restart,tls,users}.test.ts",
+  "test/e2e/{chaos-environment,operations,refusals,reshard,restart,tls,users}.test.ts",
+  "test/compat/redis-tools.test.ts",
 ];
 /** Tests that take minutes or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
