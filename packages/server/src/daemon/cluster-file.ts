@@ -87,11 +87,11 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
     begun: z.literal(true).optional(),
   })
   .superRefine((file, context) => {
-    const complain = (path: (string | number)[], message: string): void => {
+    const addProblem = (path: (string | number)[], message: string): void => {
       context.addIssue({ code: "custom", path, message });
     };
     if (file.replicas > file.nodes.length) {
-      complain(
+      addProblem(
         ["replicas"],
         `${file.replicas} replicas need ${file.replicas} nodes, but there are only ${file.nodes.length}`,
       );
@@ -99,17 +99,17 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
     // The meta group can add one replica to each node.
     const groupsPerNode = Math.ceil((file.shards * file.replicas) / file.nodes.length) + 1;
     if (groupsPerNode > GROUPS_PER_NODE_MAX) {
-      complain(["shards"], `a node would hold ${groupsPerNode} replicas, but the limit is ${GROUPS_PER_NODE_MAX}`);
+      addProblem(["shards"], `a node would hold ${groupsPerNode} replicas, but the limit is ${GROUPS_PER_NODE_MAX}`);
     }
     const names = new Set<string>();
     const sockets = new Map<string, string>();
     for (const [at, node] of file.nodes.entries()) {
-      if (names.has(node.name)) complain(["nodes", at, "name"], `the node name ${node.name} is used twice`);
+      if (names.has(node.name)) addProblem(["nodes", at, "name"], `the node name ${node.name} is used twice`);
       names.add(node.name);
       for (const which of PORT_NAMES) {
         const socket = `${node.host}:${node[which]}`;
         const holder = sockets.get(socket);
-        if (holder !== undefined) complain(["nodes", at, which], `${socket} is already ${holder}`);
+        if (holder !== undefined) addProblem(["nodes", at, which], `${socket} is already ${holder}`);
         sockets.set(socket, `${which} of ${node.name}`);
       }
     }

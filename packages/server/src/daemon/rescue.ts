@@ -45,7 +45,7 @@ export class RescueWatch {
     try {
       await this.#take();
     } catch (error) {
-      this.#complain(`${this.#path} cannot be used: ${(error as Error).message}`);
+      this.#warn(`${this.#path} cannot be used: ${(error as Error).message}`);
     } finally {
       this.#polling = false;
     }
@@ -54,19 +54,19 @@ export class RescueWatch {
   async #take(): Promise<void> {
     const hash = await readIfThere(this.#path);
     if (hash === undefined) return;
-    if (!REQUEST.test(hash)) return this.#complain(`${this.#path} was not written by \`sherd acl rescue\``);
+    if (!REQUEST.test(hash)) return this.#warn(`${this.#path} was not written by \`sherd acl rescue\``);
     const user = { name: RESCUE_USER, rules: rulesOf(hash) };
     const change = (users: readonly UserInfo[]): UserInfo[] => [
       ...users.filter(({ name }) => name !== RESCUE_USER),
       user,
     ];
     const reply = await new Promise<Reply>((resolve) => this.#node.changeUsers(change, resolve));
-    if (reply !== OK) return this.#complain(`user ${RESCUE_USER} could not be created: ${textOf(reply)}`);
+    if (reply !== OK) return this.#warn(`user ${RESCUE_USER} could not be created: ${textOf(reply)}`);
     await rm(this.#path, { force: true });
-    this.#complain(`\`sherd acl rescue\` created the user ${RESCUE_USER} with all permissions: delete it after use`);
+    this.#warn(`\`sherd acl rescue\` created the user ${RESCUE_USER} with all permissions: delete it after use`);
   }
 
-  #complain(message: string): void {
+  #warn(message: string): void {
     this.#node.warnRateLimited(message, message, {});
   }
 }

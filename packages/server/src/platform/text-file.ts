@@ -115,11 +115,11 @@ export class TextLines {
     // Concatenated files may each start with a byte-order mark.
     const text = decoded.replace(/\r\n?/g, "\n").replace(/(^|\n)\ufeff/g, "$1");
     const lines = text.split("\n");
-    const damaged = lines.findIndex((line) => line.includes("\0"));
-    if (damaged >= 0) {
-      const column = (lines[damaged] as string).indexOf("\0") + 1;
+    const lineWithNul = lines.findIndex((line) => line.includes("\0"));
+    if (lineWithNul >= 0) {
+      const column = (lines[lineWithNul] as string).indexOf("\0") + 1;
       throw this.#refused(
-        this.#lines + damaged + 1,
+        this.#lines + lineWithNul + 1,
         column,
         "unexpected zero byte: the file is corrupt or is not text",
       );

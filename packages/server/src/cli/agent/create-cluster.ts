@@ -31,7 +31,7 @@ export class ClusterCreation {
   readonly file: ClusterFile;
   readonly #request: AgentClient;
   readonly #desired: CreationRequest;
-  readonly #spread: readonly PlacedNode[];
+  readonly #placed: readonly PlacedNode[];
   /** The hosts on which this attempt created the cluster's directory. */
   readonly #made: AgentAddress[] = [];
 
@@ -40,32 +40,32 @@ export class ClusterCreation {
     const { machines, location } = desired;
     const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
     await checkHosts(machines, reports);
-    const sites = machines.map(({ host }, at) => ({ host, taken: takenPorts(reports[at] as HostReport) }));
-    const spread = placeNodes(sites, desired.replicas, desired.ports);
+    const candidates = machines.map(({ host }, at) => ({ host, taken: takenPorts(reports[at] as HostReport) }));
+    const placed = placeNodes(candidates, desired.replicas, desired.ports);
     const { shards, replicas } = desired;
-    const nodes = spread.map(({ node }) => node);
+    const nodes = placed.map(({ node }) => node);
     const file = { cluster: randomBytes(20).toString("hex"), shards, replicas, nodes };
     const fresh = checkClusterFile(file, "The cluster");
     for (const [at, machine] of machines.entries()) {
       const there = reports[at]?.clusters.find((cluster) => cluster.location === location);
       if (there === undefined) continue;
       if (there.file !== undefined && isSameShape(there.file, fresh)) {
-        return new ClusterCreation(request, desired, spread, there.file);
+        return new ClusterCreation(request, desired, placed, there.file);
       }
       throw new SherdError("SHERD_LOCATION_TAKEN", `${formatAgentAddress(machine)} has ${describeOther(there)}.`);
     }
-    return new ClusterCreation(request, desired, spread, fresh);
+    return new ClusterCreation(request, desired, placed, fresh);
   }
 
   private constructor(
     request: AgentClient,
     desired: CreationRequest,
-    spread: readonly PlacedNode[],
+    placed: readonly PlacedNode[],
     file: ClusterFile,
   ) {
     this.#request = request;
     this.#desired = desired;
-    this.#spread = spread;
+    this.#placed = placed;
     this.file = file;
   }
 
@@ -74,8 +74,8 @@ export class ClusterCreation {
     const { machines, location } = this.#desired;
     // Wait for all hosts even if one fails, so that `undo` knows every directory that was created.
     const added = await Promise.allSettled(
-      machines.map(async (machine, dependencies) => {
-        const nodes = this.#spread.filter((one) => one.dependencies === dependencies).map(({ node }) => node.name);
+      machines.map(async (machine, hostIndex) => {
+        const nodes = this.#placed.filter((one) => one.hostIndex === hostIndex).map(({ node }) => node.name);
         const { made } = await this.#request(machine, "add", { location, file: this.file, nodes });
         if (made) this.#made.push(machine);
       }),

@@ -45,11 +45,11 @@ export async function grow(
       throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
     }
     const { names, joining } = await cluster(known);
-    const sites = lacking.map((machine) => ({
+    const candidates = lacking.map((machine) => ({
       host: machine.host,
       taken: takenPorts(reports[machines.indexOf(machine)] as HostReport),
     }));
-    const nodes = placeNodes(sites, 1, known.report.addresses).map(({ node }) => node);
+    const nodes = placeNodes(candidates, 1, known.report.addresses).map(({ node }) => node);
     for (const [at, node] of named(nodes, names).entries()) {
       await request(lacking[at] as AgentAddress, "join", { location, node, joining });
     }

@@ -58,13 +58,13 @@ function newestMapOf(nodes: readonly StoppedNode[]): ClusterMap {
   const map = nodes.map((node) => node.map).reduce((newest, one) => (one.version > newest.version ? one : newest));
   // A node that has joined later does not know the cluster file, but the map lists it.
   const cluster = nodes.find(({ identity }) => map.nodes.has(identity.node))?.identity.cluster;
-  const stranger = nodes.find(({ identity }) => identity.cluster !== cluster && !map.nodes.has(identity.node));
+  const nonMember = nodes.find(({ identity }) => identity.cluster !== cluster && !map.nodes.has(identity.node));
   if (map.shards.length === 0)
     throw new SherdError("SHERD_CONFIG_INVALID", `The node of ${nodes[0]?.path} has never been part of a cluster.`);
-  if (stranger !== undefined && nodes.length > 1)
+  if (nonMember !== undefined && nodes.length > 1)
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `${stranger.path} belongs to another cluster than the other directories.`,
+      `${nonMember.path} belongs to another cluster than the other directories.`,
     );
   return map;
 }

@@ -4,13 +4,13 @@ import { checkClusterFile, DEFAULT_PORTS, PORT_NAMES } from "../cluster-file.ts"
 import { bootstrapPlan } from "../plan.ts";
 import { type CandidateHost, placeNodes, shardsStoppedBy } from "./placement.ts";
 
-const dependencies = (at: number, taken: readonly number[] = []): CandidateHost => ({
+const candidate = (at: number, taken: readonly number[] = []): CandidateHost => ({
   host: `10.0.0.${at}`,
   taken: new Set(taken),
 });
-const sites = (count: number): CandidateHost[] => Array.from({ length: count }, (_, at) => dependencies(at + 1));
+const candidates = (count: number): CandidateHost[] => Array.from({ length: count }, (_, at) => candidate(at + 1));
 const fileOf = (machines: number, replicas: number, shards = 5): ReturnType<typeof checkClusterFile> => {
-  const nodes = placeNodes(sites(machines), replicas, DEFAULT_PORTS).map(({ node }) => node);
+  const nodes = placeNodes(candidates(machines), replicas, DEFAULT_PORTS).map(({ node }) => node);
   return checkClusterFile({ cluster: "a".repeat(40), shards, replicas, nodes }, "the test's cluster");
 };
 
@@ -50,7 +50,7 @@ test("the hosts whose failure would stop shards are identified", () => {
 
 test("the nodes of a host have distinct ports", () => {
   const taken = PORT_NAMES.map((which) => DEFAULT_PORTS[which]);
-  const nodes = placeNodes([dependencies(1, taken), dependencies(2)], 3, DEFAULT_PORTS).map(({ node }) => node);
+  const nodes = placeNodes([candidate(1, taken), candidate(2)], 3, DEFAULT_PORTS).map(({ node }) => node);
   expect(nodes.map(({ name, host, respPort }) => [name, host, respPort])).toEqual([
     ["node-1", "10.0.0.1", 6380],
     ["node-2", "10.0.0.2", 6379],

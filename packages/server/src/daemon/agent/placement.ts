@@ -13,7 +13,7 @@ export interface CandidateHost {
 /** A node, and the index of the host that it is placed on. */
 export interface PlacedNode {
   readonly node: ClusterFileNode;
-  readonly dependencies: number;
+  readonly hostIndex: number;
 }
 
 /**
@@ -22,17 +22,17 @@ export interface PlacedNode {
  * those of the first node on a host. Further nodes get the next higher ports that are not taken.
  */
 export function placeNodes(
-  sites: readonly CandidateHost[],
+  candidates: readonly CandidateHost[],
   replicas: number,
   ports: Readonly<Record<PortName, number>>,
 ): PlacedNode[] {
-  const taken = new Map(sites.map(({ host }) => [host, new Set<number>()]));
-  for (const dependencies of sites) for (const port of dependencies.taken) taken.get(dependencies.host)?.add(port);
-  return Array.from({ length: Math.max(sites.length, replicas) }, (_, at) => {
-    const dependencies = at % sites.length;
-    const { host } = sites[dependencies] as CandidateHost;
+  const taken = new Map(candidates.map(({ host }) => [host, new Set<number>()]));
+  for (const candidate of candidates) for (const port of candidate.taken) taken.get(candidate.host)?.add(port);
+  return Array.from({ length: Math.max(candidates.length, replicas) }, (_, at) => {
+    const hostIndex = at % candidates.length;
+    const { host } = candidates[hostIndex] as CandidateHost;
     const free = freePorts(ports, taken.get(host) as Set<number>);
-    return { node: { name: `node-${at + 1}`, host, ...free }, dependencies };
+    return { node: { name: `node-${at + 1}`, host, ...free }, hostIndex };
   });
 }
 

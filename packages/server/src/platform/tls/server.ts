@@ -70,7 +70,7 @@ export function createTlsServer(
  */
 export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort, what: string): () => void {
   const { counts, inFlightByAddress } = identity;
-  const complaints = new RateLimitedLog(identity);
+  const warnings = new RateLimitedLog(identity);
   /**
    * Handshakes in flight, keyed by both addresses, because `secureConnection` reports another socket object than
    * `connection`.
@@ -83,9 +83,9 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
     if (left === 0) inFlightByAddress.delete(address);
     else inFlightByAddress.set(address, left);
   };
-  const complain = (kind: string, why: string, remote: string | undefined): void => {
+  const warn = (kind: string, why: string, remote: string | undefined): void => {
     const fields = { code: "SHERD_TLS_HANDSHAKE", remote, kind };
-    complaints.log(performance.now(), "warn", kind, `${what}: ${why}`, fields);
+    warnings.log(performance.now(), "warn", kind, `${what}: ${why}`, fields);
   };
 
   server.on("connection", (socket: Socket) => {
@@ -94,7 +94,7 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
     const tooMany = tooManyInFlight(counts.handshakesInFlight, ofAddress);
     if (tooMany !== undefined) {
       // The `tlsClientError` event counts this handshake as failed.
-      complain("TOO_MANY", `a connection was closed, ${tooMany}`, socket.remoteAddress);
+      warn("TOO_MANY", `a connection was closed, ${tooMany}`, socket.remoteAddress);
       socket.destroy();
       return;
     }
@@ -114,13 +114,13 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
       return;
     }
     counts.failedHandshakes += 1;
-    complain("CERTIFICATE", `the certificate of a client is refused: ${refusal}`, socket.remoteAddress);
+    warn("CERTIFICATE", `the certificate of a client is refused: ${refusal}`, socket.remoteAddress);
     socket.destroy();
   });
   server.on("tlsClientError", (error: NodeJS.ErrnoException, socket: TLSSocket) => {
     const { kind, why } = describe(error, socket);
     counts.failedHandshakes += 1;
-    complain(kind, why, socket.remoteAddress);
+    warn(kind, why, socket.remoteAddress);
   });
   const unsubscribe = identity.onChange((certificate) => server.setSecureContext(certificate.options));
   server.once("close", unsubscribe);

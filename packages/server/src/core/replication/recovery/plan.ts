@@ -119,8 +119,8 @@ function findLost(map: ClusterMap, surveys: readonly NodeSurvey[], names: readon
   const nodes = [...map.nodes.values()];
   const unknown = names.find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) return `no node of the cluster is called ${unknown}`;
-  const stranger = surveys.find(({ self }) => !map.nodes.has(self.id));
-  if (stranger !== undefined) return `${stranger.self.name} is no longer a member of the cluster: stop it`;
+  const nonMember = surveys.find(({ self }) => !map.nodes.has(self.id));
+  if (nonMember !== undefined) return `${nonMember.self.name} is no longer a member of the cluster: stop it`;
   const running = surveys.find(({ self }) => names.includes(self.name));
   if (running !== undefined) return `${running.self.name} is running, so it is not lost`;
   const replaced = membershipOf(map).leaving.flatMap(({ node, why }) => (why === "replaced" ? [node] : []));
