@@ -1,7 +1,7 @@
 import type { Engine } from "sherd/core/env";
-import { MemoryEngine, type MemoryImage } from "sherd/core/storage/store";
 import type { SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
+import { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";
 
 /** The engine moves its log into tables after this many write batches. LevelDB may keep thousands of small ones. */

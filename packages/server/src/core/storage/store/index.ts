@@ -37,7 +37,6 @@
  * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A
  * crash loses the changes that were not flushed, and the replica applies them again from the node's WAL.
  */
-export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 export type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";

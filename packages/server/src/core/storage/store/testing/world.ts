@@ -1,15 +1,8 @@
 import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
+import { MemoryEngine, type MemoryImage } from "../../../../../../sim/src/engine/memory-engine.ts";
 import { latin1, latin1Bytes, type Slot, slot, withDatabaseNumber } from "../../../base/index.ts";
 import type { Engine, Env } from "../../../env/index.ts";
-import {
-  MemoryEngine,
-  type MemoryImage,
-  openStore,
-  type Row,
-  RowKind,
-  type Store,
-  type StoreOptions,
-} from "../index.ts";
+import { openStore, type Row, RowKind, type Store, type StoreOptions } from "../index.ts";
 
 /** An arena block in tests holds a few dozen rows. */
 const PAGE_WORDS_IN_TESTS = 1_024;

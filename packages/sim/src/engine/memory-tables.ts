@@ -1,5 +1,5 @@
-import { latin1Bytes } from "../../base/index.ts";
-import type { Corruption } from "../../env/index.ts";
+import { latin1Bytes } from "sherd/core/base";
+import type { Corruption } from "sherd/core/env";
 
 interface Unreadable {
   readonly from: string;

@@ -1,4 +1,4 @@
-import { assert, latin1, latin1Bytes } from "../../base/index.ts";
+import { assert, latin1, latin1Bytes } from "sherd/core/base";
 import type {
   Engine,
   EngineBatch,
@@ -7,8 +7,7 @@ import type {
   KeyBounds,
   RangeOptions,
   RangeResult,
-} from "../../env/index.ts";
-import { PREFIX_BYTES } from "./engine-format.ts";
+} from "sherd/core/env";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings, so string order equals byte order. */
@@ -115,7 +114,7 @@ export class MemoryEngine implements Engine {
     const names = this.#sorted.filter((name) => this.#rows.has(name) && !name.startsWith(STORE_ROWS));
     const first = names[random32() % Math.max(1, names.length)];
     if (first === undefined) return false;
-    const prefix = first.slice(0, PREFIX_BYTES);
+    const prefix = first.slice(0, STORE_ROWS.length);
     const from = names.indexOf(first);
     const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(prefix));
     this.corruptRange(first, `${lost.at(-1)}\0`);

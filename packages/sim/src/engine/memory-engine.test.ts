@@ -1,7 +1,11 @@
+import { latin1Bytes } from "sherd/core/base";
 import { describe, expect, test } from "vitest";
-import { latin1Bytes } from "../../base/index.ts";
-import { MemoryEngine } from "./index.ts";
-import { conformance, type EngineUnderTest, getText } from "./testing/conformance.ts";
+import {
+  conformance,
+  type EngineUnderTest,
+  getText,
+} from "../../../server/src/core/storage/store/testing/conformance.ts";
+import { MemoryEngine } from "./memory-engine.ts";
 
 const later = (run: () => void): void => {
   setImmediate(run);
