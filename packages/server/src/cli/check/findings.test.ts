@@ -8,8 +8,13 @@ function report(...problems: readonly (readonly [key: string | undefined, severi
   const lines: string[] = [];
   const findings = new Findings((line) => lines.push(line));
   for (const [key, severity] of problems) {
-    const space = { group: 1, database: 0 } as StoredDatabase;
-    const problem: ValueProblem = { space, slot: slot(5), key: key === undefined ? key : latin1Bytes(key), what: "x" };
+    const storedDb = { group: 1, database: 0 } as StoredDatabase;
+    const problem: ValueProblem = {
+      storedDb,
+      slot: slot(5),
+      key: key === undefined ? key : latin1Bytes(key),
+      what: "x",
+    };
     findings.add(severity === undefined ? problem : { ...problem, severity });
   }
   const labels = lines.map((line) => line.slice(0, line.indexOf(":")));

@@ -23,7 +23,7 @@ export class Findings {
   }
 
   /** If a key is both corrupt and at risk, the caller must add the corruption first. The risk is then not reported. */
-  add({ space: { group, database }, slot, key, what, severity }: ValueProblem): void {
+  add({ storedDb: { group, database }, slot, key, what, severity }: ValueProblem): void {
     const where = `shard ${group}, database ${database}, slot ${slot}`;
     if (key !== undefined) {
       const id = `${where} ${latin1(key)}`;

@@ -6,7 +6,7 @@ import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 import { pageName, type ValueProblem } from "./stored-values.ts";
 
 interface Holder {
-  readonly space: StoredDatabase;
+  readonly storedDb: StoredDatabase;
   readonly slot: Slot;
   readonly key: Uint8Array;
   readonly payload: Uint8Array;
@@ -36,32 +36,32 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
  * below format level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {
-  const spaces = await new Promise<readonly StoredDatabase[]>((resolve) => rows.databases(resolve));
-  for (const first of spaces.filter(({ database }) => database === 0)) {
+  const storedDbs = await new Promise<readonly StoredDatabase[]>((resolve) => rows.databases(resolve));
+  for (const first of storedDbs.filter(({ database }) => database === 0)) {
     const system = (name: string): Promise<Uint8Array | undefined> =>
       new Promise((resolve) => rows.system(first.prefix, name, resolve));
     const [levelRow, valuesRow] = [await system("level"), await system("values")];
     const isHarmless = (levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()) >= LEVEL_3;
     const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
-    const databases = spaces.filter(({ group }) => group === first.group);
-    const ownership = await ownershipOf(rows, spaces, first.group);
+    const databases = storedDbs.filter(({ group }) => group === first.group);
+    const ownership = await ownershipOf(rows, storedDbs, first.group);
     for (const [id, holders] of await suspects(rows, databases, nextId, ownership)) {
       const overlapping = await withCommonPages(rows, id, holders);
       for (const holder of holders) {
-        const { space, slot, key } = holder;
+        const { storedDb, slot, key } = holder;
         const other = overlapping.get(holder);
         if (other !== undefined) {
           const what = `it shares pages with key ${describeBytes(other.key)}, so both may hold wrong data. Delete both and restore them`;
-          report({ space, slot, key, what });
+          report({ storedDb, slot, key, what });
           continue;
         }
         const partner = holders[holders[0] === holder ? 1 : 0];
         const cause =
           partner === undefined
             ? `its value id ${id} was not recorded as used`
-            : `it has the same value id (${id}) as key ${describeBytes(partner.key)} in database ${partner.space.database}`;
+            : `it has the same value id (${id}) as key ${describeBytes(partner.key)} in database ${partner.storedDb.database}`;
         const effect = isHarmless ? "This is harmless at the shard's format level" : `It is intact so far. ${FINISH}`;
-        report({ space, slot, key, what: `${cause}. ${effect}`, severity: isHarmless ? "note" : "at risk" });
+        report({ storedDb, slot, key, what: `${cause}. ${effect}`, severity: isHarmless ? "note" : "at risk" });
       }
     }
   }
@@ -82,8 +82,8 @@ async function suspects(
 ): Promise<Map<number, Holder[]>> {
   const found = new Map<number, Holder[]>();
   let [seen, seenIn] = [new IdSet(), ""];
-  for await (const { space, slot, payload } of holdersIn(rows, databases, ownership)) {
-    const scope = ownership.hasTakenPartInMove ? `${space.database} ${slot}` : "";
+  for await (const { storedDb, slot, payload } of holdersIn(rows, databases, ownership)) {
+    const scope = ownership.hasTakenPartInMove ? `${storedDb.database} ${slot}` : "";
     if (scope !== seenIn) [seen, seenIn] = [new IdSet(), scope];
     const id = idOf(payload);
     if (!seen.add(id) || (id >= nextId && hasLegacyId(payload))) found.set(id, []);
@@ -102,13 +102,13 @@ async function* holdersIn(
   databases: readonly StoredDatabase[],
   ownership: StoredOwnership,
 ): AsyncGenerator<Holder> {
-  for (const space of databases) {
+  for (const storedDb of databases) {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) => rows.part(space.prefix, "keys", from, resolve));
+      const part = await new Promise<StoredPart>((resolve) => rows.part(storedDb.prefix, "keys", from, resolve));
       for (const { slot, name, row } of part.rows) {
         if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0 && !ownership.excludes(slot)) {
-          yield { space, slot, key: name, payload: row.payload };
+          yield { storedDb, slot, key: name, payload: row.payload };
         }
       }
       from = part.next;
@@ -121,10 +121,10 @@ async function withCommonPages(rows: StoredRows, id: number, holders: readonly H
   const owners = new Map<string, Holder>();
   const overlapping = new Map<Holder, Holder>();
   for (const holder of holders) {
-    const { space, slot, payload } = holder;
+    const { storedDb, slot, payload } = holder;
     const unread = topPagesOf(payload);
     for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
-      const name = `${space.database} ${slot} ${next.page}`;
+      const name = `${storedDb.database} ${slot} ${next.page}`;
       const owner = owners.get(name);
       if (owner !== undefined && owner !== holder) overlapping.set(holder, owner).set(owner, holder);
       if (owner !== undefined) continue;
@@ -132,7 +132,7 @@ async function withCommonPages(rows: StoredRows, id: number, holders: readonly H
       if (!next.mayHaveLinks) continue;
       const names = [pageName(id, next.page)];
       const [bytes] = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        rows.pages(space.prefix, slot, names, resolve),
+        rows.pages(storedDb.prefix, slot, names, resolve),
       );
       if (bytes !== undefined) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
     }

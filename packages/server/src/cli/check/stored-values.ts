@@ -28,7 +28,7 @@ const ITEM_NAME_BYTES = 8;
 
 /** A problem found in the stored data, with its location. */
 export interface ValueProblem {
-  readonly space: StoredDatabase;
+  readonly storedDb: StoredDatabase;
   readonly slot: Slot;
   /** Undefined if the problem does not belong to a key. */
   readonly key: Uint8Array | undefined;
@@ -73,10 +73,10 @@ export class StoredValues {
   }
 
   async run(onProgress: (keys: number) => void = () => undefined): Promise<void> {
-    const spaces = await new Promise<readonly StoredDatabase[]>((resolve) => this.#rows.databases(resolve));
-    for (const space of spaces) {
-      const ownership = await ownershipOf(this.#rows, spaces, space.group);
-      await new KeyspaceCheck(this.#rows, { ...space, ownership }, this.checked, this.#report, onProgress).run();
+    const storedDbs = await new Promise<readonly StoredDatabase[]>((resolve) => this.#rows.databases(resolve));
+    for (const storedDb of storedDbs) {
+      const ownership = await ownershipOf(this.#rows, storedDbs, storedDb.group);
+      await new KeyspaceCheck(this.#rows, { ...storedDb, ownership }, this.checked, this.#report, onProgress).run();
     }
   }
 }
@@ -86,7 +86,7 @@ type Pages = Map<number, number>;
 
 class KeyspaceCheck {
   readonly #rows: StoredRows;
-  readonly #space: StoredDatabase;
+  readonly #storedDb: StoredDatabase;
   readonly #ownership: StoredOwnership;
   readonly #checked: ValuesChecked;
   readonly #report: (problem: ValueProblem) => void;
@@ -96,13 +96,13 @@ class KeyspaceCheck {
 
   constructor(
     rows: StoredRows,
-    { ownership, ...space }: StoredDatabase & { readonly ownership: StoredOwnership },
+    { ownership, ...storedDb }: StoredDatabase & { readonly ownership: StoredOwnership },
     checked: ValuesChecked,
     report: (problem: ValueProblem) => void,
     onProgress: (keys: number) => void,
   ) {
     this.#rows = rows;
-    this.#space = space;
+    this.#storedDb = storedDb;
     this.#ownership = ownership;
     this.#checked = checked;
     this.#report = report;
@@ -130,18 +130,20 @@ class KeyspaceCheck {
     for (const [id, count] of found) {
       const left = count - (values.get(id) ?? 0) - (unlinked?.get(id) ?? 0);
       if (left <= 0) continue;
-      const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection. They only take up disk space; no data is lost`;
-      this.#report({ space: this.#space, slot, key: undefined, what, severity: "note" });
+      const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection. They only take up disk storedDb; no data is lost`;
+      this.#report({ storedDb: this.#storedDb, slot, key: undefined, what, severity: "note" });
     }
   }
 
   async *#parts(what: "keys" | "pages"): AsyncGenerator<StoredPart["rows"]> {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) => this.#rows.part(this.#space.prefix, what, from, resolve));
+      const part = await new Promise<StoredPart>((resolve) =>
+        this.#rows.part(this.#storedDb.prefix, what, from, resolve),
+      );
       if (part.corruption !== undefined) {
         this.#report({
-          space: this.#space,
+          storedDb: this.#storedDb,
           slot: 0 as Slot,
           key: undefined,
           what: `rows cannot be read: ${part.corruption}`,
@@ -183,7 +185,7 @@ class KeyspaceCheck {
         slot = at;
         this.#checked.keys += 1;
         if (row === undefined)
-          this.#report({ space: this.#space, slot: at, key, what: "its row has a wrong checksum" });
+          this.#report({ storedDb: this.#storedDb, slot: at, key, what: "its row has a wrong checksum" });
         else if (row.kind !== RowKind.string) await this.#value(at, key, row, values);
       }
       this.#onProgress(this.#checked.keys);
@@ -200,7 +202,7 @@ class KeyspaceCheck {
       else for (const { page, elementCount, leaf } of rootsOf(row.payload)) await walk.tree(page, leaf, elementCount);
     } catch (error) {
       if (!(error instanceof CorruptValue)) throw error;
-      this.#report({ space: this.#space, slot, key, what: error.message });
+      this.#report({ storedDb: this.#storedDb, slot, key, what: error.message });
       // The traversal was aborted, so the pages that it did not reach must not be reported as leaked.
       walk.pages = Number.POSITIVE_INFINITY;
     }
@@ -213,7 +215,7 @@ class KeyspaceCheck {
 
   #read(slot: Slot, id: number, pages: readonly number[]): Promise<readonly (Uint8Array | undefined)[]> {
     const names = pages.map((page) => pageName(id, page));
-    return new Promise((resolve) => this.#rows.pages(this.#space.prefix, slot, names, resolve));
+    return new Promise((resolve) => this.#rows.pages(this.#storedDb.prefix, slot, names, resolve));
   }
 
   /** Counts the pages in the garbage collection queue, including their descendants. */
@@ -222,7 +224,7 @@ class KeyspaceCheck {
       const items = rows.filter(({ name }) => name.length === ITEM_NAME_BYTES);
       const names = items.map(({ name }) => Buffer.from(name).toString("latin1"));
       const found = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        this.#rows.pages(this.#space.prefix, 0 as Slot, names, resolve),
+        this.#rows.pages(this.#storedDb.prefix, 0 as Slot, names, resolve),
       );
       for (const item of found) if (item !== undefined) await this.#countUnlinked(Buffer.from(item));
       // The queue's items are stored in slot 0, among the pages of collections.
