@@ -8,7 +8,7 @@
  * this process's CPU time per operation and node. CPU time is less sensitive to other load on the host than wall time.
  */
 import { readFileSync } from "node:fs";
-import { type GroupId, groupId, type Index, type ReplicaId, replicaId } from "sherd/core/base";
+import { type GroupId, groupId, type Index, type ReplicaId, replicaId, SeededRandom } from "sherd/core/base";
 import {
   BOOTSTRAP,
   createRaftCore,
@@ -43,11 +43,8 @@ class BenchNode implements RaftEvents {
 
   constructor(replica: ReplicaId, groups: readonly GroupId[]) {
     this.replica = replica;
-    let seed: number = replica;
-    const random = (): number => {
-      seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) | 0;
-      return seed;
-    };
+    const generator = new SeededRandom(replica);
+    const random = (): number => generator.u32();
     this.core = createRaftCore(wasm, RAFT_CORE_OPTIONS, { random, log: (level, text) => console.error(level, text) });
     for (const group of groups) {
       this.core.open({

@@ -1,4 +1,4 @@
-import type { SherdError } from "sherd/core/base";
+import { SeededRandom, type SherdError } from "sherd/core/base";
 import { expect, test } from "vitest";
 import { SimCrashed, SimDisk, type SimDiskOptions } from "./index.ts";
 
@@ -9,16 +9,15 @@ class World {
   readonly events: { atMs: number; event: () => void }[] = [];
   readonly disk: SimDisk;
   nowMs = 0;
-  #state: number;
+  readonly #random: SeededRandom;
 
   constructor(seed = 1, options: SimDiskOptions = {}) {
-    this.#state = seed;
+    this.#random = new SeededRandom(seed);
     this.disk = new SimDisk(this, options);
   }
 
   random32(): number {
-    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0;
-    return (this.#state ^ (this.#state >>> 15)) >>> 0;
+    return this.#random.u32();
   }
 
   schedule(delayMs: number, event: () => void): void {

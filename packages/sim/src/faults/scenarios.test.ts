@@ -1,4 +1,4 @@
-import { DISK_RESERVE_BYTES } from "sherd/core/base";
+import { DISK_RESERVE_BYTES, SeededRandom } from "sherd/core/base";
 import { expect, test } from "vitest";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
@@ -151,13 +151,9 @@ test("a node with a corrupt record in the middle of its WAL refuses to start, an
   const written = write(scenario, leader, KEYS);
   const [corrupted] = scenario.others(leader);
   corrupted!.mayHaveLostData = true;
-  let state = 7;
-  const random32 = (): number => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return state;
-  };
+  const random = new SeededRandom(7);
   corrupted!.process?.crash("process");
-  for (let bit = 0; bit < 30; bit += 1) corrupted!.disk.flipOldBit("log", random32);
+  for (let bit = 0; bit < 30; bit += 1) corrupted!.disk.flipOldBit("log", () => random.u32());
   corrupted!.start();
   expect(corrupted!.alive).toBe(false);
   expect(corrupted!.refusal?.code).toBe("SHERD_LOG_DAMAGED");

@@ -14,6 +14,9 @@ function mixName(seed: bigint, name: string): bigint {
 /**
  * A stream of random numbers (sfc32). Each purpose has its own stream, so that an extra draw for, say, a disk delay
  * does not change what the clients do.
+ *
+ * The server's `SeededRandom` has another algorithm, and neither can replace the other. The seeds of the deliberate
+ * bugs depend on this sequence, and the seeds that `sherd bench` and `sherd check` have printed depend on that one.
  */
 export class Random {
   readonly #seed: bigint;

@@ -1,5 +1,6 @@
+import { SeededRandom } from "../../core/base/index.ts";
 import type { IntegerRange, Mix } from "../options.ts";
-import { SeededRandom } from "../random.ts";
+import { randomText } from "../random-text.ts";
 
 export type OperationName = "put" | "get" | "delete";
 export const OPERATIONS: readonly OperationName[] = ["put", "get", "delete"];
@@ -106,7 +107,7 @@ export class OperationSource {
       this.key = this.#freshKey(this.#keys);
       this.#keysPut += 1;
     }
-    this.value = this.#random.text(this.#random.between(this.#workload.valueBytes));
+    this.value = randomText(this.#random, this.#random.between(this.#workload.valueBytes));
     return "put";
   }
 
@@ -119,7 +120,7 @@ export class OperationSource {
     const length = random.between(this.#workload.keyBytes);
     const [long, short] = KEY_PREFIXES;
     const prefix = length - long.length >= RANDOM_CHARACTERS_MIN ? long : short;
-    return Buffer.concat([Buffer.from(prefix, "latin1"), random.text(length - prefix.length)], length);
+    return Buffer.concat([Buffer.from(prefix, "latin1"), randomText(random, length - prefix.length)], length);
   }
 
   #forget(position: number): void {

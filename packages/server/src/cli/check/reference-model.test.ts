@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SeededRandom } from "../random.ts";
+import { SeededRandom } from "../../core/base/index.ts";
 import { ReferenceModel } from "./reference-model.ts";
 
 const step = fc.record({ put: fc.boolean(), key: fc.integer({ min: 0, max: 9 }).map(String), value: fc.string() });

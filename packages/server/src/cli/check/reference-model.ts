@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../random.ts";
+import type { SeededRandom } from "../../core/base/index.ts";
 
 /** The reference model of the store: a map that can pick a random key in constant time and remembers deleted keys. */
 export class ReferenceModel {

@@ -1,4 +1,5 @@
-import { SeededRandom } from "../random.ts";
+import { SeededRandom } from "../../core/base/index.ts";
+import { randomText } from "../random-text.ts";
 import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../target/index.ts";
 import { isUnavailable } from "../target/types.ts";
 import { ReferenceModel } from "./reference-model.ts";
@@ -64,7 +65,7 @@ export async function runCheck(
 }
 
 const text = (random: SeededRandom, range: { min: number; max: number }): string =>
-  random.text(random.between(range)).toString("latin1");
+  randomText(random, random.between(range)).toString("latin1");
 
 function freshKey(random: SeededRandom, model: ReferenceModel): string {
   for (;;) {

@@ -6,8 +6,8 @@
  * - Limits: `limits.ts` has those that several folders share. Next to it are the limits on the size of requests
  *   (`request-limits.ts`, `large-requests.ts`), on values (`string-limits.ts`), on CPU time (`work-limits.ts`) and on
  *   memory (`memory-budget.ts`).
- * - Helpers: assertions, byte readers and writers, CRC-32, Redis glob patterns, latency histograms and a rate-limited
- *   log.
+ * - Helpers: assertions, byte readers and writers, CRC-32, Redis glob patterns, latency histograms, seeded random
+ *   numbers and a rate-limited log.
  *
  * Invariants
  * - This folder imports nothing from other folders.
@@ -52,6 +52,7 @@ export * from "./limits.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
+export { SeededRandom } from "./seeded-random.ts";
 export {
   DATABASES,
   databaseOf,

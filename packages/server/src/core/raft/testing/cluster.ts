@@ -32,7 +32,7 @@ export class Cluster implements Observer {
     this.#options = options;
   }
 
-  /** A small seeded generator, which makes runs reproducible. */
+  /** A seeded generator. It is not `SeededRandom`, because the recorded transcripts depend on its sequence. */
   random = (): number => {
     this.#seed = (Math.imul(this.#seed, 1_664_525) + 1_013_904_223) >>> 0;
     // The low bits of a linear congruential generator have a short period.

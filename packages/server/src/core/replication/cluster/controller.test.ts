@@ -10,6 +10,7 @@ import {
   nodeId,
   type ReplicaId,
   replicaId,
+  SeededRandom,
   term,
 } from "../../base/index.ts";
 import { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
@@ -362,12 +363,9 @@ test("with any joins, removals, failures and lost steps, no group loses its quor
       (nodes, shards, events) => {
         const model = new Model(nodes, shards, 3);
         let last = nodes;
-        let seed = 1;
+        const random = new SeededRandom(1);
         for (const { kind, node, lost } of events) {
-          const taken = (): boolean => {
-            seed = (seed * 48_271) % 2_147_483_647;
-            return seed % 100 >= lost;
-          };
+          const taken = (): boolean => random.below(100) >= lost;
           const gone = new Set(model.map.membership?.leaving.map((leaving) => leaving.node));
           const staying = [...model.map.nodes.keys()].filter((one) => !gone.has(one));
           const chosen = staying[node % staying.length] as NodeId;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesEqual, latin1, latin1Bytes, slot } from "../../base/index.ts";
+import { bytesEqual, latin1, latin1Bytes, SeededRandom, slot } from "../../base/index.ts";
 import {
   BufferedCollection,
   ElementBatch,
@@ -78,11 +78,8 @@ class Stored {
 }
 
 function randomOf(seed: number): (below: number) => number {
-  let state = seed;
-  return (below) => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;
-    return (state >>> 8) % below;
-  };
+  const random = new SeededRandom(seed);
+  return (bound) => random.below(bound);
 }
 
 const NO_KEY = new Uint8Array(0);

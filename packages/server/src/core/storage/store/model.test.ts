@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { groupId, index, latin1, latin1Bytes, replicaId, slot } from "../../base/index.ts";
+import { groupId, index, latin1, latin1Bytes, replicaId, SeededRandom, slot } from "../../base/index.ts";
 import {
   type Expiry,
   type FetchPriority,
@@ -331,15 +331,9 @@ class Run {
   }
 }
 
-/** A small, fast generator. Its statistical quality does not matter here. */
 function chooser(seed: number): (count: number) => number {
-  let state = seed | 1;
-  return (count) => {
-    state ^= state << 13;
-    state ^= state >>> 17;
-    state ^= state << 5;
-    return (state >>> 0) % count;
-  };
+  const random = new SeededRandom(seed);
+  return (bound) => random.below(bound);
 }
 
 test("in any order of requests, completions and crashes, reads return the newest rows and durable rows survive", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { crc32, index, latin1, latin1Bytes, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
+import { crc32, index, latin1, latin1Bytes, SeededRandom, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
 import type { IncomingSnapshot, Keyspace, Pins, SnapshotReader } from "./index.ts";
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read, restOf } from "./testing/steps.ts";
@@ -7,12 +7,8 @@ import { slotOf, World } from "./testing/world.ts";
 
 /** Random bytes do not compress, so a chunk is as long as its rows. */
 function noise(length: number, seed: number): string {
-  let state = seed + 1;
-  const bytes = Uint8Array.from({ length }, () => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    return state >>> 16;
-  });
-  return latin1(bytes);
+  const random = new SeededRandom(seed);
+  return latin1(Uint8Array.from({ length }, () => random.u32()));
 }
 
 const KEYS = 25;

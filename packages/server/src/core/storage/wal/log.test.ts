@@ -181,7 +181,8 @@ test("a slow write is reported once, a hanging one ends the process", () => {
   world.tick(log, LOG_WRITE_SLOW_MS / 50 - 1);
   expect(reports).toEqual([]);
   world.tick(log, 20);
-  expect(reports).toEqual([expect.closeTo(LOG_WRITE_SLOW_MS, -2)]);
+  // The sum of the ticks' durations can be just below the limit by rounding, so the report can come one tick later.
+  expect(reports.map(Math.round)).toEqual([expect.toBeOneOf([LOG_WRITE_SLOW_MS, LOG_WRITE_SLOW_MS + 50])]);
   world.disk.resume();
   world.run();
   expect(log.busy).toBe(false);

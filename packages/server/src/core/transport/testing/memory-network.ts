@@ -1,4 +1,4 @@
-import { assert } from "../../base/index.ts";
+import { assert, SeededRandom } from "../../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Network } from "../../env/index.ts";
 
 /**
@@ -9,7 +9,7 @@ import type { CloseReason, Connection, ConnectionHandler, Network } from "../../
  * delivered, and both ends consider their streams open), `stall` (the process stops reading), `closePort` and `reset`.
  */
 export class MemoryWorld {
-  readonly #random: () => number;
+  readonly #random: SeededRandom;
   readonly #hosts = new Map<string, MemoryHost>();
   #events: (() => void)[] = [];
   /** Streams are split into chunks of 1 to `pieceBytesMax` bytes. */
@@ -18,15 +18,11 @@ export class MemoryWorld {
   bufferBytes = 256 * 1024;
 
   constructor(seed: number) {
-    let state = seed >>> 0;
-    this.#random = () => {
-      state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-      return state / 0x1_0000_0000;
-    };
+    this.#random = new SeededRandom(seed);
   }
 
   random32(): number {
-    return Math.floor(this.#random() * 0x1_0000_0000);
+    return this.#random.u32();
   }
 
   /** The network of a process that listens on `host:port`. Replaces one that was killed there. */
@@ -108,7 +104,7 @@ export class MemoryWorld {
   }
 
   piece(): number {
-    return 1 + Math.floor(this.#random() * this.pieceBytesMax);
+    return 1 + this.#random.below(this.pieceBytesMax);
   }
 
   #host(address: string): MemoryHost {

@@ -1,5 +1,14 @@
 import { keySlot } from "@sherd/client/protocol";
-import { groupId, index, latin1Bytes, type ReplicaId, replicaId, slot, utf8Bytes } from "../../../base/index.ts";
+import {
+  groupId,
+  index,
+  latin1Bytes,
+  type ReplicaId,
+  replicaId,
+  SeededRandom,
+  slot,
+  utf8Bytes,
+} from "../../../base/index.ts";
 import { WorkMeter } from "../../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
 import {
@@ -59,11 +68,11 @@ export class ShardReplica {
   reads: KeyReads;
   clockMs = 0;
   readonly #id: ReplicaId;
-  #seed: number;
+  readonly #random: SeededRandom;
 
   constructor(id = 1, world: World = new World()) {
     this.#id = replicaId(id);
-    this.#seed = id * 7_919;
+    this.#random = new SeededRandom(id);
     this.world = world;
     const store = world.open();
     const system = initialSystemRows([this.#id]);
@@ -84,11 +93,7 @@ export class ShardReplica {
   }
 
   #makeReads(): KeyReads {
-    const random32 = (): number => {
-      this.#seed = (Math.imul(this.#seed, 1_664_525) + 1_013_904_223) >>> 0;
-      return this.#seed;
-    };
-    const env = { ...this.world.env, random32 };
+    const env = { ...this.world.env, random32: () => this.#random.u32() };
     return new KeyReads({ env, store: this.world.store, meter: new WorkMeter() } as unknown as NodeServices, this);
   }
 

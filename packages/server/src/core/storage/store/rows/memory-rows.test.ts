@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { KEY_BYTES_MAX, prefixId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
+import { KEY_BYTES_MAX, prefixId, SeededRandom, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
 import type { Row, RowMetadata } from "../types.ts";
 import { wordOf } from "./block-pool.ts";
 import type { KeyIndex } from "./key-index.ts";
@@ -17,15 +17,9 @@ import {
   Word,
 } from "./row-layout.ts";
 
-/** A seeded random generator. */
 function randomFrom(seed: number): (below: number) => number {
-  let state = (seed * 7919 + 1) | 0;
-  return (below) => {
-    state ^= state << 13;
-    state ^= state >>> 17;
-    state ^= state << 5;
-    return (state >>> 0) % below;
-  };
+  const random = new SeededRandom(seed);
+  return (bound) => random.below(bound);
 }
 
 interface World {

@@ -8,6 +8,7 @@ import {
   latin1,
   latin1Bytes,
   replicaId,
+  SeededRandom,
   type SherdError,
   term,
 } from "../../../base/index.ts";
@@ -29,22 +30,17 @@ export class World {
   readonly disk: SimDisk;
   nowMs = 0;
   readonly messages: { level: string; message: string; fields: Readonly<Record<string, unknown>> }[] = [];
-  #state: number;
+  readonly #random: SeededRandom;
   #order = 0;
   #events: { atMs: number; order: number; event: () => void }[] = [];
 
   constructor(seed = 1, options: SimDiskOptions = {}) {
-    this.#state = seed >>> 0;
+    this.#random = new SeededRandom(seed);
     this.disk = new SimDisk(this, options);
   }
 
-  /** mulberry32 */
   random32(): number {
-    this.#state = (this.#state + 0x6d2b79f5) >>> 0;
-    let t = this.#state;
-    t = Math.imul(t ^ (t >>> 15), t | 1);
-    t ^= t + Math.imul(t ^ (t >>> 7), t | 61);
-    return (t ^ (t >>> 14)) >>> 0;
+    return this.#random.u32();
   }
 
   random(below: number): number {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SeededRandom } from "./random.ts";
+import { SeededRandom } from "./seeded-random.ts";
 
 const draw = (random: SeededRandom, count: number): number[] => Array.from({ length: count }, () => random.u32());
 
@@ -17,7 +17,6 @@ test("the sequence of a seed never changes, so printed seeds work in later versi
       1425070668,
     ]
   `);
-  expect(new SeededRandom(1).text(20).toString()).toMatchInlineSnapshot(`"5AMV2PS2GXMUHQU2IA7C"`);
 });
 
 test("numbers cover their range and stay within it", () => {
@@ -30,12 +29,4 @@ test("numbers cover their range and stay within it", () => {
   for (const count of counts) expect(count).toBeGreaterThan(9_000);
   const seen = new Set(Array.from({ length: 1_000 }, () => random.between({ min: 30, max: 32 })));
   expect(seen).toEqual(new Set([30, 31, 32]));
-});
-
-test("random strings have the requested length and rarely repeat", () => {
-  const random = new SeededRandom(3);
-  const texts = Array.from({ length: 10_000 }, () => random.text(8).toString());
-  expect(texts.every((text) => /^[A-Z0-9]{8}$/.test(text))).toBe(true);
-  expect(new Set(texts).size).toBeGreaterThan(9_990);
-  expect(random.text(0)).toHaveLength(0);
 });

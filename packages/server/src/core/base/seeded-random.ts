@@ -1,7 +1,3 @@
-const ALPHABET = Buffer.from("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", "latin1");
-/** 36^5 is far below 2^32, so one draw yields five characters. */
-const CHARACTERS_PER_DRAW = 5;
-
 /**
  * The xoshiro128** generator by Blackman and Vigna. It is fast and gives the same sequence on every platform, so a seed
  * reproduces a run. It is not cryptographically secure.
@@ -55,17 +51,5 @@ export class SeededRandom {
   /** Returns an integer in the inclusive range. */
   between(range: { readonly min: number; readonly max: number }): number {
     return range.min + this.below(range.max - range.min + 1);
-  }
-
-  /** Returns random capital letters and digits, which are valid in every protocol. */
-  text(length: number): Buffer {
-    const out = Buffer.allocUnsafe(length);
-    let rest = 0;
-    for (let i = 0; i < length; i += 1) {
-      if (i % CHARACTERS_PER_DRAW === 0) rest = this.u32();
-      out[i] = ALPHABET[rest % ALPHABET.length] as number;
-      rest = Math.floor(rest / ALPHABET.length);
-    }
-    return out;
   }
 }
