@@ -14,4 +14,4 @@ export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
 export { SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
-export { type LatencySummary, median, summarizeLatencies } from "./statistics.ts";
+export { type LatencySummary, summarizeLatencies } from "./statistics.ts";

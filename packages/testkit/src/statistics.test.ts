@@ -1,10 +1,5 @@
 import { expect, test } from "vitest";
-import { median, summarizeLatencies } from "./statistics.ts";
-
-test("the median sorts numerically and takes the greater of two middle values", () => {
-  expect(median([100, 9, 20])).toBe(20);
-  expect(median([100, 9, 20, 3])).toBe(20);
-});
+import { summarizeLatencies } from "./statistics.ts";
 
 test("a latency summary has rounded percentiles, or zeros without samples", () => {
   const latenciesMs = Array.from({ length: 200 }, (_, at) => 199.26 - at);

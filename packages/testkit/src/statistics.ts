@@ -5,11 +5,6 @@ export interface LatencySummary {
   readonly maxMs: number;
 }
 
-/** Returns the middle value. Of two middle values it returns the greater, so the result is always a measured value. */
-export function median(values: readonly number[]): number {
-  return quantile(Float64Array.from(values).sort(), 0.5);
-}
-
 /** Returns exact percentiles, rounded to `decimals` places if that is given. They are 0 if there are no samples. */
 export function summarizeLatencies(latenciesMs: readonly number[], decimals?: number): LatencySummary {
   const sorted = Float64Array.from(latenciesMs).sort();

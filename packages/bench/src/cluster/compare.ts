@@ -10,7 +10,8 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median, type ProcessCluster } from "@sherd/testkit";
+import type { ProcessCluster } from "@sherd/testkit";
+import { median } from "sherd/core/base";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { withCluster } from "../with-cluster.ts";

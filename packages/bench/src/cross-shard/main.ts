@@ -4,8 +4,9 @@
  *
  *   npm run bench -- cross-shard [--seconds 4] [--rounds 3] [--connections 64]
  */
+
 import { parseArgs } from "node:util";
-import { median } from "@sherd/testkit";
+import { median } from "sherd/core/base";
 import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { withCluster } from "../with-cluster.ts";

@@ -1,4 +1,4 @@
-import { median } from "@sherd/testkit";
+import { median } from "sherd/core/base";
 import { type LoadResult, type Results, type Sample, SECTIONS, type Section, type System } from "./results.ts";
 
 /** The median over the rounds, or undefined if the system did not take part. */

@@ -1,3 +1,5 @@
+import { median } from "../../core/base/index.ts";
+
 /** The analysis of a failover benchmark, as pure functions of the recorded events, without a clock or network. */
 
 /** Measures the longest time without an acknowledged write on one shard, around one kill. */
@@ -73,11 +75,7 @@ export interface Spread {
 
 export function spread(values: readonly number[]): Spread | null {
   if (values.length === 0) return null;
-  const sorted = values.toSorted((left, right) => left - right);
-  const middle = sorted.length >> 1;
-  const upper = sorted[middle] as number;
-  const median = sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] as number) + upper) / 2;
-  return { count: sorted.length, min: sorted[0] as number, median, max: sorted.at(-1) as number };
+  return { count: values.length, min: Math.min(...values), median: median(values), max: Math.max(...values) };
 }
 
 export interface FailoverSummary {

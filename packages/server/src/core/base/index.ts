@@ -49,6 +49,7 @@ export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
+export { median } from "./median.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
