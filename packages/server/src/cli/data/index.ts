@@ -65,6 +65,7 @@ export {
   disposeValue,
   fieldExpiryOf,
   type Item,
+  scoreText,
   type Value,
   withFieldExpiry,
 } from "./value.ts";

@@ -9,7 +9,7 @@ import type { DataRecord, Sink } from "./record.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
 import { UnreadableKey } from "./source.ts";
 import { readStoredStream } from "./stored-stream.ts";
-import { ChunkedValue, type Item, type Value, type ValueType, withFieldExpiry } from "./value.ts";
+import { ChunkedValue, type Item, scoreText, type Value, type ValueType, withFieldExpiry } from "./value.ts";
 import { inlineElementsOf, ValueWalk } from "./value-walk.ts";
 import { runWorkers } from "./workers.ts";
 
@@ -37,8 +37,6 @@ interface Collection {
   /** Undefined for a field that has expired. */
   itemOf(element: Element, timeMs: number): Item | undefined;
 }
-
-const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
 
 function fieldOf({ name, value }: Element, timeMs: number): Item | undefined {
   const expiresAtMs = stored.expiryOfField(value);

@@ -140,3 +140,7 @@ export type Value = Uint8Array | ChunkedValue;
 export function disposeValue(value: Value): void {
   if (value instanceof ChunkedValue) value.dispose();
 }
+
+/** Formats the score of a sorted set's member as Redis does. */
+export const scoreText = (score: number): string =>
+  Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf";

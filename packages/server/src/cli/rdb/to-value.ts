@@ -17,6 +17,7 @@ import {
   type Item,
   type Pending,
   SCRIPT_COMMAND_WORDS_MAX,
+  scoreText,
   stepsOf,
   textOf,
   type Value,
@@ -24,7 +25,6 @@ import {
 } from "../data/index.ts";
 
 const idText = (id: StreamId): string => `${msOf(id)}-${sequenceOf(id)}`;
-const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
 
 /** The step of a stream entry has its name and its id before the fields. */
 const ENTRY_WORDS_MAX = SCRIPT_COMMAND_WORDS_MAX - 2;

@@ -1,4 +1,4 @@
-import { latin1, type Slot, utf8Bytes } from "../../base/index.ts";
+import { latin1, type Slot } from "../../base/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
 import { abortable } from "./abort.ts";
 import { valueEncoding } from "./collections/encoding.ts";
@@ -9,7 +9,7 @@ import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { NO_EVENTS } from "./events/rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
-import { integer } from "./replies.ts";
+import { bulkText, integer } from "./replies.ts";
 import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
 import {
@@ -28,7 +28,6 @@ const EMBEDDED_BYTES_MAX = 44;
 /** The memory that a row needs apart from its key and value: its header, and its entry in a half-full hash table. */
 export const ROW_OVERHEAD_BYTES = 48;
 
-const bulk = (text: string): Reply => ({ type: "bulk", bytes: utf8Bytes(text) });
 const nameOf = (args: readonly Uint8Array[]): string => latin1(args[0] as Uint8Array).toLowerCase();
 
 const NO_FREQUENCY = err("how often a key is used is not known within a transaction that writes; ask outside of it");
@@ -41,10 +40,10 @@ function frequencyOf(uses: number | undefined): Reply {
 
 function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Reply {
   const { kind, payload } = row;
-  if (kind === RowKind.pagedString) return bulk("raw");
-  if (kind !== RowKind.string) return bulk(valueEncoding(context, slot, key, row));
-  if (parseInt64(payload) !== undefined) return bulk("int");
-  return bulk(payload.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
+  if (kind === RowKind.pagedString) return bulkText("raw");
+  if (kind !== RowKind.string) return bulkText(valueEncoding(context, slot, key, row));
+  if (parseInt64(payload) !== undefined) return bulkText("int");
+  return bulkText(payload.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
 }
 
 /** Runs an OBJECT subcommand. `args` starts with the name of the subcommand. */

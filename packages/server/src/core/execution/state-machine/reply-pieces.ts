@@ -7,6 +7,7 @@
 import { ByteReader, ByteWriter, REPLY_BYTES_MAX, smallBytes, unreachable } from "../../base/index.ts";
 import {
   type Aggregate,
+  bulk,
   flatItemsOf,
   isAggregate,
   itemCountOf,
@@ -118,7 +119,6 @@ interface OpenBlock {
   readonly toReply: (bytes: Uint8Array) => Reply;
 }
 
-const toBulk = (bytes: Uint8Array): Reply => ({ type: "bulk", bytes });
 const unwrap = (bytes: Uint8Array): Reply => decodeReply(new ByteReader(bytes));
 
 /** Reassembles a reply from its pieces. */
@@ -140,7 +140,7 @@ export class ReplyAssembler {
 
   #readItemHeader(input: ByteReader): void {
     const tag = input.u8();
-    if (tag === ReplyTag.bulk) return this.#beginBlock(input, toBulk);
+    if (tag === ReplyTag.bulk) return this.#beginBlock(input, bulk);
     if (tag === ReplyTag.wrapped) return this.#beginBlock(input, unwrap);
     if (tag === ReplyTag.packed) return this.#beginBlock(input, readPackedHeader(input));
     const type = AGGREGATE_OF.get(tag);

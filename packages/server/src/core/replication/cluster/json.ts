@@ -9,3 +9,6 @@ export function fromJson(bytes: Uint8Array): unknown {
     throw error;
   }
 }
+
+/** Whether a parsed value is a non-negative integer. */
+export const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;

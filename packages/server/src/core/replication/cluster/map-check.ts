@@ -1,6 +1,7 @@
 /** Validates a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
 
 import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
+import { isCount } from "./json.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
 import { areSettings } from "./settings.ts";
@@ -9,7 +10,6 @@ import { isUserList } from "./users.ts";
 
 type Check = (value: unknown) => boolean;
 
-const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText: Check = (value) => typeof value === "string";
 const optional =
   (check: Check): Check =>

@@ -7,7 +7,7 @@ import {
   type ReplicaId,
   utf8Bytes,
 } from "../../base/index.ts";
-import { fromJson } from "./json.ts";
+import { fromJson, isCount } from "./json.ts";
 import type { ClusterMap, LeavingNode, Membership, NodeInfo, ReplicaInfo, ShardInfo } from "./types.ts";
 
 /**
@@ -181,8 +181,6 @@ export function isMembership(plain: unknown): boolean {
 }
 
 const isId = (value: unknown): boolean => typeof value === "string" && isHexId(value);
-
-const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 const isListOf = (value: unknown, fits: (one: object) => boolean): boolean =>
   Array.isArray(value) && value.every((one) => typeof one === "object" && one !== null && fits(one));

@@ -1,8 +1,6 @@
 import { utf8Bytes } from "../../base/index.ts";
-import type { Reply } from "../../execution/commands/index.ts";
+import { bulk, type Reply } from "../../execution/commands/index.ts";
 import { ReplyWriter, type RespVersion } from "../../execution/resp/index.ts";
-
-const bulk = (bytes: Uint8Array): Reply => ({ type: "bulk", bytes });
 
 type MessageKind = "message" | "pmessage" | "smessage" | "invalidate" | "tracking-redir-broken";
 

@@ -20,7 +20,7 @@ import {
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { Collection, checkElementSize, findCollection, openCollection, rowOf, saveAll } from "./collection.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
-import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { parseIntegerAtLeast, popCount } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { ReplyItems } from "./reply-items.ts";
 import { LIST } from "./types.ts";
@@ -77,11 +77,6 @@ function take(list: Collection, side: Side, count: number): Reply[] {
   else if (side === "left") tree.removeRange(0, taken);
   else tree.removeRange(size - taken, size);
   return found.items as Reply[];
-}
-
-function popCount(args: Args): number | undefined {
-  if (args.length > 2) throwSyntaxError();
-  return args.length === 1 ? undefined : parseCount(arg(args, 1));
 }
 
 const pop =

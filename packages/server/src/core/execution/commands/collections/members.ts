@@ -38,6 +38,12 @@ const NOT_POSITIVE = err("value is out of range, must be positive");
 /** Parses the count argument of a pop command. */
 export const parseCount = (text: Uint8Array): number => parseIntegerAtLeast(text, 0, NOT_POSITIVE);
 
+/** Parses the optional count of LPOP, SPOP, ZPOPMIN and similar commands, whose only other argument is the key. */
+export function popCount(args: readonly Uint8Array[]): number | undefined {
+  if (args.length > 2) throwSyntaxError();
+  return args.length === 1 ? undefined : parseCount(arg(args, 1));
+}
+
 interface ScanOptions {
   readonly cursor: number;
   readonly pattern: Uint8Array | undefined;

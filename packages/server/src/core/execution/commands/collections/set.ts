@@ -11,7 +11,7 @@ import { arg, throwSyntaxError } from "./arguments.ts";
 import { Collection, findCollection, openCollection, rowOf, saveAll } from "./collection.ts";
 import { eachMember } from "./each-member.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
-import { eachRandom, parseCount, parseInteger, scanChecks, scanMembers, scanOptions } from "./members.ts";
+import { eachRandom, parseInteger, popCount, scanChecks, scanMembers, scanOptions } from "./members.ts";
 import { packer } from "./packer.ts";
 import { ReplyItems } from "./reply-items.ts";
 import { HASH_BYTES, SET } from "./types.ts";
@@ -99,11 +99,6 @@ function areMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const found: Reply[] = [];
   eachMember(reader, members, (member) => found.push(reader.seek(member) ? ONE : ZERO));
   return array(found);
-}
-
-function popCount(args: Args): number | undefined {
-  if (args.length > 2) throwSyntaxError();
-  return args.length === 1 ? undefined : parseCount(arg(args, 1));
 }
 
 function pop(context: CommandContext, slot: Slot, args: Args): Reply {

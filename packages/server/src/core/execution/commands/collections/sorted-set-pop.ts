@@ -8,7 +8,7 @@ import { word } from "../keywords.ts";
 import { array, bulk } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { parseIntegerAtLeast, popCount } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { ReplyItems } from "./reply-items.ts";
 import { scoreOfKey } from "./score.ts";
@@ -36,12 +36,6 @@ function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);
   if (taken > 0) set.collection.save();
   return entries;
-}
-
-function popCount(args: Args): number | undefined {
-  if (args.length === 1) return undefined;
-  if (args.length > 2) throwSyntaxError();
-  return parseCount(arg(args, 1));
 }
 
 const pop =

@@ -11,6 +11,7 @@ import {
 import { abortCommand, idOf, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { ReplyError } from "../abort.ts";
+import { chargeOrAbort } from "../collections/budget.ts";
 import { Collection } from "../collections/collection.ts";
 import { allPages } from "../collections/copy.ts";
 import { Hash } from "../collections/hash-slow-path.ts";
@@ -51,26 +52,22 @@ export function dumpValue(
   return payload;
 }
 
-function charge(context: CommandContext, work: number): void {
-  if (!context.charge(work)) abortCommand();
-}
-
 function stringSource(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): ValueSource {
   const bytes = readString(context, slot, key, row) ?? abortCommand();
-  charge(context, bytes.length * WORK_PER_BYTE);
+  chargeOrAbort(context, bytes.length * WORK_PER_BYTE);
   return { type: "string", length: bytes.length, pieces: [bytes] };
 }
 
 function collectionSource(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): ValueSource {
   // This fetches the missing pages at each height of the tree together.
   const pages = allPages(row.payload, (page) => context.pages.page(slotFor(slot, key), idOf(row.payload), page));
-  for (const page of (pages ?? abortCommand()).values()) charge(context, page.length * WORK_PER_BYTE);
+  for (const page of (pages ?? abortCommand()).values()) chargeOrAbort(context, page.length * WORK_PER_BYTE);
   if (row.kind === RowKind.hash) return hashSource(new Hash(context, slot, key, row));
   const type = [LIST, SET, SORTED_SET].find(({ kind }) => kind === row.kind) ?? STREAM;
   const value = new Collection(context, slot, key, type, row);
   const { tree } = value;
   const { count } = tree;
-  charge(context, count * ELEMENT_WORK_BYTES);
+  chargeOrAbort(context, count * ELEMENT_WORK_BYTES);
   if (type === STREAM) return streamSource(new Stream(value));
   if (type === LIST) return { type: "list", count, members: each(tree, () => tree.value) };
   if (type === SET) return { type: "set", count, members: each(tree, () => tree.name) };
@@ -84,7 +81,7 @@ function* each<T>(tree: Tree, read: () => T): Generator<T> {
 
 function hashSource(hash: Hash): ValueSource {
   const { tree } = hash;
-  charge(hash.context, tree.count * ELEMENT_WORK_BYTES);
+  chargeOrAbort(hash.context, tree.count * ELEMENT_WORK_BYTES);
   let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
     if (!hash.isLive) continue;
@@ -100,7 +97,7 @@ function hashSource(hash: Hash): ValueSource {
 
 function streamSource(stream: Stream): ValueSource {
   const { entries } = stream;
-  charge(stream.collection.context, stream.groups.count * ELEMENT_WORK_BYTES);
+  chargeOrAbort(stream.collection.context, stream.groups.count * ELEMENT_WORK_BYTES);
   return {
     type: "stream",
     entries: () => each(entries, () => ({ id: idOfBytes(entries.key), fields: decodeFields(entries.value) })),

@@ -16,7 +16,7 @@ import {
   type Reply,
   ZERO,
 } from "../types.ts";
-import { Group } from "./groups.ts";
+import { Group, withPrefix } from "./groups.ts";
 import { ID_ZERO, idOf, idReply, nextId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { Stream } from "./stream.ts";
@@ -33,13 +33,6 @@ const LAST_ENTRY = 2;
 
 const COUNT = latin1Bytes("COUNT");
 const STREAMS = latin1Bytes("STREAMS");
-
-function waitCondition(kind: number, rest: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(1 + rest.length);
-  bytes[0] = kind;
-  bytes.set(rest, 1);
-  return bytes;
-}
 
 /** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
 export const servesAllWaiters = (given: Uint8Array): boolean => given[0] !== NEW_TO_GROUP;
@@ -104,7 +97,7 @@ function blockingRequestOf(args: Args, isOfGroup: boolean, level: Level): Blocki
   const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
   const from = (at: number, given: number): Args => argsForOneKey(args, options, at, Math.min(countMax, given));
   const wait = { kind: RowKind.stream, keys, timeoutMs: blockMs, countMax, from };
-  if (group !== undefined) return { ...wait, keyConditions: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
+  if (group !== undefined) return { ...wait, keyConditions: keys.map(() => withPrefix(NEW_TO_GROUP, group.name)) };
   if (ids.some(isLast))
     return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
   const keyConditions = ids.map((id) => conditionOfId(id, level));
@@ -115,7 +108,7 @@ function blockingRequestOf(args: Args, isOfGroup: boolean, level: Level): Blocki
 function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
   if (level >= LEVEL_3 && text.length === 1 && latin1(text) === "+") return Uint8Array.of(LAST_ENTRY);
   const id = idOf(text);
-  return id && waitCondition(AFTER_ID, id);
+  return id && withPrefix(AFTER_ID, id);
 }
 
 /**

@@ -1,4 +1,12 @@
-import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, LEVEL_2 } from "../../../base/index.ts";
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  compareBytes,
+  EMPTY_BYTES,
+  LEVEL_2,
+  putU32BigEndian,
+} from "../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
 import { checkElementSize } from "../collections/collection.ts";
 import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
@@ -37,7 +45,7 @@ export interface Pending {
 
 const out = new ByteWriter(64);
 
-function withPrefix(first: number, rest: Uint8Array): Uint8Array {
+export function withPrefix(first: number, rest: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + rest.length);
   bytes[0] = first;
   bytes.set(rest, 1);
@@ -49,18 +57,11 @@ function inGroup(group: number, part: number, consumer?: number, id: Uint8Array 
   const prefixBytes = consumer === undefined ? 6 : 10;
   const bytes = new Uint8Array(prefixBytes + id.length);
   bytes[0] = OF_GROUPS;
-  putNumber(bytes, 1, group);
+  putU32BigEndian(bytes, 1, group);
   bytes[5] = part;
-  if (consumer !== undefined) putNumber(bytes, 6, consumer);
+  if (consumer !== undefined) putU32BigEndian(bytes, 6, consumer);
   bytes.set(id, prefixBytes);
   return bytes;
-}
-
-function putNumber(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
