@@ -13,6 +13,7 @@ import {
   type TargetOptions,
   targetAddress,
 } from "./options.ts";
+import { formatNumber } from "./output.ts";
 import { startProgress } from "./progress.ts";
 import { describeReply, openTarget } from "./target/index.ts";
 
@@ -82,9 +83,9 @@ async function check(options: CheckOptions): Promise<ExitCode> {
     }
     if (stopped) throw new SherdError("SHERD_INTERRUPTED", "The check was stopped, and had found no difference.");
     const seconds = (performance.now() - startedMs) / 1000;
-    const rate = Math.round(total / seconds).toLocaleString("en");
+    const rate = formatNumber(Math.round(total / seconds));
     process.stdout.write(
-      `ok: ${total.toLocaleString("en")} replies match the reference model (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})\n`,
+      `ok: ${formatNumber(total)} replies match the reference model (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})\n`,
     );
     return EXIT.ok;
   } finally {

@@ -8,6 +8,7 @@ import { type AgentClient, agentClient, machinesOption } from "./agent/options.t
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { integerIn, parsePort } from "./options.ts";
+import { plainCountOf } from "./output.ts";
 import { table } from "./text-table.ts";
 import { addTlsOptions, type TlsOptions } from "./tls-options.ts";
 
@@ -74,11 +75,9 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Exi
   return EXIT.ok;
 }
 
-const count = (number: number, word: string): string => `${number} ${word}${number === 1 ? "" : "s"}`;
-
 /** Describes the planned cluster and which host failures it tolerates. */
 export function describePlan(location: string, file: ClusterFile, machines: number): string {
-  const shape = `${count(file.nodes.length, "node")} on ${count(machines, "host")}, ${count(file.shards, "shard")}, ${count(file.replicas, "replica")} per shard`;
+  const shape = `${plainCountOf(file.nodes.length, "node")} on ${plainCountOf(machines, "host")}, ${plainCountOf(file.shards, "shard")}, ${plainCountOf(file.replicas, "replica")} per shard`;
   const stopped = shardsStoppedBy(file);
   const risks =
     stopped.size === 0
@@ -86,7 +85,7 @@ export function describePlan(location: string, file: ClusterFile, machines: numb
       : [
           ...[...stopped].map(
             ([host, shards]) =>
-              `If ${host} fails, ${shards} of ${count(file.shards, "shard")} will be unavailable until it is back.`,
+              `If ${host} fails, ${shards} of ${plainCountOf(file.shards, "shard")} will be unavailable until it is back.`,
           ),
           `To avoid that, use ${REPLICAS_DEFAULT} replicas on at least ${REPLICAS_DEFAULT} hosts.`,
         ];

@@ -3,6 +3,7 @@ import type { ExportHandlers, ExportSummary, Store, StoredScripts } from "./data
 import { addExistingOptions, type ExistingOptions, existingOf } from "./existing.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
+import { formatNumber } from "./output.ts";
 import { startProgress } from "./progress.ts";
 import type { RedisInput } from "./rdb/index.ts";
 import { addTransferOptions, retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./transfer.ts";
@@ -74,9 +75,9 @@ async function importRedis(job: Job, input: RedisInput): Promise<ExitCode> {
       .finally(() => progress.stop());
     const seconds = ((performance.now() - job.startedMs) / 1000).toFixed(1);
     notify(
-      `imported a snapshot of ${data.countOfKeys(keys)} and ${found.commands.toLocaleString("en")} commands (${seconds} s)\n`,
+      `imported a snapshot of ${data.countOfKeys(keys)} and ${formatNumber(found.commands)} commands (${seconds} s)\n`,
     );
-    if (omissions > 0) notify(`left out: ${omissions.toLocaleString("en")} keys or commands\n`);
+    if (omissions > 0) notify(`left out: ${formatNumber(omissions)} keys or commands\n`);
     return omissions === 0 ? EXIT.ok : EXIT.no;
   } finally {
     await input.close();

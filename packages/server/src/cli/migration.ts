@@ -6,6 +6,7 @@ import { EXIT, type ExitCode } from "./exit.ts";
 import type { FollowOptions } from "./follow/index.ts";
 import { stoppable } from "./interrupt.ts";
 import type { RespAddress } from "./options.ts";
+import { formatNumber } from "./output.ts";
 import { startProgress } from "./progress.ts";
 import type { Scope } from "./replay/index.ts";
 import { retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./transfer.ts";
@@ -105,7 +106,7 @@ async function followOrFinish(
   }
   // A signal simply ends the process, because every step can be repeated.
   const omissions = await finish(all);
-  const lacking = `, but ${omissions.toLocaleString("en")} keys or commands were left out; --verify names the keys that differ`;
+  const lacking = `, but ${formatNumber(omissions)} keys or commands were left out; --verify names the keys that differ`;
   process.stdout.write(`finished${omissions === 0 ? "" : lacking}\n`);
   return omissions === 0 ? EXIT.ok : EXIT.no;
 }

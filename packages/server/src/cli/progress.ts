@@ -1,5 +1,6 @@
 import type { WriteStream } from "node:tty";
 import { SingleBar } from "cli-progress";
+import { formatNumber } from "./output.ts";
 
 export interface Progress {
   /** Reports progress. `done` must not decrease. The call is cheap enough to make for every operation. */
@@ -54,7 +55,7 @@ function bar(label: string, total: number | undefined, stream: WriteStream): Dis
   const single = new SingleBar({ format, stream, hideCursor: false, barCompleteChar: "#", barIncompleteChar: "-" });
   single.start(total ?? 0, 0, { rate: 0 });
   return {
-    update: (done, rate) => single.update(done, { rate: rate.toLocaleString("en") }),
+    update: (done, rate) => single.update(done, { rate: formatNumber(rate) }),
     stop: () => single.stop(),
   };
 }
@@ -68,8 +69,8 @@ function lines(label: string, total: number | undefined, output: ProgressOutput)
       const tenth = total === 0 ? LINES : Math.min(LINES, Math.floor((done / total) * LINES));
       if (tenth <= printed) return;
       printed = tenth;
-      const counts = `${done.toLocaleString("en")} of ${total.toLocaleString("en")}`;
-      output.write(`${label}: ${tenth * LINES} % (${counts}), ${rate.toLocaleString("en")} ops/s\n`);
+      const counts = `${formatNumber(done)} of ${formatNumber(total)}`;
+      output.write(`${label}: ${tenth * LINES} % (${counts}), ${formatNumber(rate)} ops/s\n`);
     },
     stop() {},
   };

@@ -15,6 +15,7 @@ import type { ClusterStatus } from "../daemon/status-summary.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { callCluster, describeRefusal } from "./members.ts";
 import { integerIn } from "./options.ts";
+import { print } from "./output.ts";
 import { describeDuration, describeProgress, describeRange, describeSize } from "./reshard-text.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
@@ -96,8 +97,6 @@ function parseSlots(text: string): SlotRange {
   if (from <= to && to < SLOT_COUNT) return { from, to };
   throw new InvalidArgumentError(`Expected a slot or an ascending range of slots between 0 and ${SLOT_COUNT - 1}.`);
 }
-
-const print = (...lines: readonly string[]): void => void process.stdout.write(`${lines.join("\n")}\n`);
 
 async function reshard(options: ReshardOptions): Promise<ExitCode> {
   const { shards, cancel, wait, rate } = options;

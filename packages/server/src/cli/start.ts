@@ -8,6 +8,7 @@ import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { plainCountOf, print } from "./output.ts";
 import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./settings.ts";
 
 export function register(program: Command): void {
@@ -18,10 +19,6 @@ export function register(program: Command): void {
     runSubcommand(() => start(settingsOf("start", options))),
   );
 }
-
-const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
-};
 
 async function start(resolved: Resolved): Promise<ExitCode> {
   printWarnings(resolved);
@@ -78,12 +75,14 @@ async function start(resolved: Resolved): Promise<ExitCode> {
 }
 
 function describeBeginning({ created, file, shards }: LocalCluster, data: string): string {
-  const size = `${count(file.nodes.length, "node")}, ${count(shards, "shard")}`;
+  const size = `${plainCountOf(file.nodes.length, "node")}, ${plainCountOf(shards, "shard")}`;
   // After nodes have joined, the replica count in the file may be out of date, so it is not printed.
   if (file.nodes.some(({ joined }) => joined)) return `Starting the cluster in ${data}: ${size}.`;
-  const shape = `${size}, ${count(file.replicas, "replica")} per shard`;
+  const shape = `${size}, ${plainCountOf(file.replicas, "replica")} per shard`;
   const risk =
-    file.replicas < 3 ? ` With ${count(file.replicas, "replica")}, the cluster does not tolerate a node failure.` : "";
+    file.replicas < 3
+      ? ` With ${plainCountOf(file.replicas, "replica")}, the cluster does not tolerate a node failure.`
+      : "";
   return `Starting ${created ? "a new cluster" : "the cluster"} in ${data}: ${shape}.${risk}`;
 }
 
@@ -116,7 +115,7 @@ export function describeReady(
   return [
     missing === 0
       ? `Ready after ${(tookMs / 1000).toFixed(1)} s.`
-      : `${nodes.length} of ${count(file.nodes.length, "node")} ready.`,
+      : `${nodes.length} of ${plainCountOf(file.nodes.length, "node")} ready.`,
     ...nodes.map(
       (node) =>
         `  ${node.name}  RESP ${node.host}:${node.respPort}  cluster ${node.host}:${node.clusterPort}  gRPC ${node.host}:${node.grpcPort}  HTTP ${tls === undefined ? "http" : "https"}://${node.host}:${node.httpPort}`,
@@ -136,5 +135,3 @@ function tlsFlags(tls: TlsSettings["clients"], caFlag: string): string {
   const ca = tls.files.ca === undefined ? "" : ` ${caFlag} ${tls.files.ca}`;
   return ` --tls${ca}${tls.clientAuth === "require" ? " --cert CERT --key KEY" : ""}`;
 }
-
-const count = (number: number, word: string): string => `${number} ${word}${number === 1 ? "" : "s"}`;

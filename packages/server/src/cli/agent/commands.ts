@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, removalBlocker } from "../../daemon/agent/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "../exit.ts";
+import { print } from "../output.ts";
 import { table } from "../text-table.ts";
 import { describe, type FoundNode, findNodes, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import { type AgentClient, type AgentOptions, addAgentOptions, agentClient } from "./options.ts";
@@ -63,10 +64,6 @@ export function registerAgentCommands(machine: Command): void {
       run((request) => shutdown(request, options.machines, options.leaveNodes !== true), options),
     );
 }
-
-const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
-};
 
 type Listed = { readonly machine: string } & (HostReport | { readonly problem: string });
 

@@ -11,6 +11,7 @@ import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
 import type { TlsLog } from "../../platform/tls/index.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { EXIT, type ExitCode } from "../exit.ts";
+import { print } from "../output.ts";
 import { printWarnings } from "../settings.ts";
 
 export interface RunAgentOptions {
@@ -20,9 +21,6 @@ export interface RunAgentOptions {
   readonly stopNodes?: true;
 }
 
-const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
-};
 /** Prints TLS warnings and errors, and drops informational messages. */
 const tlsLog: TlsLog = (level, message) => {
   if (level !== "info") print(message);

@@ -1,4 +1,5 @@
 import { latin1 } from "../../core/base/index.ts";
+import { countOf, formatNumber } from "../output.ts";
 import { describeBytes } from "../target/types.ts";
 import type { ValueProblem, ValuesChecked } from "./stored-values.ts";
 
@@ -38,15 +39,12 @@ export class Findings {
   }
 
   summary({ keys, values, pages }: ValuesChecked): string {
-    const checked = `${count(keys, "key")}, ${values.toLocaleString("en")} of them with ${count(pages, "page")}`;
+    const checked = `${countOf(keys, "key")}, ${formatNumber(values)} of them with ${countOf(pages, "page")}`;
     if (this.isOk) return `ok: ${checked}\n`;
-    const found = [count(this.#corruptKeys.size, "corrupt key")];
+    const found = [countOf(this.#corruptKeys.size, "corrupt key")];
     if (this.#keysAtRisk > 0)
-      found.push(`${count(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
-    if (this.#otherProblems > 0) found.push(count(this.#otherProblems, "other problem"));
+      found.push(`${countOf(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
+    if (this.#otherProblems > 0) found.push(countOf(this.#otherProblems, "other problem"));
     return `${found.join(", ")}; checked ${checked}\n`;
   }
 }
-
-const count = (number: number, noun: string): string =>
-  `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;

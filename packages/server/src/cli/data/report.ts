@@ -1,15 +1,15 @@
+import { countOf, formatNumber } from "../output.ts";
 import { describeBytes } from "../target/types.ts";
 import type { KeyTally, LeftOut } from "./record.ts";
 import type { StoredScripts } from "./scripts.ts";
 import type { Written } from "./write.ts";
 
-const count = (number: number): string => number.toLocaleString("en");
-export const countOfKeys = (keys: number): string => `${count(keys)} ${keys === 1 ? "key" : "keys"}`;
+export const countOfKeys = (keys: number): string => countOf(keys, "key");
 
 /** `(3.2 s, 31,000 keys/s)` */
 export function pace(keys: number, startedMs: number): string {
   const seconds = (performance.now() - startedMs) / 1000;
-  return `(${seconds.toFixed(1)} s, ${count(Math.round(keys / seconds))} keys/s)`;
+  return `(${seconds.toFixed(1)} s, ${formatNumber(Math.round(keys / seconds))} keys/s)`;
 }
 
 /** `: "a", "b" in database 2, and 7 more` */
@@ -18,7 +18,7 @@ function names({ named, count: total }: KeyTally): string {
   const shown = named.map(
     ({ key, database }) => describeBytes(key) + (database === 0 ? "" : ` in database ${database}`),
   );
-  return `: ${shown.join(", ")}${total > named.length ? `, and ${count(total - named.length)} more` : ""}`;
+  return `: ${shown.join(", ")}${total > named.length ? `, and ${formatNumber(total - named.length)} more` : ""}`;
 }
 
 /** One line for each reason. */
@@ -27,11 +27,10 @@ export const describeLeftOut = ({ byReason }: LeftOut, label = "left out"): stri
 
 export function describeScripts({ texts, refusal }: StoredScripts): string {
   if (refusal !== undefined) return `left out: the scripts of SCRIPT LOAD: ${refusal}\n`;
-  return texts.length === 0 ? "" : `with ${count(texts.length)} ${texts.length === 1 ? "script" : "scripts"}\n`;
+  return texts.length === 0 ? "" : `with ${countOf(texts.length, "script")}\n`;
 }
 
-export const describeUsers = (users: number): string =>
-  users === 0 ? "" : `with ${count(users)} ${users === 1 ? "user" : "users"}\n`;
+export const describeUsers = (users: number): string => (users === 0 ? "" : `with ${countOf(users, "user")}\n`);
 
 /** One line for each outcome other than being stored. */
 export function describeWritten({ existing, expired, differing, leftOut }: Written): string {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../options.ts";
+import { countOf, formatNumber } from "../output.ts";
 import {
   type Checkpoint,
   type CheckpointKey,
@@ -40,8 +41,6 @@ export interface FollowerOptions extends ReplayOptions {
   /** How long the source may be unreachable. */
   readonly timeoutMs: number;
 }
-
-const count = (number: number): string => number.toLocaleString("en");
 
 /**
  * Follows one master. Two tasks run side by side: one receives into the spool and reconnects, and the other applies the
@@ -106,14 +105,14 @@ export class Follower {
       return (
         (totalKeys === undefined
           ? "checking the snapshot"
-          : `loading, ${count(loadedKeys)} of ${count(totalKeys)} keys`) + link
+          : `loading, ${formatNumber(loadedKeys)} of ${formatNumber(totalKeys)} keys`) + link
       );
     }
     const seconds = (this.#lag.lagMs(applied, performance.now()) / 1000).toFixed(1);
-    const omissions = this.key.current?.omissions ? `, ${count(this.key.current.omissions)} left out` : "";
+    const omissions = this.key.current?.omissions ? `, ${formatNumber(this.key.current.omissions)} left out` : "";
     const commands = applier.replayer?.commands ?? 0;
-    const done = `${count(commands)} ${commands === 1 ? "command" : "commands"} applied${omissions}`;
-    return `following, lag ${count(this.receivedOffset - applied)} bytes (${seconds} s), ${done}${link}`;
+    const done = `${countOf(commands, "command")} applied${omissions}`;
+    return `following, lag ${formatNumber(this.receivedOffset - applied)} bytes (${seconds} s), ${done}${link}`;
   }
 
   /** Makes `run` resolve after the transaction in flight. */
