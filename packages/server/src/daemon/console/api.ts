@@ -16,7 +16,7 @@ export interface Session {
   readonly refusals: Partial<Record<Topic | "commands", string>>;
 }
 
-/** Something that is wrong or under way. */
+/** Something that is wrong or in progress. */
 export interface Finding {
   readonly severity: "critical" | "warning" | "notice";
   readonly text: string;

@@ -32,7 +32,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };
 
-/** Returns what is wrong with the cluster or under way in it, most severe first. */
+/** Returns what is wrong with the cluster or in progress in it, most severe first. */
 export function findingsOf(status: ClusterStatus): Finding[] {
   const findings = [...quorumFindings(status), ...nodeFindings(status)];
   if (needsUpgradeTo(LEVEL_NEWEST, status)) {

@@ -32,14 +32,14 @@ test("a small offset is not skew", () => {
 test("the clocks are never all skewed, and skewed ones differ from the median", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -60_000, max: 60_000 }), { minLength: 1, maxLength: 9 }), (clocks) => {
-      const astray = clocks.map((_, at) => watch([clocks[at] as number, ...clocks.toSpliced(at, 1)]).isSkewed);
-      expect(astray).toContain(false);
+      const isSkewed = clocks.map((_, at) => watch([clocks[at] as number, ...clocks.toSpliced(at, 1)]).isSkewed);
+      expect(isSkewed).toContain(false);
       const sorted = clocks.toSorted((left, right) => left - right);
       const low = sorted[(clocks.length - 1) >> 1] as number;
       const high = sorted[clocks.length >> 1] as number;
       for (const [at, clock] of clocks.entries()) {
         const away = Math.max(low - clock, clock - high, 0);
-        expect(astray[at]).toBe(away > CLOCK_OFFSET_MS_MAX);
+        expect(isSkewed[at]).toBe(away > CLOCK_OFFSET_MS_MAX);
       }
     }),
   );

@@ -17,38 +17,38 @@ const leader: QuiescenceState = {
 };
 
 /** Ticks until `toMs`, while the given nodes keep sending hints. */
-function run(calm: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
+function run(quiescence: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
-    for (const node of heard) calm.heard(node, nowMs);
-    calm.tick([self, other, third], self, mayRest, nowMs);
+    for (const node of heard) quiescence.heard(node, nowMs);
+    quiescence.tick([self, other, third], self, mayRest, nowMs);
   }
 }
 
-const rests = (calm: Quiescence, replica: QuiescenceState, nowMs: number): boolean =>
-  Number.isFinite(calm.quiesceAfterTicks(replica, nowMs));
+const rests = (quiescence: Quiescence, replica: QuiescenceState, nowMs: number): boolean =>
+  Number.isFinite(quiescence.quiesceAfterTicks(replica, nowMs));
 
 test("a leader becomes quiescent once all nodes have sent hints for a while and all followers are caught up", () => {
-  const calm = new Quiescence();
-  run(calm, 0, 1_000);
-  expect(rests(calm, leader, 1_000)).toBe(false);
-  run(calm, 1_000, 10_000);
-  expect(rests(calm, leader, 10_000)).toBe(true);
-  expect(rests(calm, { ...leader, applied: index(6) }, 10_000)).toBe(false);
-  expect(rests(calm, { ...leader, transfers: { running: true } }, 10_000)).toBe(false);
-  run(calm, 10_000, 12_000, [other]);
-  expect(rests(calm, leader, 12_000)).toBe(false);
+  const quiescence = new Quiescence();
+  run(quiescence, 0, 1_000);
+  expect(rests(quiescence, leader, 1_000)).toBe(false);
+  run(quiescence, 1_000, 10_000);
+  expect(rests(quiescence, leader, 10_000)).toBe(true);
+  expect(rests(quiescence, { ...leader, applied: index(6) }, 10_000)).toBe(false);
+  expect(rests(quiescence, { ...leader, transfers: { running: true } }, 10_000)).toBe(false);
+  run(quiescence, 10_000, 12_000, [other]);
+  expect(rests(quiescence, leader, 12_000)).toBe(false);
 });
 
 test("a leader is never quiescent among nodes that do not support quiescence", () => {
-  const calm = new Quiescence();
-  run(calm, 0, 60_000, [other, third], false);
-  expect(rests(calm, leader, 60_000)).toBe(false);
+  const quiescence = new Quiescence();
+  run(quiescence, 0, 60_000, [other, third], false);
+  expect(rests(quiescence, leader, 60_000)).toBe(false);
 });
 
 test("a follower is quiescent while its leader sends hints, and before the leader is", () => {
-  const calm = new Quiescence();
-  run(calm, 0, 10_000);
+  const quiescence = new Quiescence();
+  run(quiescence, 0, 10_000);
   const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };
-  expect(calm.quiesceAfterTicks(follower, 10_000)).toBeLessThan(calm.quiesceAfterTicks(leader, 10_000));
-  expect(rests(calm, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
+  expect(quiescence.quiesceAfterTicks(follower, 10_000)).toBeLessThan(quiescence.quiesceAfterTicks(leader, 10_000));
+  expect(rests(quiescence, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
 });

@@ -34,7 +34,7 @@ const LOOPBACK = /^(localhost|\[::1\]|::1|(::ffff:)?127(\.\d{1,3}){3})$/;
 
 const nameIn = (host: string | undefined): string | undefined => HOST.exec(host?.toLowerCase() ?? "")?.[1];
 
-/** Protects the console against other web pages, and against strangers who can reach the HTTP port. */
+/** Protects the console against other web pages, and against unauthenticated clients of the HTTP port. */
 export class ConsolePolicy {
   readonly #mode: ConsoleMode;
   readonly #names: ReadonlySet<string | undefined>;

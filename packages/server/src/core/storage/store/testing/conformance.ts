@@ -208,7 +208,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     }
   });
 
-  check("reads under way and an open snapshot do not keep it from closing", async ({ engine }) => {
+  check("reads in progress and an open snapshot do not keep it from closing", async ({ engine }) => {
     await write(engine, { a: "1" });
     const snapshot = engine.snapshot();
     const values = getText(engine, "a");

@@ -69,7 +69,7 @@ export class World {
 
   runUntil(reached: () => boolean): void {
     while (!reached()) {
-      if (!this.step()) throw new Error("nothing is under way and the condition is not reached");
+      if (!this.step()) throw new Error("nothing is in progress and the condition is not reached");
     }
   }
 
