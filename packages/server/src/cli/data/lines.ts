@@ -5,7 +5,7 @@ import { LINE_BYTES_MAX } from "./line.ts";
 const LINE_FEED = 0x0a;
 
 /** A cursor over the lines that one piece of the input completes. Some may be blank. */
-export class Lines {
+class Lines {
   /** UTF-8, with a line feed after each line. */
   readonly bytes: Buffer;
   /** The number of the current line, from 1. */

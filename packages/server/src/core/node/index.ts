@@ -47,7 +47,7 @@ export {
 export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
-export { type OpenNodeOptions, openNode } from "./open.ts";
+export { openNode } from "./open.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";

@@ -17,14 +17,7 @@
  *
  * This folder does not keep time, send messages, write to disk, apply entries, or load the .wasm file.
  */
-export {
-  type DecodedConfChange,
-  decodeConfChange,
-  encodeConfChange,
-  leaveJoint,
-  type MemberChange,
-  type Transition,
-} from "./conf-change.ts";
+export { decodeConfChange, encodeConfChange, leaveJoint, type MemberChange } from "./conf-change.ts";
 export { createRaftCore, RAFT_CORE_OPTIONS } from "./create.ts";
 export { encodeEmptyHeartbeat } from "./heartbeats.ts";
 export * from "./types.ts";

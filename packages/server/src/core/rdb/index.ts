@@ -12,7 +12,7 @@
  *
  * It does not: know about rows or commands, or do I/O.
  */
-export { InvalidRdb, RDB_TARGETS, type RdbTarget, Type as RdbType, type Vendor } from "./format.ts";
+export { InvalidRdb, RDB_TARGETS, type RdbTarget } from "./format.ts";
 export { type Decoding, RdbInput, withoutPause } from "./input.ts";
 export {
   decodeFunctions,

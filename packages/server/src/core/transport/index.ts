@@ -31,4 +31,4 @@
 export { JoinClient } from "./join-client.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
-export type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
+export type { Peers, PeersHandler } from "./types.ts";

@@ -10,7 +10,7 @@ import { socketAddress } from "../resp/socket.ts";
 import { type Admitted, Refused } from "./service.ts";
 
 /** A browser tab opens up to four WebSockets. This limit leaves most HTTP connections to health checks and metrics. */
-export const TUNNELS_MAX = 256;
+const TUNNELS_MAX = 256;
 /** The browser splits a large command into several messages, so that the connection's own limits on input apply. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
 const PROTOCOL = "resp";

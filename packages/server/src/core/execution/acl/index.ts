@@ -10,12 +10,12 @@
  * It does not: store users (the cluster map does), limit authentication attempts, or know connections and protocols.
  */
 export { Access } from "./access.ts";
-export { AccessLog, type AccessLogEntry } from "./access-log.ts";
-export { type Denial, denialOf, denialText, isAlwaysAllowed } from "./denial.ts";
+export type { AccessLogEntry } from "./access-log.ts";
+export { denialOf, denialText, isAlwaysAllowed } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
 export { hashPasswordModifier, userName } from "./rules.ts";
-export { constantTimeEqual, type Secrets } from "./secrets.ts";
+export type { Secrets } from "./secrets.ts";
 export {
   changeRules,
   DEFAULT_USER,

@@ -10,9 +10,8 @@
  * This folder knows nothing of commands, rows or connections.
  */
 
-export { AdmissionControl, type AdmissionDependencies } from "./admission-control.ts";
+export { AdmissionControl } from "./admission-control.ts";
 export type { ScheduledWork } from "./fair-queue.ts";
-export { ForegroundLoad } from "./foreground-load.ts";
 export * from "./limits.ts";
 export * from "./reply-memory.ts";
 export { WorkMeter } from "./work-meter.ts";

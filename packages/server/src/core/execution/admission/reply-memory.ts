@@ -44,7 +44,7 @@ export const REPLY_STALL_MS_MAX = 60_000;
 /**
  * Reads stop waiting when the memory has been full for this long, which is longer than a stalled client can hold it.
  */
-export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
+const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
 /** Waiting reads are woken at this interval even if the memory is still full, so that they can give up. */
 const WAKE_MS = 500;
 /** A client whose read has been postponed keeps its place in the queue for this long. */

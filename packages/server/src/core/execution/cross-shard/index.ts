@@ -19,7 +19,7 @@
  * This folder sends no messages and knows no leaders. `replication/coordinator` does that.
  */
 export { type BatchDependencies, CrossShardBatch } from "./batch.ts";
-export { cacheWrites, type ShardPart, setVersions, splitByShard } from "./batch-changes.ts";
+export { cacheWrites, setVersions, splitByShard } from "./batch-changes.ts";
 export { BatchFetches, type ShardFetch } from "./batch-fetches.ts";
 export { BatchRows } from "./batch-rows.ts";
 export { ScriptTextCache } from "./batch-scripts.ts";

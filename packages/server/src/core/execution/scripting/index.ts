@@ -22,7 +22,6 @@ export {
   applyLibraryUpdate,
   type LibraryUpdate,
   libraryUpdateTo,
-  NEVER_LOADED,
   readLibraryUpdate,
   type VersionedLibraries,
   writeLibraryUpdate,

@@ -40,7 +40,7 @@ function decodeIds(input: ByteReader): ReplicaId[] {
   return ids;
 }
 
-export function encodeConfState(out: ByteWriter, state: ConfState): void {
+function encodeConfState(out: ByteWriter, state: ConfState): void {
   encodeIds(out, state.voters);
   encodeIds(out, state.learners);
   encodeIds(out, state.votersOutgoing);
@@ -48,7 +48,7 @@ export function encodeConfState(out: ByteWriter, state: ConfState): void {
   out.u8(state.autoLeave ? 1 : 0);
 }
 
-export function decodeConfState(input: ByteReader): ConfState {
+function decodeConfState(input: ByteReader): ConfState {
   return {
     voters: decodeIds(input),
     learners: decodeIds(input),

@@ -33,21 +33,13 @@
  * nothing of Raft roles, and does not talk to clients.
  */
 
-export {
-  type AppliedPosition,
-  AppliedState,
-  decodeConfState,
-  encodeConfState,
-  initialSystemRows,
-  joiningSystemRows,
-} from "./applied.ts";
+export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 export {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
   decodeSessionNumber,
   encodeSessionNumber,
-  isSessionNumbers,
   SEQUENCE_AHEAD_MAX,
 } from "./client-sessions.ts";
 export * from "./cluster-snapshot-format.ts";
@@ -129,7 +121,6 @@ export {
   isValidKeyRead,
   KEY_SCAN,
   KEY_WAIT,
-  type KeyOffer,
   type KeyScanReply,
   type KeyScanRequest,
   keyReadOf,
@@ -162,13 +153,7 @@ export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
-export {
-  NodeSessions,
-  SESSION_ERROR,
-  SESSION_LIMITS,
-  type SessionErrorKind,
-  type SessionLimits,
-} from "./node-sessions.ts";
+export { NodeSessions, SESSION_ERROR, SESSION_LIMITS, type SessionLimits } from "./node-sessions.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { PageGarbage } from "./page-garbage.ts";
 export { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
@@ -194,5 +179,5 @@ export * from "./two-phase/fetch-format.ts";
 export { LockingBatch } from "./two-phase/locking-batch.ts";
 export * from "./two-phase/operations.ts";
 export { type BatchId, compareBatchIds, NO_BATCH, type SlotKey } from "./two-phase/wire.ts";
-export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
+export type { ReplySink, ShardLimits, StateMachine } from "./types.ts";
 export { putVoteOnlyRows, VoteOnlyStateMachine, walKeptAfter } from "./vote-only-state-machine.ts";

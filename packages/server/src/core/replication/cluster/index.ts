@@ -21,15 +21,7 @@
  * nodes.
  */
 export { decodeAnnouncement } from "./announcement.ts";
-export {
-  type ConfigurationVersion,
-  type GroupReport,
-  type GroupStep,
-  metaReplicaCount,
-  nextSteps,
-  type Observations,
-  type Reconfiguration,
-} from "./controller.ts";
+export { type GroupReport, type GroupStep, metaReplicaCount, nextSteps } from "./controller.ts";
 export {
   DirectoryLevels,
   LEVEL_1_DIRECTORY,

@@ -16,7 +16,7 @@
  * This folder does not send messages or change a node (`node/` and `coordinator/` do), or restore the number of
  * replicas (the membership controller does).
  */
-export { type GroupPlan, isMoreAdvanced, planRecovery, type RecoveryPlan } from "./plan.ts";
+export { type GroupPlan, isMoreAdvanced, type RecoveryPlan } from "./plan.ts";
 export { type RecoveryOutcome, type RecoveryStep, recoverCluster } from "./procedure.ts";
 export { batchesToCommit, type Descriptions, repairSlots, type SlotRepair } from "./reconcile.ts";
 export {

@@ -14,15 +14,4 @@
 export { HISTORY_SAMPLE_MS, History, type LoadSample, type Sample } from "./history.ts";
 export { checkMemberAction, type MemberAction, memberActionOf } from "./member-actions.ts";
 export { type ConsoleMode, ConsolePolicy, type ConsoleSettings, isOnThisHost, type Visitor } from "./policy.ts";
-export {
-  type ClientReport,
-  type ClientRow,
-  commandOfTopic,
-  isTopic,
-  Reporter,
-  type Reports,
-  type SlowRow,
-  type StatusReport,
-  TOPICS,
-  type Topic,
-} from "./reports.ts";
+export { commandOfTopic, isTopic, Reporter, type Reports, type StatusReport, TOPICS, type Topic } from "./reports.ts";

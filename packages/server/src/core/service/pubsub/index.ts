@@ -18,4 +18,4 @@ export {
 } from "./output-limits.ts";
 export { PubSub } from "./pubsub.ts";
 export { PushedMessage } from "./pushed-message.ts";
-export { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";
+export { type Receiver, Subscriber } from "./subscriber.ts";

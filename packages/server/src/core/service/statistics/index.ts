@@ -9,10 +9,10 @@
  * It does not: render INFO, SLOWLOG or LATENCY (`admin/` does), or handle connections.
  */
 export { type CommandLog, SLOWLOG_LENGTH_MAX } from "./command-log.ts";
-export { type CommandResult, CommandStatistic, CommandStatistics, resultOfError } from "./command-statistics.ts";
+export { type CommandResult, CommandStatistic, CommandStatistics } from "./command-statistics.ts";
 export { CommandTimer, recordReply } from "./command-timer.ts";
 export { type Counts, ResetBaseline } from "./counts.ts";
 export type { LatencyEvent } from "./latency-monitor.ts";
 export { redactedCommand } from "./redacted-command.ts";
-export { SlowCommands, type SlowThresholds } from "./slow-commands.ts";
+export { SlowCommands } from "./slow-commands.ts";
 export type { CommandClient, TimedCommand, TimedRequest } from "./timed-command.ts";

@@ -40,7 +40,6 @@ export { abortCommand, CommandAborted } from "./abort.ts";
 export { BufferedCollection } from "./buffered-collection.ts";
 export type { Cursor } from "./cursor.ts";
 export { ElementBatch } from "./element-batch.ts";
-export type { HeadEdit } from "./head-edit.ts";
 export {
   CLAIM_PAGE,
   type EncodedChanges,
@@ -56,7 +55,7 @@ export {
 } from "./head-row.ts";
 export { InPlaceCollection } from "./in-place-collection.ts";
 export { InPlaceTree } from "./in-place-tree.ts";
-export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
+export { type EntrySortKey, inspectPage, mayFollow } from "./inspection.ts";
 export { childrenOf, type Element, elementAt, overflowOf } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
 export { forEachMerged } from "./merge-iterator.ts";

@@ -41,5 +41,5 @@ export type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { openStore } from "./store.ts";
-export { type StoredDatabase, type StoredPart, type StoredRow, StoredRows } from "./stored-rows.ts";
+export { type StoredDatabase, type StoredPart, StoredRows } from "./stored-rows.ts";
 export * from "./types.ts";

@@ -25,7 +25,7 @@ export interface LockCheck {
  * The lock check for read-only commands. It lets them read the locked keys that the batch does not change, and records
  * which kinds of locks they have met.
  */
-export class ReadLockCheck implements LockCheck {
+class ReadLockCheck implements LockCheck {
   readonly #batch: LockingBatch;
   #hasMetChange = false;
   #hasMetLock = false;
