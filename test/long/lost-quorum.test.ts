@@ -91,7 +91,7 @@ test("two of three nodes are lost under load: the third is exported and recovere
   await expect.poll(() => counted, { timeout: WAIT_MS }).toBeGreaterThan(20);
   expect(await recover("--lost", "node-2")).toEqual({ code: 1, output: expect.stringContaining("node-2 is running") });
   const halt = (lost: readonly string[]) =>
-    redis.call("CLUSTER", "RECOVER", "FREEZE", JSON.stringify({ number: 1, lost }));
+    redis.call("CLUSTER", "RECOVER", "HALT", JSON.stringify({ number: 1, lost }));
   const others = (await cluster.status()).nodes.filter(({ name }) => name !== "node-1").map(({ id }) => id);
   await expect(halt([])).rejects.toThrow(/no node is named as lost/);
   await expect(halt(others)).rejects.toThrow(/is connected to node-/);
@@ -192,18 +192,18 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
     number: 1,
     lost: nodes.filter(({ name }) => lost.includes(name)).map(({ id }) => id),
   });
-  await connect(cluster, first, "secret").call("CLUSTER", "RECOVER", "FREEZE", halt);
+  await connect(cluster, first, "secret").call("CLUSTER", "RECOVER", "HALT", halt);
   await cluster.restart(first);
   await awaitListening(cluster, first);
-  expect(await write()).toMatch(/CLUSTERDOWN the node is frozen/);
+  expect(await write()).toMatch(/CLUSTERDOWN the node is halted/);
   expect(await sherd(...args, "--cancel")).toMatchObject({
     code: 0,
-    output: expect.stringMatching(/No node is frozen/),
+    output: expect.stringMatching(/No node is halted/),
   });
   await expect.poll(write, { timeout: WAIT_MS }).toBe("OK");
 
   const killed = new SherdProcess([...args, "--lost", lost.join(), "--yes"]);
-  const isHalted = () => cluster.log(second).includes("frozen for the recovery") || undefined;
+  const isHalted = () => cluster.log(second).includes("halted for the recovery") || undefined;
   await eventually("the command to halt the nodes", WAIT_MS, isHalted);
   await killed.signal("SIGKILL");
   for (const { group, survivors } of shards) {

@@ -70,7 +70,7 @@ export function describeOutcome(outcome: RecoveryOutcome): string {
     case "unneeded":
       return "Every shard has a quorum among the surviving nodes, so there is nothing to recover. `sherd cluster replace NAME` replaces a lost node without losing data.";
     case "cancelled":
-      return "No node is frozen any more, and no data was changed.";
+      return "No node is halted any more, and no data was changed.";
     case "declined":
       return "Nothing was changed.";
     case "refused":

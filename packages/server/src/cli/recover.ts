@@ -33,7 +33,7 @@ export function registerRecover(cluster: Command): void {
     .description("bring the cluster back after a shard has lost its quorum for good; writes may be lost")
     .option("--lost <names>", "the nodes that will never return, separated by commas", parseNames)
     .option("--yes", "carry out the plan without asking")
-    .addOption(new Option("--cancel", "resume the nodes that an interrupted recovery has frozen").conflicts("lost"))
+    .addOption(new Option("--cancel", "resume the nodes that an interrupted recovery has halted").conflicts("lost"))
     .option("--timeout <seconds>", "how long to wait for the nodes", parseSeconds, 300)
     .action((options: RecoverOptions) => runSubcommand(() => recover(options)));
 }

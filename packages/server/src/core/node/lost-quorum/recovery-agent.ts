@@ -16,11 +16,11 @@ import type { NodeOptions } from "../options.ts";
 import type { PersistQueue } from "../persist-queue.ts";
 import { mapOfWholeLog, surveyReplica } from "./recovery-survey.ts";
 
-const HALTED_FILE = "frozen";
+const HALTED_FILE = "halted";
 
 const HALTED = errorReply(
   "CLUSTERDOWN",
-  "the node is frozen for the recovery from a lost quorum. If `sherd cluster recover` was interrupted, run it again, or with --cancel",
+  "the node is halted for the recovery from a lost quorum. If `sherd cluster recover` was interrupted, run it again, or with --cancel",
 );
 const RECOVERING = errorReply("CLUSTERDOWN", "the cluster is completing its recovery from a lost quorum");
 const RESTARTING = "the node is restarting";
@@ -103,7 +103,7 @@ export class RecoveryAgent implements RecoveryControl {
     const { map, links, replicas, persistQueues } = this.#deps;
     const state = this.#state;
     const meta = replicas.get(META_GROUP);
-    const hasMeta = state === "frozen" && meta !== undefined && meta.corruption === undefined && meta.applied > 0;
+    const hasMeta = state === "halted" && meta !== undefined && meta.corruption === undefined && meta.applied > 0;
     return {
       self,
       state,
@@ -112,7 +112,7 @@ export class RecoveryAgent implements RecoveryControl {
       loggedMap: hasMeta ? mapOfWholeLog(log, meta.keyspace) : undefined,
       replicas: Array.from(replicas.values(), (replica) => {
         const { commit } = (persistQueues.get(replica.group) as PersistQueue).hardState;
-        return surveyReplica(log, replica, commit, state === "frozen");
+        return surveyReplica(log, replica, commit, state === "halted");
       }),
     };
   }
@@ -121,7 +121,7 @@ export class RecoveryAgent implements RecoveryControl {
     if (this.#isRestarting) return "restarting";
     if (!this.isHalted) return "running";
     const isInstalling = [...this.#deps.replicas.values()].some(({ transfers }) => transfers.installing);
-    return isInstalling || this.#options.log.busy ? "freezing" : "frozen";
+    return isInstalling || this.#options.log.busy ? "halting" : "halted";
   }
 
   halt(order: HaltOrder): string | undefined {
@@ -135,7 +135,7 @@ export class RecoveryAgent implements RecoveryControl {
     if (!this.isHalted && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
     disk.writeFile(HALTED_FILE, utf8Bytes(JSON.stringify(order)));
     this.#haltOrder = order;
-    env.log("warn", "frozen for the recovery from a lost quorum", { lost: order.lost });
+    env.log("warn", "halted for the recovery from a lost quorum", { lost: order.lost });
     this.#stopWork();
     return undefined;
   }
@@ -160,7 +160,7 @@ export class RecoveryAgent implements RecoveryControl {
       recovery?.number === order.number &&
       recovery.lost.length === order.lost.length &&
       recovery.lost.every((node) => order.lost.includes(node));
-    if (!isForOrder || !this.#hasNewRecovery(map)) return "the node is not frozen for this plan";
+    if (!isForOrder || !this.#hasNewRecovery(map)) return "the node is not halted for this plan";
     // The lost nodes may have returned since the halt.
     const refusal = this.#whyNotLost(order.lost);
     if (refusal === undefined) this.#adopt(map);

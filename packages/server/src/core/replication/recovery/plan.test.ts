@@ -50,7 +50,7 @@ function survey(node: number, shard: Partial<ReplicaSurvey> = {}, rest: Partial<
     logTimeMs: 0,
   });
   const replicas = [replica(0), { ...replica(1), ...shard }];
-  return { self: NODES[node] as NodeInfo, state: "frozen", connected: [], map: MAP, replicas, ...rest };
+  return { self: NODES[node] as NodeInfo, state: "halted", connected: [], map: MAP, replicas, ...rest };
 }
 
 const plan = (...surveys: NodeSurvey[]): RecoveryPlan =>
@@ -133,8 +133,8 @@ test("the command repeats its order to halt until the last leader has stepped do
     const step = next.value;
     done.push(step.kind === "send" ? (step.args[0] as string) : step.kind);
     if (step.kind !== "send") step.result = true;
-    else if (step.args[0] === "FREEZE" && !done.includes("wait")) step.result = [{ refusal: QUORUM_NOT_LOST }];
+    else if (step.args[0] === "HALT" && !done.includes("wait")) step.result = [{ refusal: QUORUM_NOT_LOST }];
     else step.result = [{ text: utf8(encodeSurvey(survey(0))) }];
   }
-  expect(done).toEqual(["SURVEY", "confirm", "FREEZE", "wait", "FREEZE", "SURVEY", "APPLY"]);
+  expect(done).toEqual(["SURVEY", "confirm", "HALT", "wait", "HALT", "SURVEY", "APPLY"]);
 });

@@ -65,7 +65,7 @@ export function* recoverCluster(request: RecoveryRequest): Steps<RecoveryOutcome
 }
 
 const isNeeded = ({ groups }: RecoveryPlan): boolean => groups.some(({ kind }) => kind !== "intact");
-const isHalted = ({ state }: NodeSurvey): boolean => state === "frozen" || state === "freezing";
+const isHalted = ({ state }: NodeSurvey): boolean => state === "halted" || state === "halting";
 const summaryOf = ({ groups }: RecoveryPlan): string => groups.map(({ group, kind }) => `${group} ${kind}`).join();
 
 class Procedure {
@@ -112,7 +112,7 @@ class Procedure {
     this.hasBegun = true;
     const order: HaltOrder = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
     yield* this.#halt(order);
-    const halted = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
+    const halted = yield* this.#await("to finish its writes", ({ state }) => state === "halted");
     const plan = this.#plan(halted, names);
     if (!isNeeded(plan)) return yield* this.#cancel(halted, "unneeded");
     if (summaryOf(plan) !== summaryOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(halted, "declined");
@@ -123,7 +123,7 @@ class Procedure {
   *#halt(order: HaltOrder): Steps<void> {
     for (;;) {
       try {
-        yield* send(this.#nodes, ["FREEZE", JSON.stringify(order)]);
+        yield* send(this.#nodes, ["HALT", JSON.stringify(order)]);
         return;
       } catch (error) {
         if (!(error instanceof Failure && error.message.endsWith(QUORUM_NOT_LOST))) throw error;

@@ -23,8 +23,8 @@ export interface ReplicaSurvey {
 
 export interface NodeSurvey {
   readonly self: NodeInfo;
-  /** `freezing` lasts until the writes in flight are on disk. From then on, the survey no longer changes. */
-  readonly state: "running" | "freezing" | "frozen" | "restarting";
+  /** `halting` lasts until the writes in flight are on disk. From then on, the survey no longer changes. */
+  readonly state: "running" | "halting" | "halted" | "restarting";
   readonly connected: readonly NodeId[];
   readonly map: ClusterMap;
   /** The map that results from the whole log of its meta replica. Only a halted node computes it. */

@@ -16,7 +16,7 @@ import { type ClusterMap, decodeMap } from "../../replication/cluster/index.ts";
 import { decodeHaltOrder, encodeSurvey } from "../../replication/recovery/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
-const USAGE = err("expected SURVEY, FREEZE order, APPLY map or CANCEL; use `sherd cluster recover`");
+const USAGE = err("expected SURVEY, HALT order, APPLY map or CANCEL; use `sherd cluster recover`");
 const NEEDS_SETUSER = errorReply(
   "NOPERM",
   "A recovery reads and replaces the ACL users, so the user also needs +acl|setuser",
@@ -45,7 +45,7 @@ function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]
     return step === "cancel" ? replyOf(recovery.cancel()) : USAGE;
   }
   if (rest.length > 0) return USAGE;
-  const order = step === "freeze" ? decodeHaltOrder(argument) : undefined;
+  const order = step === "halt" ? decodeHaltOrder(argument) : undefined;
   if (order !== undefined) return replyOf(recovery.halt(order));
   return step === "apply" ? apply(node, argument) : USAGE;
 }
