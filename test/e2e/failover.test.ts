@@ -28,8 +28,8 @@ test("SIGTERM transfers leadership first, so no client sees an error", async () 
 test("a leader paused by SIGSTOP is replaced, and serves no stale read when it resumes", async () => {
   const cluster = await TestCluster.start();
   const leaders = await cluster.leaders();
-  const frozen = leaders.get(1) as string;
-  const other = cluster.names.find((name) => name !== frozen) as string;
+  const paused = leaders.get(1) as string;
+  const other = cluster.names.find((name) => name !== paused) as string;
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };
   const at = (name: string): RespConnection => {
     const { host, respPort } = cluster.node(name);
@@ -37,10 +37,10 @@ test("a leader paused by SIGSTOP is replaced, and serves no stale read when it r
     onTestFinished(() => connection.destroy());
     return connection;
   };
-  const toFrozen = at(frozen);
-  expect(await toFrozen.call(["SET", key, "old"])).toBe("OK");
+  const toPaused = at(paused);
+  expect(await toPaused.call(["SET", key, "old"])).toBe("OK");
 
-  process.kill(cluster.process(frozen).pid, "SIGSTOP");
+  process.kill(cluster.process(paused).pid, "SIGSTOP");
   // The forwarding node holds the write until a leader replies.
   const wroteAt = performance.now();
   expect(await at(other).call(["SET", key, "new"])).toBe("OK");
@@ -48,7 +48,7 @@ test("a leader paused by SIGSTOP is replaced, and serves no stale read when it r
     `a write through another node after SIGSTOP of the leader: ${Math.round(performance.now() - wroteAt)} ms`,
   );
   // This read waits in the stopped leader's socket. When that node resumes, it still believes that it is the leader.
-  const read = toFrozen.call(["GET", key]);
-  process.kill(cluster.process(frozen).pid, "SIGCONT");
+  const read = toPaused.call(["GET", key]);
+  process.kill(cluster.process(paused).pid, "SIGCONT");
   expect(await read).toEqual(new TextEncoder().encode("new"));
 });
