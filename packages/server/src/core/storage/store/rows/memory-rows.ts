@@ -214,7 +214,8 @@ export class MemoryRows {
 
   /**
    * Sets the CLOCK reference bit of the row that `find` has just returned, which protects it from the next eviction.
-   * The bit is not set while the row's block is pinned, which means that a fetch keeps the block in memory (`pin`).
+   * The bit is not set while a fetch has pinned the row's block (`pin`). A row that is read from the engine for one
+   * command therefore does not count as frequently used.
    */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.blockAt(address).pins > 0) return;
