@@ -30,10 +30,7 @@ import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { type TickListener, TickSchedule } from "./tick-schedule.ts";
 
-/**
- * The interval, in ticks, at which a node sends its leader hints: a message that tells the other nodes which groups
- * this node leads. Other infrequent work runs at the same interval.
- */
+/** The interval, in ticks, at which a node sends its leader hints and does other infrequent work. */
 const HINT_TICKS = 10;
 /**
  * The maximum number of calls into the Raft core in one iteration. The remaining work waits for the next iteration, so
@@ -109,7 +106,7 @@ export class EventLoop {
   }
 
   /**
-   * The number of ticks until the timer must fire again, counted from the last tick. It is 1 unless the node is idle.
+   * The number of ticks from the last processed tick until the timer must fire again. It is 1 unless the node is idle.
    */
   get ticksAhead(): number {
     return this.#ticks.ticksAhead;
@@ -150,21 +147,25 @@ export class EventLoop {
     const { env, scheduler, movedSlots, coordinatorSetup, reconciler, admission, executionLoad } = this.#deps;
     const startedMs = env.monotonicMs();
     scheduler.applyAndServe();
-    // The applied entries may have moved slots, raised a format level or changed the cluster map.
+    // The applied entries may have moved slots to a shard on this node. The routing must learn of that.
     movedSlots.learnAcquiredSlots();
+    // They may have raised a format level. The coordinator's group is created once all groups are at level 3.
     coordinatorSetup.check();
+    // They may have changed the cluster map, so that this node must create or delete replicas.
     reconciler.checkMap();
     // Expensive requests that admission control has queued get their turn after all cheap ones.
     admission.runIteration();
-    // A node that spends nearly all its time on executing commands counts as overloaded.
+    // A node that spends nearly all its time here counts as overloaded when leaders are placed.
     executionLoad.add(env.monotonicMs() - startedMs);
   }
 
   /** Writes what the iteration has produced to the clients and to the peers. */
   #writeOutput(): void {
     const { host, hints, keyChanges, links } = this.#deps;
-    // Leader hints include the map's version, so sending them now makes the other nodes fetch a new map at once.
+    // The flag is set when this node, as the meta group's leader, has applied a new cluster map. Leader hints include
+    // the map's version, so sending them now makes the other nodes fetch the map at once.
     if (host.takeNewMapFlag()) hints.send();
+    // This sends the keyspace notifications, and the names of changed keys for CLIENT TRACKING.
     keyChanges.endIteration();
     // The client connections write their replies here.
     for (const listener of this.#endListeners) listener();
@@ -173,8 +174,8 @@ export class EventLoop {
   }
 
   /**
-   * Replaces the normal iteration while `sherd cluster recover` has halted the node. The node completes its disk writes
-   * and answers its connections, but runs no Raft group.
+   * Replaces the normal iteration while `sherd cluster recover` has halted the node, to recover from a lost quorum. The
+   * node completes its disk writes and answers its connections, but runs no Raft group.
    */
   #runRecoveryIteration(): void {
     const { env, log, store, links, admission } = this.#deps;
@@ -200,8 +201,8 @@ export class EventLoop {
     this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
     this.#tickReplicas(nowMs);
-    // A node whose clock is wrong must not lead, because its timestamps in the log decide when keys expire, and they
-    // cannot be taken back. The clock is therefore checked on every tick.
+    // A node whose clock is wrong must not lead, because its timestamps in the log would expire keys irreversibly. The
+    // clock is therefore checked on every tick. The leader hints tell the peers whether this node may lead.
     if (clockSkew.changed(env)) hints.send();
     if (clockSkew.reportedSkewed) leadership.transferAll();
     leadership.tick(elapsed, nowMs);
@@ -231,7 +232,7 @@ export class EventLoop {
 
   /**
    * Ticks every Raft group. A group that has been idle for a while is quiescent: it suspends its heartbeats and
-   * election timers. The whole node becomes quiescent if all its groups are, and no request is waiting.
+   * election timers. If all groups are quiescent and no request is waiting, the node sleeps through most ticks.
    */
   #tickReplicas(nowMs: number): void {
     const { raft, replicas, routing, quiescence } = this.#deps;
@@ -239,7 +240,7 @@ export class EventLoop {
     for (const replica of replicas.values()) {
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
-      // A quiescent replica still has to check its timeouts and run its background jobs from time to time.
+      // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
       if (isActive || this.#ticks.isTurnOf(replica.group)) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
     }
     if (isQuiescent) this.#ticks.quiesce();

@@ -12,15 +12,15 @@ import type { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
 const KIB = 1024;
-/** An entry of this size takes no more commands. It can be much larger than this, if its last command is large. */
+/** An entry that has reached this size takes no more commands. Its last command may take it far beyond this size. */
 export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 /** The maximum number of commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;
 
 /**
- * Fails a write that has had no effect. A forwarded write is returned to its sender instead. An error reply would make
- * the sender move on to the session's next sequence number, and the state machine, which has never seen this one, would
- * report a gap.
+ * Fails a write that has had no effect. A forwarded write is returned to its sender instead. After an error reply, the
+ * sender would continue with the session's next sequence number. The state machine would then report a gap, because it
+ * has never seen the failed write.
  */
 export function rejectUnproposed(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
@@ -32,8 +32,8 @@ export class Proposal implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
   /**
-   * The size of the entry, plus the bytes that its commands may add to stored values beyond their own arguments
-   * (`growthOf`). A SETRANGE at a high offset, for example, is short but can create a long value.
+   * The size of the entry plus its *growth*: the bytes that its commands may add to stored values beyond their own
+   * arguments. A SETRANGE at a high offset, for example, is short but can create a long value.
    */
   readonly bytes: number;
   /**
@@ -46,11 +46,11 @@ export class Proposal implements ReplySink {
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
   /**
-   * Set if the entry belongs to a large write, which is split over several entries. Each of them stores a part of the
-   * write, except the last, which runs the write. Only that last entry has a request.
+   * Set if the entry belongs to a large write. Each entry of that write stages one part, except the final entry, which
+   * runs the write. `requests` is empty in all but the final entry.
    */
   readonly largeWrite: PendingRequest | undefined;
-  /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
+  /** The entry's index and term. They are 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
   /** The per-slot load statistics, in which the replies are counted. It is set when the entry is applied. */
@@ -89,14 +89,14 @@ export class Proposal implements ReplySink {
     request.complete(reply);
   }
 
-  /** Identifies the client of a command, if that client wants no invalidations for its own writes (NOLOOP). */
+  /** Identifies the client of the command at `position`, if that client uses CLIENT TRACKING with NOLOOP. */
   writerAt(position: number): WriterId | undefined {
     return this.requests[position]?.writer;
   }
 
   /**
-   * Completes all remaining requests with this reply, because the outcome cannot be learned in time. Later replies are
-   * dropped.
+   * Gives this reply to all requests that have none yet, because their outcome cannot be learned in time. If the entry
+   * is applied later, the state machine's replies are dropped.
    */
   completeAll(reply: Reply): void {
     if (this.#isCompleted) return;
@@ -133,7 +133,7 @@ export class Proposal implements ReplySink {
   }
 }
 
-/** The clocks are read once per proposal. Reading them for each write would cost as much as encoding the write. */
+/** The clocks are read per proposal, not per write, because reading them takes as long as encoding a write. */
 export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
 /**
@@ -155,8 +155,8 @@ export class ProposalBuilder {
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
   /**
-   * The sum of `growthOf` over the writes in the encoder. It counts toward the entry's size limit, because those bytes
-   * are all in memory once the entry has been applied.
+   * The growth of the writes in the encoder (see `Proposal.bytes`). It counts toward the entry's size limit, because
+   * the added bytes are all in memory once the entry has been applied.
    */
   #growth = 0;
   /** The estimated cost of the writes in the encoder. */
@@ -187,8 +187,8 @@ export class ProposalBuilder {
   }
 
   /**
-   * The sum of `Proposal.bytes` over all writes so far, including those that were never applied. `ValueLengthBounds`
-   * uses it to compute how much longer the unapplied writes can make a value.
+   * The size and growth of all writes that were ever added, whether they were applied or not. The difference between
+   * two readings bounds how much the writes in between can lengthen a value. `Proposals` uses that to estimate costs.
    */
   get cumulativeBytes(): number {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
@@ -198,6 +198,8 @@ export class ProposalBuilder {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(logTimeOf(clocks));
     this.#cost += cost;
+    // `pipelineId` identifies the client's connection. Once a shard has escalated a write, it escalates the later
+    // writes with the same id too, so that they stay in order.
     const pipelineId = level >= LEVEL_3 ? request.pipelineId : undefined;
     this.#encoder.add(
       request.spec.opcode,
@@ -235,7 +237,7 @@ export class ProposalBuilder {
 
   /**
    * Removes and returns each proposal whose oldest request arrived before `arrivedBeforeMs`. The proposal's newer
-   * requests are removed with it. These proposals are never logged, so they need no timestamp.
+   * requests are removed with it. These proposals are never logged, so their timestamp does not matter.
    */
   takeOlder(arrivedBeforeMs: number): Proposal[] {
     const older: Proposal[] = [];

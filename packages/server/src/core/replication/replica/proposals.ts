@@ -34,8 +34,9 @@ const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = {
  *
  * The writes of a dropped or replaced proposal had no effect, so they are routed again.
  *
- * The cost of a write is an estimate of the bytes that applying it loads and creates. It is limited per entry, and for
- * all unapplied entries together, so that applying them cannot stall the replicas.
+ * The *cost* of a write is an estimate of the bytes that applying it loads and creates. For example, a short APPEND may
+ * have to load a long value. The cost is limited per entry, and for all unapplied entries together, so that applying
+ * them cannot stall the replicas.
  */
 export class Proposals {
   readonly #builder: ProposalBuilder;
@@ -43,7 +44,7 @@ export class Proposals {
   readonly #largeLimits: LargeRequestLimits;
   /**
    * The proposal that the Raft core has neither accepted nor dropped yet. There is only one at a time. With two, a Raft
-   * core that is at its limit of uncommitted entries might drop the first and accept the second, which would reorder
+   * core that is near its limit of uncommitted bytes might drop the first and accept the second, which would reorder
    * the writes.
    */
   #submitted: { readonly proposalId: number; readonly proposal: Proposal } | undefined;
@@ -53,11 +54,12 @@ export class Proposals {
   #inLogCost = 0;
   /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
+  /** Predicts how long a value can be when a new write reaches it: its applied length plus all unapplied bytes. */
   readonly #lengths: ValueLengthBounds;
   readonly #inLogCostMax: number;
 
   /**
-   * `appliedLengthOf` is needed to estimate what applying a write will cost (see `ValueLengthBounds`). Only tests set
+   * `appliedLengthOf` returns the length of a key's value in the applied state, for the cost estimates. Only tests set
    * `entryCostMax` and `inFlightCostMax`.
    */
   constructor(
@@ -101,7 +103,7 @@ export class Proposals {
     return this.#builder.commands;
   }
 
-  /** The size of those writes. */
+  /** The size of the waiting writes, not counting large ones. */
   get bytes(): number {
     return this.#builder.bytes;
   }
@@ -109,8 +111,8 @@ export class Proposals {
   /** Whether writes are waiting, and the next entry may be submitted now, in this term. */
   canPropose(term: Term): boolean {
     if ((this.#builder.empty && !this.#largeWrites.canPropose) || this.awaitsRaftCore) return false;
-    // A proposal of an older term may still turn out to be lost. Its writes would then be routed again, so nothing may
-    // overtake them.
+    // A proposal of an older term may still turn out to be lost. Its writes would then be routed again, and must run
+    // before the waiting ones. So nothing is proposed until its outcome is known.
     const oldest = this.#inLog[0];
     return oldest === undefined || (oldest.term === term && this.#inLogCost < this.#inLogCostMax);
   }
@@ -152,9 +154,9 @@ export class Proposals {
   }
 
   /**
-   * The Raft core has dropped the proposal. Returns its writes and all later ones, in order, for rerouting. The caller
-   * sets `keepsLargeWrites` if the replica still leads and the Raft core was merely full. Large writes then stay, so
-   * that their parts need not be logged again.
+   * The Raft core has dropped the proposal. Returns its writes and all later ones, in order, for rerouting. With
+   * `keepsLargeWrites`, the waiting large writes stay here, so that their staged parts need not be logged again. The
+   * caller sets it if the replica still leads and the Raft core was merely full.
    */
   dropped(proposalId: number, keepsLargeWrites = false): PendingRequest[] {
     const proposal = this.#takeSubmitted(proposalId);
@@ -173,8 +175,8 @@ export class Proposals {
   // --- Outcomes
 
   /**
-   * Whether the outcome of some proposed writes is unknown. If so, no later write may overtake them. This includes
-   * `#submitted`, because the Raft core may report a new leader before it reports that it has dropped that proposal.
+   * Whether the outcome of some proposed writes is unknown. If so, no later write may overtake them. The writes in
+   * `#submitted` count too: the Raft core may first report a new leader, and only then that it has dropped them.
    */
   get hasWritesInDoubt(): boolean {
     if (this.#submitted?.proposal.isCompleted === false || this.#applying?.isCompleted === false) return true;
@@ -182,13 +184,14 @@ export class Proposals {
   }
 
   /**
-   * Matches a committed entry against the proposals in the log. Returns the entry's proposal if this replica made it,
-   * and the writes that can no longer be committed. A proposal is lost in two cases:
+   * Matches a committed entry against the proposals in the log. Returns `own`, the entry's proposal if this replica
+   * made it, and `lost`, the writes that can no longer be committed. A proposal is lost in two cases:
    * - An entry of another term is committed at the proposal's index.
-   * - An entry of a later term is committed at a lower index, because terms never decrease along the log.
+   * - An entry of a later term is committed at a lower index. Terms never decrease along the log, so the proposal
+   *   cannot follow that entry.
    *
-   * Without the second rule the replica could wait for ever. If it leads again, it proposes nothing until its older
-   * proposals are resolved, so the log might never reach their indexes.
+   * Without the second rule the replica could wait for ever. If it leads again, it proposes nothing until it knows the
+   * outcome of its older proposals (`canPropose`), so the log might never reach their indexes.
    */
   matchCommitted(entry: Entry): { readonly own: Proposal | undefined; readonly lost: readonly PendingRequest[] } {
     const lost: PendingRequest[] = [];
@@ -221,8 +224,8 @@ export class Proposals {
   }
 
   /**
-   * `#lengths` counts the bytes of unapplied writes, because those writes may make values longer. This method removes a
-   * proposal that has been applied or lost from that count. Large writes bypass the builder, and were never counted.
+   * Removes a proposal that has been applied or lost from the unapplied bytes that `#lengths` counts. Large writes
+   * bypass the builder, and were never counted.
    */
   #stopCountingBytes(proposal: Proposal): void {
     if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);
@@ -232,7 +235,7 @@ export class Proposals {
    * Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect.
    */
   expire(arrivedBeforeMs: number): void {
-    // These were never proposed, because the memtable is full or the outcome of earlier writes is unknown.
+    // The waiting writes had no effect. They were never proposed, for example because the memtable is full.
     for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(TIMED_OUT_WITHOUT_EFFECT);
     this.#largeWrites.expire(arrivedBeforeMs, TIMED_OUT_WITHOUT_EFFECT);
     // The other writes are in the log, so they may still take effect.

@@ -10,7 +10,7 @@ import type { NodeServices, PendingRequest, ReplicaView, Request } from "./types
 import type { AppliedLengthOf } from "./value-length-bounds.ts";
 
 const MIB = 1024 * 1024;
-/** The commands, and their bytes, that may wait in one replica to be proposed. Further requests wait in the router. */
+/** The limits on the writes that wait in one replica to be proposed. Further requests wait in the router. */
 const REPLICA_PENDING_COMMANDS_MAX = 16_384;
 export const REPLICA_PENDING_BYTES_MAX: number = 16 * MIB;
 /** The reads that may be in flight in one replica. Further requests wait in the router. */
@@ -31,8 +31,8 @@ export class ReplicaRequests {
   readonly #readServer: ReadServer;
   readonly #lease: ReadLease;
   /**
-   * The Raft core has reached its limit of uncommitted bytes or is transferring leadership, so nothing is proposed
-   * before the next tick.
+   * Nothing is proposed before the next tick. It is set when the Raft core drops a proposal because it has reached its
+   * limit of uncommitted bytes, or because it is transferring leadership.
    */
   #isPausedUntilTick = false;
 
@@ -41,19 +41,21 @@ export class ReplicaRequests {
     this.#node = node;
     this.#replica = replica;
     this.#readServer = new ReadServer(node, replica, this);
+    // Returns the length of a key's value in the applied state. `Proposals` needs it to estimate how many bytes a write
+    // will load, and to limit that amount per entry.
     const appliedLengthOf: AppliedLengthOf = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
-      // The value's length is used to estimate the cost of a write. Above format level 1, rows are loaded command by
-      // command, so a rough estimate is enough, and an unknown length counts as 0.
+      // Above format level 1, a replica loads rows for one command at a time, so an estimate that is too low does
+      // little harm. An unknown length counts as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
-      // Level 1 loads all rows of an entry at once, so the estimate must never be too low. The result is therefore
-      // undefined, which makes the caller assume the maximum length, if the value may still be replaced:
-      // - by an earlier leader's entry, until this leader has applied an entry of its own term
-      // - by an unapplied write that moves values between keys, such as RENAME (`mayMove`)
+      // At level 1, a replica loads all rows of an entry at once, so the estimate must never be too low. Undefined
+      // makes the caller assume the maximum length. It is returned if an unapplied write may replace the value:
+      // - An earlier leader's write may, until this leader has applied an entry of its own term.
+      // - A write that moves values between keys, such as RENAME, may. `mayMove` says that one is pending.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
-    // `largeRequests` sets the size above which a write is split into parts, and the simulator lowers that size. The
-    // meta group's state machine cannot join parts, so it always uses the default size, which its writes never reach.
+    // `largeRequests` sets the size from which a write counts as large and is split into parts. The simulator lowers
+    // that size. The meta group cannot stage parts, so it keeps the default size, which its writes never reach.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
     this.proposals = new Proposals(appliedLengthOf, undefined, undefined, largeLimits);
   }
@@ -69,22 +71,22 @@ export class ReplicaRequests {
     );
   }
 
-  /** Whether `readStale` may be called now. It needs no leadership. */
+  /** Whether the replica can take another read. A follower checks this too, before `readStale` is called. */
   get hasRoomForReads(): boolean {
     return this.#readQueue.size + this.#readServer.size < REPLICA_PENDING_READS_MAX;
   }
 
-  /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
+  /** Whether the outcome of some proposed writes is still unknown. No later write may overtake them. */
   get hasWritesInDoubt(): boolean {
     return this.proposals.hasWritesInDoubt;
   }
 
-  /** Whether a large write, whose parts are staged in several entries, is waiting or has not been fully applied. */
+  /** Whether a large write is waiting to be proposed, or some of its entries have not been applied. */
   get isStaging(): boolean {
     return this.proposals.isStaging;
   }
 
-  /** Whether the replica is the source of a move of slots, or was within the last minute. */
+  /** Whether the replica is sending the rows of slots that move to another shard, or did so within the last minute. */
   get isExportingSlots(): boolean {
     return this.#readServer.isExportingSlots;
   }
@@ -98,7 +100,8 @@ export class ReplicaRequests {
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#node.slotLoad.countRequest(request, args);
     const { confirmation } = request;
-    // A follower sends its term with a forwarded read. That may prove the leadership, so that no round is needed.
+    // A follower sends its term with a forwarded read (`confirmation`). If that is this leader's term, and the two
+    // replicas are a quorum, the read needs no ReadIndex round.
     if (confirmation !== undefined && confirmsLeader(confirmation, this.#replica)) {
       this.#readQueue.addConfirmed({ request, args, arrivedMs }, this.#replica.committed, this.#node.env);
     } else this.#readQueue.add(request, args, arrivedMs);
@@ -184,8 +187,9 @@ export class ReplicaRequests {
   // --- Changes of the state and of the role
 
   /**
-   * Serves the reads whose read index has been applied. It also resumes the reads that waited for a lock, or for log
-   * time to reach the expiry time of a key that they had found expired (see `LogTimeWaits`).
+   * Serves the reads whose read index has been applied. It also resumes two kinds of waiting reads:
+   * - reads of a key that a cross-shard batch has locked
+   * - reads of a key that has expired by the leader's clock, but not yet by log time (see `LogTimeWaits`)
    */
   serveReads(applied: Index): void {
     const reads = this.#readQueue.takeServable(applied);
@@ -199,21 +203,21 @@ export class ReplicaRequests {
   }
 
   /**
-   * Removes and returns the requests that need a leader and have had no effect. Proposed writes stay, because the next
-   * leader may commit them.
+   * Removes and returns the unproposed writes and the linearizable reads, so that they can be routed to the next
+   * leader. Proposed writes stay, because that leader may commit them.
    */
   takeOnStepDown(): PendingRequest[] {
     // Until the Raft core has accepted or dropped the last proposed entry, later writes stay too. Otherwise they could
     // overtake the writes in that entry.
     const writes = this.proposals.awaitsRaftCore ? [] : this.proposals.takeUnproposed();
-    // Reads with a confirmed ReadIndex are rerouted too. By the time they ran here, the new leader might have served
-    // requests that were sent after them.
+    // Even a read whose ReadIndex round is confirmed is rerouted. If it stayed, it might run here only after the new
+    // leader has served later requests of the same client.
     return writes.concat(this.#readServer.takeLinearizable(), this.#readQueue.takeAll());
   }
 
   /**
-   * Removes and returns every request that has had no effect. Proposed writes fail, because this replica will not learn
-   * their outcome.
+   * Removes and returns all reads and all unproposed writes, because the replica stops serving. Proposed writes fail as
+   * INDETERMINATE, because this replica will not learn their outcome.
    */
   takeAll(): PendingRequest[] {
     const items = this.proposals.takeUnproposed().concat(this.#readServer.takeAll(), this.#readQueue.takeAll());
@@ -230,8 +234,8 @@ export class ReplicaRequests {
   }
 
   /**
-   * Fails the requests that have waited too long. They get `timeoutExtensionMs` of extra time, because a long command
-   * has blocked this node or a peer.
+   * Fails the requests that have waited too long. `timeoutExtensionMs` is added to their timeouts, because a long
+   * command has blocked this node or a peer.
    */
   tick(nowMs: number, timeoutExtensionMs: number): void {
     this.#readServer.tick(nowMs, timeoutExtensionMs);

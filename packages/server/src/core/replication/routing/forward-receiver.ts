@@ -65,8 +65,8 @@ const UNREADABLE_MEMBERS_CHANGE: ErrorReply = err(
 const UNREADABLE_ANNOUNCEMENT: ErrorReply = err("the announcement names no node; the nodes run incompatible versions");
 
 /**
- * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an
- * entry that cannot be applied would stop every replica of the shard.
+ * Validates a forwarded command, and returns its specification or an error. The sender has validated the command, but
+ * the receiver does not rely on that: an entry that cannot be applied would stop every replica of the shard.
  */
 export function validateForward(
   forward: Forward,
@@ -88,7 +88,10 @@ export function validateForward(
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknownCommand(opcode);
   }
-  // A shard takes internal reads, log operations and the commands of clients.
+  // A shard takes the commands of clients, log operations, and three kinds of internal reads:
+  // - `replicationProgress` asks the leader how far its followers have replicated the log.
+  // - FETCH reads rows for the coordinator.
+  // - A key read concerns the shard's keys as a whole, for example on behalf of SCAN or DBSIZE.
   if (opcode === Opcode.replicationProgress) {
     const isValid = args.length <= 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
     return (isValid ? commandOf(opcode) : undefined) ?? unknownCommand(opcode);
@@ -114,9 +117,9 @@ export function validateForward(
 }
 
 /**
- * Whether the slot that the sender gave agrees with the slot that this node has computed from the keys. For a request
- * with keys in several slots, only the shards must be equal: an EXEC with watched keys may be sent with a slot other
- * than that of its first key.
+ * Whether the slot that the sender gave agrees with the slot that this node has computed from the keys. If the keys may
+ * be in several slots, the two need only belong to the same shard. The reason is that an EXEC with watched keys may be
+ * sent with a slot other than that of its first key.
  */
 const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>
   hasMultiSlotFlag(sent) ? shardOf(hashSlotOf(sent)) === shardOf(hashSlotOf(computed)) : hashSlotOf(sent) === computed;
@@ -125,14 +128,15 @@ const unknownCommand = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
 /**
- * Sends a response to the node that forwarded a command. `repeatable` says that the command may be run again if its
- * reply cannot be sent (see `ReplyFlowControl`). `group` is given if the command has run.
+ * Sends a response to the node that forwarded a command. If the link is congested and no more replies can be buffered,
+ * the reply is dropped. For a `repeatable` command, that node is then told to send the command again. `group` is given
+ * if the response contains a reply.
  */
 export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean, group?: GroupId) => void;
 
 /**
- * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
- * does not lead.
+ * A command that another node has forwarded. Its reply goes back to that node. If this node is not the leader, the
+ * command is returned to that node without having run.
  */
 export class ForwardedRequest implements Request {
   readonly spec: CommandSpec;
@@ -146,7 +150,7 @@ export class ForwardedRequest implements Request {
   readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;
   /**
-   * The error of a command that has failed validation. Only a leader replies with it. Any other node returns the
+   * The error, if the command has failed validation. A leader replies with this error. Any other node returns the
    * command to its sender.
    */
   readonly refusal: ErrorReply | undefined;
@@ -155,8 +159,9 @@ export class ForwardedRequest implements Request {
   readonly #client: number | undefined;
   readonly #from: NodeId;
   readonly #respond: ReplyTarget;
+  /** The sending node has a MONITOR client, so the response must list the commands that a script has called. */
   readonly #traced: boolean;
-  /** The read has been retried, so later requests may have run before it. The response tells the sender so. */
+  /** The command is a read that was retried, so later requests may have run before it. The response reports this. */
   #isLate = false;
 
   constructor(validated: CommandSpec | ErrorReply, forward: Forward, from: NodeId, respond: ReplyTarget) {
@@ -181,8 +186,8 @@ export class ForwardedRequest implements Request {
   complete(reply: Reply): void {
     const response = { id: this.#id, reply, late: this.#isLate };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
-    // Flow control may replace the reply to a repeatable command with "send it again". For a write in a session, the
-    // sender would wrongly conclude that the write has not run. So only commands without a session are repeatable.
+    // Only a command without a session is repeatable. If a write in a session were answered with "send it again", the
+    // sender would wrongly conclude that the write has not run.
     this.#respond(
       this.#from,
       scriptCalls === undefined ? response : { ...response, scriptCalls },
@@ -217,10 +222,11 @@ export class ForwardedRequest implements Request {
 const REFUSAL_NOT_LOGGED = errorReply("CLUSTERDOWN", "The leader could not take the write: this attempt had no effect");
 
 /**
- * Stands in for a command that the leader rejects and that belongs to a session. A session's sequence numbers have no
- * gaps, so the error goes through the log under the command's sequence number. This also guarantees that no other
- * attempt of the command takes effect after the client has seen the error. If an earlier attempt has already taken
- * effect, the client gets that attempt's reply instead.
+ * The log operation that replaces a command of a session when the leader rejects that command. It carries the error and
+ * the command's sequence number, so the shard sees no gap in the session.
+ *
+ * The shard runs each sequence number only once. So no other attempt of the command can take effect after the client
+ * has seen the error. If an earlier attempt has already taken effect, the client gets that attempt's reply instead.
  */
 export class Refusal implements Request {
   readonly spec: CommandSpec = REFUSE;
@@ -278,7 +284,8 @@ export class ForwardReceiver {
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
     // In a cluster with a coordinator, slots can move, so the sender's cluster map may differ from this node's. The
-    // check of the shard is then skipped here, and the state machine itself rejects keys that it does not own.
+    // validation then assumes that every slot is in the shard that the sender has named. The shard's state machine
+    // rejects the keys that it does not own.
     const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
     const validated = validateForward(forward, this.#commandOf, shardOf);
     const request = new ForwardedRequest(validated, forward, from, this.#respond);

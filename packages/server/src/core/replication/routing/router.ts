@@ -25,27 +25,27 @@ import { noLeaderError } from "./no-leader.ts";
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const QUEUE_FULL: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
-/** The reason in the error for a write that has timed out while waiting for a higher format level. */
+/** The error text for a write that has timed out while it waited for the shard to raise its format level. */
 const LEVEL_WAIT_TIMED_OUT = "the newest level is not in force yet";
 
 /**
  * The state of this node's replica of a shard.
  * - `leader`, `follower`: the replica serves requests in that role. A candidate counts as a follower.
  * - `inDoubt`: the replica was the leader, and does not know yet whether some of its proposals are committed.
- * - `unavailable`: the replica is stopped or corrupt, and it is the shard's only replica.
- * - `absent`: this node has no replica of the shard, or its replica is stopped or corrupt and others exist.
+ * - `unavailable`: the shard's only replica is on this node, and is stopped or corrupt.
+ * - `absent`: only other nodes can serve the shard. This node has no replica of it, or a stopped or corrupt one.
  */
 type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
 
 /**
  * The kinds of requests that are routed differently.
- * - `forwarded`: a request that another node has forwarded. It may also come from this node, if the node became the
+ * - `forwarded`: a request that a node has forwarded to this one. The sender may be this node itself, if it became the
  *   leader while it was forwarding the request.
  * - `staleRead`: a read that any replica may serve.
- * - `write`: a write whose order this node has to keep.
+ * - `write`: a write that this node must keep in order with its other writes to the shard.
  * - `nextWrite`: a `write` that arrives while earlier writes to the shard are still being forwarded. It must not
  *   overtake them.
- * - `unordered`: a request whose order this node need not keep. That is a linearizable read, or a write whose sender
+ * - `unordered`: a request that the router need not keep in order. It is a linearizable read, or a write whose sender
  *   keeps the order itself.
  */
 type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
@@ -55,9 +55,9 @@ type RequestKind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordere
  * - `local`: to the local replica, which is the leader.
  * - `localStale`: to the local replica, without a ReadIndex round.
  * - `remote`: to the leader's node. The request is forwarded, or the client is redirected with MOVED.
- * - `session`: behind the writes that are being forwarded. Those are numbered in a session, which keeps their order
- *   even across a change of leader (see `SessionForwarder`).
- * - `return`: back to the node that forwarded it.
+ * - `session`: into this node's session with the shard, behind the writes that are being forwarded. The session keeps
+ *   them in order even across a change of leader (see `SessionForwarder`).
+ * - `return`: back to the node that forwarded it, which looks for the leader again.
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
  */
@@ -66,7 +66,7 @@ type Route = "local" | "localStale" | "remote" | "session" | "return" | "fail" |
 const ROUTES: Readonly<Record<RequestKind, Readonly<Record<ReplicaRole, Route>>>> = {
   forwarded: { leader: "local", inDoubt: "return", follower: "return", unavailable: "return", absent: "return" },
   staleRead: { leader: "local", inDoubt: "localStale", follower: "localStale", unavailable: "fail", absent: "remote" },
-  // Writes whose outcome is unknown may have to be sent again, and a new write must not overtake them.
+  // A replica that is `inDoubt` may have to send its proposed writes to the next leader. A new write waits behind them.
   write: { leader: "local", inDoubt: "wait", follower: "remote", unavailable: "fail", absent: "remote" },
   // The forwarded writes must have their replies before later writes go directly to the local leader.
   nextWrite: { leader: "wait", inDoubt: "session", follower: "session", unavailable: "session", absent: "session" },
@@ -79,8 +79,8 @@ type RouterForwarder = Pick<Forwarder, "isFull" | "hasWritesInFlight" | "sendInS
  * Chooses the route of each request from the table `ROUTES`. A request that has no route at present waits in its
  * group's FIFO queue. After LEADER_WAIT_MS it fails with CLUSTERDOWN, which promises that it had no effect. There are
  * two exceptions:
- * - A request that only waits for room at the cross-shard coordinator may wait longer, for COORDINATED_MS_MAX.
- * - A write that times out while it waits for a higher format level gets SHERD_LEVEL_NOT_YET instead of CLUSTERDOWN.
+ * - A request for the coordinator may wait longer, for COORDINATED_MS_MAX, if the coordinator is reachable.
+ * - A write that needs a higher format level than the shard has fails with SHERD_LEVEL_NOT_YET instead of CLUSTERDOWN.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -114,7 +114,8 @@ export class Router {
 
   /**
    * Routes a write that this node has forwarded to itself, because it has become the leader. The write skips the queue,
-   * because the queued requests may be waiting for this write to complete. Its sequence number keeps it in order.
+   * because the queued writes may be waiting for its reply (`nextWrite`). The session's sequence numbers keep it in
+   * order.
    */
   routeSelfForwarded(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
@@ -141,8 +142,8 @@ export class Router {
   }
 
   /**
-   * Tries the group's waiting requests again in order, because the group has a new leader, a connection to another node
-   * has changed, or there is room for more requests.
+   * Tries the group's waiting requests again, in order. Call this when they may have a route, for example because the
+   * group has a new leader or a link has come up.
    */
   drain(group: GroupId): void {
     const queue = this.#queues.get(group);
@@ -158,15 +159,15 @@ export class Router {
   }
 
   /**
-   * Tries all waiting requests again, and fails those that have waited too long. Requests get `timeoutExtensionMs` of
-   * extra time, because a long command has blocked this node or a peer.
+   * Tries all waiting requests again, and fails those that have waited too long. `timeoutExtensionMs` is added to their
+   * timeouts. It makes up for the time for which long commands have blocked this node or a peer.
    */
   tick(timeoutExtensionMs = 0): void {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
-      // A replica that steps down hands its requests back, and they may have used up their timeout while it still led.
-      // They get time to reach the next leader.
+      // A leader that steps down puts its requests back into this queue, and they may already be older than their
+      // timeout. So that they can reach the next leader, none times out for LEADER_CHANGE_MS.
       const replica = replicas.get(group);
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
@@ -246,7 +247,8 @@ export class Router {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
       return request.allowStale && this.#ownsKeys(group) ? "staleRead" : "unordered";
-    // The sender keeps the order of its writes if it follows redirections, has its own session, or is the coordinator.
+    // Three senders keep their writes in order themselves: a client that follows MOVED, a client that numbers its
+    // writes in a session of its own, and the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.sessionHeader !== undefined || isFromCoordinator(request.spec.opcode))
       return "unordered";
@@ -273,23 +275,25 @@ export class Router {
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
     let refusal = leaderErrorFor(request, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
-      const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
-      // If nothing blocks the upgrade, the write waits for the new format level.
-      if (obstacle === undefined) return false;
-      refusal = levelTooLowError(obstacle);
+      // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if
+      // an operator has to act first, for example because a node still runs an older version.
+      const operatorAdvice = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
+      if (operatorAdvice === undefined) return false;
+      refusal = levelTooLowError(operatorAdvice);
     }
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
-    // With FETCH, the coordinator reads rows. It needs no ReadIndex round, because two-phase commit validates them.
+    // FETCH is the internal command with which the coordinator reads rows. A stale read is enough, because the shard
+    // checks the versions of those rows again in the two-phase commit.
     else if (request.spec === FETCH) replica.requests.readStale(request, args, arrivedMs);
     else replica.requests.submitRead(request, args, arrivedMs);
     return true;
   }
 
   /**
-   * Rejects a command with an error. If the command is in a session, the error goes through the log, because the
-   * session's sequence numbers must not have gaps (see `Refusal`). Otherwise the error is sent at once.
+   * Rejects a command with an error. Outside a session, the error is sent at once. In a session, the error goes through
+   * the log in place of the command, so that the shard sees no gap in the sequence numbers (see `Refusal`).
    */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
     if (request.sessionHeader === undefined) return request.complete(error);
@@ -313,11 +317,12 @@ export class Router {
     }
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
     if (this.#forwarder.isFull && !isCoordinatorMessage) return false;
-    // The encoding of a client's session header depends on the version of the leader's node, which must be known first.
+    // A write in a client's own session is encoded differently for a node that runs an older version. It therefore
+    // waits until the leader's node has reported which format level it supports.
     if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // A forwarded write may have to be repeated, so it normally goes into this node's session, which deduplicates it.
-    // Three kinds of writes are safe to repeat without that: writes to the meta group, messages from the coordinator,
-    // and writes in a client's own session.
+    // Three kinds of writes are already safe to repeat: writes to the meta group, messages from the coordinator, and
+    // writes in a client's own session.
     const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.sessionHeader !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write"))
       this.#forwarder.sendInSession(group, request, args, arrivedMs);
@@ -330,15 +335,16 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
   errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? ""}`);
 
 /**
- * Whether the write needs a higher format level than the shard has, so that some replica might be unable to decode it.
- * Reads never need a higher level, because they are not logged.
+ * Whether the request is a write that needs a higher format level than the shard has. A replica that runs an older
+ * version might be unable to apply it. Reads never need a higher level, because they are not logged.
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   stateMachine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > stateMachine.level;
 
 /**
- * Whether a write in a client's session must wait because the leader's format level may be outdated. The encoding of
- * such a write depends on the level, and a new leader may not have applied the entry that raised the level.
+ * Whether a write in a client's own session must wait until the leader is sure of the shard's format level. From level
+ * 3 on, the write is encoded differently. An earlier leader may have raised the level, and a new leader can rule that
+ * out only when it has applied an entry of its own term.
  */
 const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Request): boolean =>
   stateMachine.level < LEVEL_3 && sessionHeader?.isFromClient === true && stateMachine.applied.term !== term;

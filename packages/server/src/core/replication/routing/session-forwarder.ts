@@ -30,8 +30,12 @@ const TIMED_OUT_WITHOUT_EFFECT: Reply = {
 };
 
 /**
- * After these errors the write is sent again, and the shard deduplicates it. `unknown` means that the shard has
- * forgotten the session. In that case, only writes that certainly have not run are sent again (see `#abandon`).
+ * The errors after which a write is not completed, but sent again:
+ * - `unknown`: the shard does not know the session, for example because it has expired. Here, a write is sent again
+ *   only if it certainly has not run (see `#abandon`).
+ * - `gap`: an earlier write of the session is missing.
+ * - `full`: the shard stores too many replies for the session.
+ * - INDETERMINATE: the write may have run. If it has, the shard deduplicates the next attempt.
  */
 const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
@@ -44,8 +48,8 @@ interface Write extends PendingRequest {
   /** The sequence number in the session, or 0 until the write is first sent. */
   sequence: number;
   /**
-   * The ids of the write's attempts that have no reply yet, oldest first. A reply to any of them is valid, because the
-   * shard deduplicates the attempts.
+   * Each sending of the write is an attempt. These are the ids of the attempts that have no reply yet, oldest first. A
+   * reply to any of them is valid, because the shard runs the write only once.
    */
   attempts: readonly number[];
   /** A leader has answered an attempt with INDETERMINATE, so the write may have been committed. */
@@ -69,15 +73,15 @@ interface ForwardSession {
   /** The id that the shard has given the session, or 0 if the session is not open. */
   id: number;
   /**
-   * The id of the request that opens the session, or 0 if there is none. That request keeps its id when it is repeated.
+   * The id of the request that opens the session, or 0 if there is none. A resend of that request has the same id.
    */
   openingId: number;
   /** The request that opens the session has been sent to `target`. */
   isOpening: boolean;
   nextSequence: number;
-  /** The writes in order, from the oldest one that has no reply. Later ones may already be completed. */
+  /** The writes in order. The first has no reply yet. A completed write stays until all earlier ones are completed. */
   writes: Write[];
-  /** How many of the first `writes` have been sent to `target`. */
+  /** How many writes, from the start of `writes`, have been sent to `target`. */
   sentCount: number;
   /** The leader's node. Undefined until the next send looks it up. */
   target: NodeId | undefined;
@@ -97,7 +101,7 @@ const NO_SLOT = 0 as Slot;
 /**
  * Forwards writes exactly once, with the client sessions of the Raft thesis (section 6.3). This node is the client: it
  * opens a session with each shard, and gives each write the session's next sequence number. The shard's state machine
- * applies a write only if it has applied the previous one, and answers a duplicate with the stored reply.
+ * applies a write only after the one with the previous number, and answers a duplicate with the stored reply.
  *
  * When the leader changes or a message is lost, all writes without a reply can therefore be sent again, as in
  * go-back-N. If this node becomes the leader, it forwards the writes to itself.
@@ -105,9 +109,9 @@ const NO_SLOT = 0 as Slot;
  * A node has up to three sessions with a group:
  * - One is for ordinary writes.
  * - One is for large writes, which are sent one at a time. Ordinary writes need not wait behind them.
- * - One is for log operations, in the coordinator's group only. The coordinator proposes those at once, but queues
- *   client requests. In a shared session, an operation would overtake the queued requests, and be rejected as out of
- *   order.
+ * - One is for log operations, and exists only with the coordinator's group. The coordinator's node proposes a log
+ *   operation at once, but puts client requests into a queue. In a shared session, the log operation would overtake
+ *   the queued requests, and be rejected as out of order.
  */
 export class SessionForwarder {
   readonly #dependencies: ForwardDependencies;
@@ -132,8 +136,8 @@ export class SessionForwarder {
   }
 
   /**
-   * Whether ordinary writes to the group have no reply yet. If so, no later write may take another route, because it
-   * could overtake them.
+   * Whether any ordinary write to the group still waits for its reply. If so, later writes must go through the session
+   * too, because on another route they could overtake that write.
    */
   hasWritesInFlight(group: GroupId): boolean {
     return (this.#sessions.get(group)?.writes.length ?? 0) > 0;
@@ -196,16 +200,16 @@ export class SessionForwarder {
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
       this.#failTimedOutWrites(session, delayedNowMs);
-      // The shard expires idle sessions, and a write that is retried in an expired session has an unknown outcome. This
-      // node therefore stops using a session after half the idle time.
+      // The shard expires a session that has been idle for `sessionIdleMs`, and a write that is retried in an expired
+      // session has an unknown outcome. This node therefore drops an idle session after half that time.
       if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
         session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
       if (seemsLost(session, delayedNowMs)) this.#rewind(session);
       this.retarget(session.group);
     }
-    // In V8, a Map with a high turnover keeps its old hash tables, and the writes in them, alive across minor garbage
-    // collections. Recreating the Map prevents that (docs/inside/speed.md).
+    // Many additions and deletions make V8 replace a Map's hash table. The old tables keep the writes in them alive
+    // across minor garbage collections. Recreating the Map prevents that (docs/inside/speed.md).
     this.#attempts = new Map(this.#attempts);
   }
 
@@ -306,8 +310,8 @@ export class SessionForwarder {
       session.nextSequence = 1;
       this.#sendWrites(session);
     } else {
-      // Keep the request in `#attempts`. The error may come from a former leader, and a later attempt with the same
-      // `openingId` may still open the session.
+      // Keep the request in `#attempts`. This failure may be a former leader's late response, and a resend with the
+      // same `openingId` may still open the session.
       session.target = undefined;
     }
   }
@@ -319,7 +323,7 @@ export class SessionForwarder {
     const error = reply?.type === "error" ? reply.kind : undefined;
     if (reply !== undefined && !RETRYABLE_IN_SESSION.has(error)) {
       session.completedSentMs = Math.max(session.completedSentMs, write.sentMs);
-      // `acknowledged` means that the shard no longer has the write's reply.
+      // `acknowledged` means that the shard has already dropped the write's reply, so the outcome is unknown here.
       this.#complete(session, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
       return this.#sendWrites(session);
     }
@@ -337,8 +341,9 @@ export class SessionForwarder {
   }
 
   /**
-   * Handles a write whose reply is large. The shard stores such a reply until it is released. If `offer` is undefined,
-   * this node is itself the leader, and `response` already contains the reply. Otherwise the reply is fetched.
+   * Handles a write whose reply is large. The shard stores the reply until this node releases it. Normally this node
+   * first fetches the reply from the leader. If this node is itself the leader, `offer` is undefined, and `response`
+   * already contains the reply.
    */
   #onLargeReply(session: ForwardSession, write: Write, response: ForwardReply, offer: ReplyOffer | undefined): void {
     const keptWrite = { group: session.group, session: session.id, sequence: write.sequence, request: write.request };
@@ -378,8 +383,8 @@ export class SessionForwarder {
   }
 
   /**
-   * The session has ended without running `first`. A session runs writes in order, so the later ones have not run
-   * either. Marks them all as having had no effect.
+   * Marks `first` and all later writes as having had no effect. The shard has dropped the session without running
+   * `first`, and a session runs its writes in order, so the later ones have not run either.
    */
   #markNotRunFrom(session: ForwardSession, first: Write): void {
     for (const write of session.writes.slice(session.writes.indexOf(first))) {
@@ -390,7 +395,7 @@ export class SessionForwarder {
   }
 
   /**
-   * The session is lost. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
+   * Gives up the session. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
    * session.
    */
   #abandon(session: ForwardSession): void {
@@ -416,7 +421,8 @@ export class SessionForwarder {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
-    // A write that has queued behind others for seconds must not fail because of an ordinary election.
+    // A write may have used up its timeout behind other writes before the leader was lost. It still gets
+    // LEADER_CHANGE_MS, so that an ordinary election does not make it fail.
     if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADER_WAIT_MS : REQUEST_MS_MAX);
     if (oldest.arrivedMs > deadlineMs) return;
@@ -435,7 +441,11 @@ export class SessionForwarder {
   }
 }
 
-/** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
+/**
+ * Whether a message of the session seems lost. Either of two signs is enough:
+ * - A reply is due, but nothing has been sent or received for FORWARD_RETRY_MS.
+ * - The oldest write has no reply, although a write that was sent much later has one.
+ */
 function seemsLost(
   { sentCount, isOpening, writes, activeMs, completedSentMs, extraMs }: ForwardSession,
   nowMs: number,
@@ -447,11 +457,11 @@ function seemsLost(
 }
 
 /**
- * Returns the time that is added to a write's timeout. A leader needs extra time for a large write, and so does the
- * coordinator, which queues its writes.
+ * Returns the time that is added to a write's timeout. A large write needs extra time, and so does a write that may
+ * wait in the coordinator's queue.
  *
- * Only a leader can use that time, so a write gets no more of it than it has spent with a leader. For example, if the
- * leader fails 1 s after the write has arrived, the timeout is extended by at most 1 s.
+ * Without a leader the write makes no progress, so extra time counts only up to when the group last had a leader. For
+ * example, if the leader fails 1 s after the write has arrived, the timeout is extended by at most 1 s.
  */
 function extraTimeOf(write: Write, session: ForwardSession, isForCoordinator: boolean): number {
   const allowedMs = session.extraMs + (isForCoordinator ? COORDINATOR_QUEUE_MS : 0);
