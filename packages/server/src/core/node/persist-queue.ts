@@ -12,9 +12,9 @@ interface PendingReady {
 /**
  * Persists the Raft state of one replica in the WAL.
  *
- * The Raft core (raft-rs) returns its output as a numbered `Ready`. A Ready contains new entries, a new hard state
- * (term, vote and commit index) or a snapshot, and the messages that may be sent only when those are durable, such as a
- * follower's acknowledgement. When a Ready is durable, this class tells the Raft core and sends those messages.
+ * The Raft core (raft-rs) returns its output as a numbered `Ready`. A Ready can contain new entries, a new hard state
+ * (term, vote and commit index) and a snapshot. It also has messages that must wait until all of that is durable, such
+ * as a follower's acknowledgement. When a Ready is durable, this class tells the Raft core and sends those messages.
  *
  * Readys complete strictly in order, because `RaftCore.persisted(n)` confirms every Ready up to number n. A Ready that
  * needs no write therefore still waits for the earlier ones.
@@ -28,8 +28,8 @@ export class PersistQueue {
   /** The Readys that have not been confirmed to the Raft core, oldest first. */
   readonly #pending: PendingReady[] = [];
   /**
-   * The Readys that arrive while a snapshot is being installed. They follow the snapshot, so they are written only
-   * after the group's log has been reset to the snapshot's index.
+   * The Readys that arrive while a snapshot is being installed. Their entries come after the snapshot, so they are
+   * written only after the group's log has been reset to the snapshot's index.
    */
   #deferredBySnapshot: Ready[] = [];
   #hardState: HardState;
@@ -66,16 +66,16 @@ export class PersistQueue {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     const pending: PendingReady = { ready, durable: false };
     this.#pending.push(pending);
-    // A change of the commit index alone needs no write (`mustSync` is false), so it is saved with the next write.
+    // `mustSync` is false if at most the commit index has changed. That index can wait for the group's next write.
     if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(pending);
     this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#onDurable(pending));
   }
 
-  /** Replaces the replica's rows with those of the snapshot, and then restarts its log at the snapshot's index. */
+  /** Replaces the replica's rows with those of the snapshot, and then resets its log to the snapshot's index. */
   #installSnapshot(ready: Ready, snapshot: NonNullable<Ready["snapshot"]>): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     this.#replica.transfers.install(snapshot.index, () => {
-      // The reset needs no callback, because it is durable no later than the write that follows it.
+      // The reset's callback is empty, because `#write` below waits for a later WAL record, and so for the reset too.
       this.#log.reset(this.#group, snapshot.index, snapshot.term, this.#hardState, () => {});
       this.#write(ready);
       for (const deferred of this.#deferredBySnapshot.splice(0)) this.push(deferred);

@@ -8,8 +8,8 @@ import type { Log } from "../storage/wal/index.ts";
 import type { PersistQueue } from "./persist-queue.ts";
 
 /**
- * `MessageType::MsgSnapshot` in raft-rs. This message is not sent on its own. The snapshot transfer sends it as its
- * last part, after the snapshot's rows.
+ * `MessageType::MsgSnapshot` in raft-rs. This message does not contain the snapshot's rows. `replica.transfers` sends
+ * the rows first, and then this message, which makes the follower install them.
  */
 const MSG_SNAPSHOT = 7;
 
@@ -25,8 +25,8 @@ export interface RaftEventsDependencies {
 }
 
 /**
- * Passes each event of the Raft core to the replica, the WAL or the peer that it concerns. `RaftEvents` describes the
- * events.
+ * Passes each result of the Raft core to the replica, the WAL or the peer that it concerns. The interface `RaftEvents`
+ * documents the methods.
  */
 export class RaftEventRouter implements RaftEvents {
   readonly #deps: RaftEventsDependencies;
@@ -54,6 +54,7 @@ export class RaftEventRouter implements RaftEvents {
     const node = nodeOf(map.current, group, message.to);
     if (node === undefined) return;
     const { parts } = message;
+    // The message's bytes are never modified, so the link need not copy them.
     const isImmutable = true;
     // A message with large entries comes in parts, so that the entries need not be copied into one buffer first.
     if (parts === undefined) links.send(node, encodeRaft(group, message.bytes), undefined, isImmutable);

@@ -4,7 +4,7 @@
  * results to `RaftEvents`.
  *
  * In this file, a command is an instruction to the Raft core, not a Redis command. `packages/raft-core/src/node.rs`
- * decodes them, and docs/formats/raft-core.md describes their bytes.
+ * decodes the commands, and docs/formats/raft-core.md describes their bytes.
  */
 
 import { assert, ByteWriter, type GroupId, groupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
@@ -49,8 +49,8 @@ const Command = {
 } as const;
 
 /**
- * The data of a large entry is an external payload: it stays outside WebAssembly memory, in the `PayloadStore`, and the
- * Raft core gets only a placeholder with its id and length. This flag in an entry's kind marks such an entry.
+ * The data of a large entry is an external payload: it stays outside WebAssembly memory, in the `PayloadStore`. The
+ * Raft core gets only a placeholder with the payload's id and length, and this flag is added to the entry's kind.
  * `proposeExternal` and `stepExternal` are the variants of `propose` and `step` that carry placeholders.
  */
 const EXTERNAL_PAYLOAD_FLAG = 0x80;
@@ -58,8 +58,8 @@ const EXTERNAL_PAYLOAD_FLAG = 0x80;
 const NO_GROUP = groupId(0);
 
 /**
- * A group without activity becomes quiescent: it is no longer ticked. These commands do not count as activity, and so
- * do not wake such a group.
+ * A group that has had no activity for a while becomes quiescent: it is no longer ticked, so it sends no heartbeats.
+ * These commands do not count as activity, and so do not wake a quiescent group.
  */
 const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
   Command.tick,
@@ -71,7 +71,7 @@ const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
 /** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is byte 1 of an encoded message. */
 const HEARTBEATS: ReadonlySet<number | undefined> = new Set([8, 9]);
 
-/** A command buffer that has grown beyond this size is released after the `exec`. */
+/** If the command buffer has grown beyond this size, `exec` replaces it with a small one to free the memory. */
 const COMMAND_BYTES_RETAINED = 1024 * 1024;
 const COMMAND_BYTES_INITIAL = 64 * 1024;
 
@@ -84,7 +84,7 @@ export class WasmRaftCore implements RaftCore {
   #isInExec = false;
   /** The number of ticks since the last activity in each group. */
   readonly #idleTicks: Map<GroupId, number> = new Map();
-  /** A command has been queued since the last `exec` began. `applied` does not count, because it is not urgent. */
+  /** True if a command was queued since the last `exec` began. `Command.applied` can wait, so it does not count. */
   #hasQueuedCommands = false;
   #lastExecHeader: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
 
@@ -138,7 +138,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   propose(group: GroupId, proposalId: number, data: Uint8Array): void {
-    // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
+    // An empty entry would look like a new leader's no-op, and would escape raft-rs' limit on uncommitted bytes.
     assert(data.length > 0, "a proposal is not empty");
     const isExternal = this.#payloads.isExternal(data.length);
     const out = this.#queueCommand(isExternal ? Command.proposeExternal : Command.propose, group);
@@ -158,8 +158,8 @@ export class WasmRaftCore implements RaftCore {
   }
 
   step(group: GroupId, message: Uint8Array): void {
-    // `#queueCommand` resets the group's idle ticks. A heartbeat does not count as activity, so the count is restored
-    // afterwards.
+    // A heartbeat must not count as activity. `#queueCommand` resets the group's idle ticks, so for a heartbeat they
+    // are saved here and restored below.
     const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
     const withPlaceholders = this.#payloads.isExternal(message.length)
       ? this.#payloads.extractPayloads(message)
@@ -248,7 +248,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   progress(group: GroupId): PeerProgress[] {
-    // This needs its own reader, because an event handler may call it while the main reader is in use.
+    // `#reader` cannot be used, because an event handler may call this method while `#reader` is delivering events.
     const reader = new EventReader(this.#payloads);
     reader.begin(this.#instance.progress(group));
     return reader.progress();
@@ -274,8 +274,9 @@ export class WasmRaftCore implements RaftCore {
   }
 
   /**
-   * Tells the Raft core the ids of all new payloads. Otherwise it would never release a payload whose command it has
-   * rejected.
+   * Tells the Raft core the ids of the payloads that were stored since the last `exec`. A payload is freed when the
+   * Raft core reports that no entry refers to its id. Without this list, the Raft core would never report the payload
+   * of a proposal or message that it has dropped.
    */
   #announcePayloads(): void {
     const added = this.#payloads.takeNew();

@@ -9,21 +9,25 @@ import { TransactionSlicer } from "./sliced-transaction.ts";
 
 const MANY_ARGUMENTS = 1_024;
 /**
- * The work, measured in bytes, that each argument of a very long command is expected to cause. It does not count
- * against the command's limits. It is only added to the `WorkMeter`, which tells the peers that this node is busy, so
- * that they do not start an election.
+ * The estimated work, measured in bytes, for each argument of a command that has more than MANY_ARGUMENTS. This work is
+ * not charged. It is only added to the work meter, which tells the peers that this node is busy.
  */
 const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
-/** Runs the clients' commands of a Raft entry. It prepares the `RowContext` for each, and calls its handler. */
+/**
+ * Runs the clients' commands of a Raft entry. For each command it resets `context`, the `RowContext` through which
+ * handlers read and write rows, and then calls the command's handler.
+ */
 export class CommandRunner {
+  /** Checks an entry of format level 1 before its first command runs. */
   readonly level1: Level1Check;
+  /** Runs a long command, such as EXEC, in several time slices. Between two slices the command is *suspended*. */
   readonly transactions: TransactionSlicer;
   /**
-   * The work, measured in bytes, that commands have done since the apply loop last read the clock. The apply loop
-   * resets this count.
+   * The work, measured in bytes, that commands have done since `ShardStateMachine` last checked for the end of its time
+   * slice. That check resets the count.
    */
   workBytes = 0;
   readonly #state: CommandState;
@@ -36,33 +40,37 @@ export class CommandRunner {
   }
 
   /**
-   * Runs the command at `position` in the entry `index`. Returns ABORTED, without any effect, if the caller must run it
-   * again later: after a cache miss, or because a long transaction has been suspended (`transactions.isSuspended`). A
-   * command that has failed, for example at a limit, gets an error reply instead.
+   * Runs the command at `position` in the entry `index`. Returns ABORTED if the command has had a cache miss or has
+   * been suspended. It has then had no effect, and the caller must run it again later. A command that fails, for
+   * example because it exceeds a limit, returns an error reply instead.
    */
   run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
-    // After SWAPDB, a database's number in the store (the physical database) differs from the client's number.
+    // `command.slot` includes the client's database number. Replace that number with the physical database.
     const slot = databases.physicalSlotOf(command.slot);
-    // The log sequence number (LSN) is unique and the same on all replicas. It becomes the version of the written rows.
+    // The LSN is unique within the shard and the same on all replicas. It becomes the version of the written rows,
+    // which WATCH compares, and the seed for random choices, such as those of SPOP.
     const lsn = index * LSNS_PER_ENTRY + position;
     context.version = lsn;
     context.seed = lsn | 0;
     context.begin(limits);
+    // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
-    // A reply may hold views of the rows that the command has read, and later writes must then not edit those rows in
-    // place. A self-contained reply holds no such views.
+    // A reply is sent later, and may point into the bytes of the rows that the command has read. Later writes must then
+    // not edit those rows in place. A self-contained reply, such as an integer, does not point into any row.
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
+    // The argument is `isRead`.
     scripts.begin(false);
     context.notifier.beginWrite(context);
     const { args } = command;
-    // Parsing many arguments takes time too, but touches no row, so the meter would not count it otherwise.
+    // The work meter counts work on rows. Parsing many arguments takes time too, so it is added here.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const mayYield = isExec(spec) || spec.runsInSlices === true;
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
+    // An abort without a cache miss, for example at a limit, would only repeat itself, so it becomes an error reply.
     if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : context.abortError();
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
@@ -83,8 +91,8 @@ export class CommandRunner {
   /** Stores the command's changes to the script cache, and performs its scripts' side effects, such as PUBLISH. */
   #commitScripts(spec: CommandSpec, reply: Reply): void {
     const effects = this.#state.scripts.commit();
-    // Only the proposer performs the effects, so that they happen once. An EXEC that replies with anything but an array
-    // was discarded.
+    // Only the replica that has proposed the entry performs the effects, so that they happen once. An EXEC whose reply
+    // is not an array was discarded, so the effects of its scripts are dropped too.
     if (!this.#state.context.notifier.isProposer || (isExec(spec) && reply.type !== "array")) return;
     for (const effect of effects) this.#state.onScriptEffect?.(effect);
   }

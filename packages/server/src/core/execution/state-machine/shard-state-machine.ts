@@ -33,12 +33,12 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
 
 /**
  * The state machine of a shard. This class is the apply loop, which runs the commands of a Raft entry one by one.
- * `StateMachine` documents its methods.
+ * The interface `StateMachine` documents the public methods.
  *
  * Each command passes through these steps:
- * 1. `#runAndTrackRestarts` notes whether an earlier run of the command was aborted by a cache miss.
- * 2. `#runWithGuards` passes the command to the guards, which are the checks of features such as sessions. A guard may
- *    reply instead of letting the command run. The sessions' guard, for example, gives a retry its stored reply.
+ * 1. `#runAndTrackRestarts` keeps track of the command's cache misses.
+ * 2. `#runWithGuards` passes the command to the *guards*, which are checks that features add to every command. A guard
+ *    may reply instead of letting the command run. For example, the guard of sessions gives a retry its stored reply.
  * 3. `#dispatch` passes a client's command to `CommandRunner`, and a log operation to its `ShardFeature`.
  *
  * A command that needs a row that is not in memory aborts without effect. `apply` then returns the missing rows, and
@@ -53,9 +53,10 @@ export class ShardStateMachine implements StateMachine {
   readonly #commandOf: CommandOf;
   readonly #features: Features;
   readonly #guards: readonly CommandGuard[];
-  /** The few features that act at the start or the end of every entry. */
+  /** The features that have a `beginEntry` or `endEntry` hook. */
   readonly #entryFeatures: readonly ShardFeature[];
   readonly #runner: CommandRunner;
+  /** The amount of work, measured in bytes, after which the loop checks whether its time slice has ended. */
   readonly #clockCheckBytes: number;
   /** The decoder is positioned at the next command of the entry `#openIndex`. */
   readonly #decoder: EntryDecoder = new EntryDecoder();
@@ -67,7 +68,7 @@ export class ShardStateMachine implements StateMachine {
 
   /**
    * Loads the state from the system rows, which hold the shard's metadata, such as its applied index and its sessions.
-   * `statistics` is shared by all shards of a node. Without `dependencies`, no scripts run.
+   * `statistics` is shared by all shards of a node. `dependencies` provides Lua, and without it no scripts can run.
    */
   constructor(
     env: Env,
@@ -119,6 +120,7 @@ export class ShardStateMachine implements StateMachine {
     return !this.#state.context.pages.garbage.isEmpty;
   }
 
+  /** Whether the shard may have more than system rows. After a move of slots, its key count can miss some rows. */
   get hasRows(): boolean {
     return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasTakenPartInMove;
   }
@@ -151,15 +153,16 @@ export class ShardStateMachine implements StateMachine {
   apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): readonly RowToFetch[] | undefined {
     const { applied, context } = this.#state;
     if (this.#openIndex !== entry.index) this.#openEntry(entry);
-    // Only the replica that has proposed the entry has clients that wait for its replies.
+    // `replies` is defined only on the replica that has proposed the entry. Only that replica sends the entry's
+    // keyspace notifications, so that subscribers do not get one copy per replica.
     context.notifier.isProposer = replies !== undefined;
     this.#runner.transactions.shouldYield = shouldYield;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
-    // Reads use the same context between two calls of this method, so it is set up again each time.
+    // Reads use the same `context` between two calls of this method, so its clock and level are set again each time.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {
-      // Level 1 applies an entry in one step, so all its rows must be in memory before its first command runs.
+      // Format level 1 cannot pause inside an entry, so all rows must be in memory before the first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0) return context.missingRows;
     }
@@ -175,8 +178,8 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /**
-   * Starts to decode an entry. A flush or a snapshot can capture the state in the middle of an entry, so this skips the
-   * commands that are already applied.
+   * Starts to decode an entry. A flush or a snapshot can capture the state in the middle of an entry. A state machine
+   * that was loaded from that state must skip the commands that are already applied.
    */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
@@ -199,10 +202,10 @@ export class ShardStateMachine implements StateMachine {
     const { staging } = this.#features;
     for (let prefetchedLeft = 0; this.#hasNextCommand; prefetchedLeft -= 1) {
       // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
-      // `prefetchedLeft` counts those commands down.
+      // `prefetchedLeft` is the number of those commands that have not run yet.
       if (prefetchedLeft <= 0) prefetchedLeft = prefetcher.warmCpuCacheForEntry(decoder);
-      // A command that is too large for one entry is logged in parts, followed by the operation `runStaged`. That
-      // operation is replaced here by the assembled command.
+      // The final entry of a large write has the log operation `runStaged`. That operation is replaced here by the
+      // write itself, which is assembled from the staged parts.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);
       if (context.notifier.observer !== undefined) context.notifier.writer = this.#nextWriter(replies);
 
@@ -211,13 +214,14 @@ export class ShardStateMachine implements StateMachine {
         // Either a long transaction has used up its time slice, or the command has had a cache miss.
         if (runner.transactions.isSuspended) return NO_ROWS;
         this.databaseToList = context.databaseToList;
-        // The missing rows of the following commands are fetched together with those of this one.
+        // The rows that the entry's next commands will miss are added to the list, so that they are fetched together.
         return prefetcher.addFollowing(decoder, context.missingRows);
       }
 
       if (context.keyLists.size > 0) context.keyLists.clear();
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
+      // Redis calls a key *ready* if it has just been written and a client is blocked on it, for example in BLPOP.
       if (context.readyKeys?.hasReadyKeys === true)
         this.#wakeBlockedClients(context.readyKeys, decoder.command, replies);
       staging.commandDone();
@@ -232,11 +236,11 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /**
-   * Identifies the client that has sent the next command. With CLIENT TRACKING NOLOOP, that client gets no invalidation
-   * for its own write, unless the write has replaced an expired key.
+   * Identifies the client that has sent the next command, for CLIENT TRACKING NOLOOP: that client gets no invalidation
+   * for its own write. If the command has seen an expired key, however, the client must get the invalidation.
    *
-   * A transaction that continues after a pause no longer knows whether it has seen an expired key. It therefore gets
-   * NO_WRITER, which means that the writer gets the invalidations too.
+   * A suspended transaction forgets whether it has seen an expired key. To be safe, this method then returns NO_WRITER,
+   * so that no client is left out.
    */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;
@@ -258,8 +262,8 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /**
-   * Runs a command after a cache miss. If the command has been restarted often, `restarts` lets it read further missing
-   * rows from the engine synchronously (blocking reads) instead of aborting again.
+   * Runs a command again after a cache miss. A script that follows a chain of keys would restart once per key. After
+   * several restarts, `restarts` therefore allows *blocking reads*, which get a row from the engine without an abort.
    */
   #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
     const { keyspace, context } = this.#state;
@@ -273,8 +277,8 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /**
-   * Calls the guards like nested middleware: first `before` in order, and at the end `after` in reverse order. Only the
-   * guards that have let the command through get `after`.
+   * Calls the guards like nested middleware: each guard's `before` in order, then the command, then each guard's
+   * `after` in reverse order. If a `before` replies, the command does not run, and only the earlier guards get `after`.
    */
   #runWithGuards(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
     const guards = this.#guards;
@@ -298,7 +302,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 
-  /** Serving blocked clients may run reads, which change the shared context, so the context is restored afterwards. */
+  /** Serving blocked clients may run reads, which change the clock and level in `context`. Both are restored. */
   #wakeBlockedClients(tracker: ReadyKeyTracker, { opcode }: DecodedCommand, replies: ReplySink | undefined): void {
     const { context } = this.#state;
     const { nowMs, level } = context;

@@ -21,8 +21,9 @@ export class Applier {
   readonly #stateMachine: StateMachine;
   readonly #proposals: Proposals;
   readonly #queue: ApplyQueue;
-  /** The index of the entry that is being applied or was applied last, and its proposal if this replica proposed it. */
+  /** The index of the entry that is being applied, or that was applied last. */
   #currentIndex: Index = toIndex(0);
+  /** The requests that wait for the current entry's replies. Undefined unless this replica has proposed the entry. */
   #proposal: Proposal | undefined;
   /**
    * A configuration change that the Raft core is about to apply. No later entry is applied until the Raft core has
@@ -47,21 +48,22 @@ export class Applier {
     this.#queue = new ApplyQueue(node.store, keyspace, stateMachine, () => replica.wake());
   }
 
-  /** The entries that have not been applied completely. */
+  /** The number of committed entries that have not been applied completely. */
   get length(): number {
     return this.#queue.length;
   }
 
-  /** The remaining entries will probably have to read rows from the engine. */
+  /** True if recent entries had cache misses, so that the queued entries will probably need the engine too. */
   get needsEngine(): boolean {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;
   }
 
-  /** The current command is paused between time slices, as a long transaction is, or it waits for thousands of rows. */
+  /** True if the current command, such as a long EXEC, is suspended between time slices or waits for many rows. */
   get isInLongCommand(): boolean {
     return this.#isInLongCommand && this.#queue.length > 0;
   }
 
+  /** Starts to fetch the rows of an entry that is not committed yet. It does so only after recent cache misses. */
   prefetch(entry: Entry): void {
     this.#queue.prefetch(entry);
   }
@@ -77,20 +79,19 @@ export class Applier {
 
   /**
    * Drops all queued entries, including the rest of a partly applied one, because the Raft core has accepted a snapshot
-   * that includes them. The old rows stay in use until the snapshot is durable, but the Raft core switches to the
-   * snapshot's configuration at once. Applying a queued configuration change would corrupt that configuration.
+   * that includes them. The old state machine stays in use until the snapshot is durable, but the Raft core switches to
+   * the snapshot's configuration at once. A queued configuration change is older, and must not be applied on top of it.
    */
   discardForSnapshot(): void {
-    // No configuration change can be pending here. This class passes a change to the Raft core only between two calls
-    // of `RaftCore.exec`. The next call reports that the change has been applied before it reports any Ready, including
-    // the Ready with this snapshot.
+    // No configuration change can be pending here. A change is queued between two calls of `RaftCore.exec`. The second
+    // call reports the change's result, which clears `#confChange`, before it delivers the Ready with the snapshot.
     assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
 
   /**
-   * Hands the remaining entries to a new state machine. This happens when the replica's rows are corrupt. The replica
-   * then becomes vote-only: it votes and keeps its log, but never leads or serves requests.
+   * Returns a new applier that passes the remaining entries to `stateMachine`. A replica whose rows are corrupt uses
+   * this to switch to the state machine of a vote-only replica, which runs no commands.
    */
   continueWith(stateMachine: StateMachine): Applier {
     const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals);
@@ -110,7 +111,7 @@ export class Applier {
     const startedMs = env.monotonicMs();
     this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
     const isOutOfTime = this.#applyEntries();
-    // A restart would spend this time again on replaying the entries, so the store flushes when the total gets long.
+    // After a crash, replaying these entries would take as long again. The store flushes to keep that time short.
     store.addApplyTime(env.monotonicMs() - startedMs);
     return isOutOfTime;
   }
@@ -120,18 +121,19 @@ export class Applier {
    */
   #applyEntries(): boolean {
     while (this.#confChange === undefined) {
-      // Check before every entry, because an entry can write far more than its own size: a short APPEND rewrites a
-      // whole value. If the memtable is full, a flush is already running, and it wakes this replica when it ends.
+      // The memtable is checked before every entry, because even a small entry can fill it: a short APPEND rewrites a
+      // whole value. A full memtable triggers a flush. The end of that flush or a tick wakes this replica again.
       if (this.#node.store.full && this.#queue.length > 0) {
         coverageProbe("replica: applying waits for a flush");
         return false;
       }
-      // A cluster snapshot has just been opened, for example for a backup. The rows must not change until the next
-      // flush has captured them. That flush wakes this replica when it begins.
+      // The last applied entry has opened a cluster snapshot, for example for a backup. The rows must not change until
+      // the next flush has captured them. That flush wakes this replica when it begins.
       if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
-      // The previous leader may still serve reads under its lease, and those reads would miss a new write.
+      // After an election, the previous leader may still serve reads under its lease. Those reads would miss a write
+      // that this replica applies and acknowledges now.
       if (this.#replica.lease.delaysApplying) {
         coverageProbe("replica: new leader waits for a lease to end");
         return false;
@@ -139,7 +141,8 @@ export class Applier {
       // Applying entries can take long, so the loop yields after each time slice. Heartbeats and the node's other
       // replicas run between time slices.
       if (this.#applyEntry(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
-      // If the current command waits for rows, their arrival wakes the replica. Otherwise the time slice has ended.
+      // `next` returns undefined while the current command waits for rows, whose arrival wakes the replica. If it
+      // returns an entry, the time slice has ended, and the replica schedules itself for the next iteration.
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
       return true;
@@ -149,16 +152,17 @@ export class Applier {
 
   readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#timeSliceEndMs;
 
-  /** Returns false if the entry is only partly applied, because a command waits for rows or the time slice has ended. */
+  /** Returns false if the entry is only partly applied: a command waits for rows, or the time slice has ended. */
   #applyEntry(entry: Entry): boolean {
     const { group } = this.#replica;
     // An entry may take several calls, but its proposal is looked up only in the first.
     if (this.#currentIndex !== entry.index) this.#proposal = this.#proposalOf(entry);
+    // The proposal counts each reply in the node's per-slot load statistics.
     if (this.#proposal !== undefined) this.#proposal.load = this.#node.slotLoad;
     this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
-      // The applied index and the configuration must change atomically. A crash in between would repeat or skip the
-      // change.
+      // The applied index does not advance yet. `onConfChangeApplied` changes it together with the configuration,
+      // because a crash between the two updates would repeat or skip the change.
       this.#confChange = entry;
       this.#node.raft.applyConfChange(group, entry);
       this.#replica.wake();
@@ -176,20 +180,23 @@ export class Applier {
     const { commandsApplied } = applied;
     try {
       const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
-      // `missing` is undefined if the whole entry has been applied, and otherwise lists the rows that the next command
-      // needs. If it is empty and no command has finished, a long command was suspended at the end of the time slice.
+      // `missing` is undefined if the whole entry has been applied. Otherwise it lists the rows that the next command
+      // needs. An empty list means that the time slice has ended, or that the command needs a list of keys (see below).
+      // If not even one command has finished by then, the command counts as suspended.
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
+      // The rows that were fetched for the finished commands may now be evicted from the cache.
       if (applied.commandsApplied > commandsApplied) this.#queue.onCommandApplied();
-      // A command such as KEYS may also need the list of all keys of a database.
+      // Some commands, such as KEYS in a transaction, need the list of all keys of a database.
       const { databaseToList } = this.#stateMachine;
       if (databaseToList !== undefined) this.#queue.waitForKeys(databaseToList);
       if (missing.length > 0) this.#queue.wait(missing);
       else if (databaseToList === undefined) coverageProbe("replica: applying yields within an entry");
       return false;
     } finally {
-      // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
+      // This call tells the store that no command is half done, so that a flush may begin. It is in `finally` because
+      // `apply` can throw at an undecodable command after it has applied earlier ones.
       if (applied.commandsApplied > commandsApplied) this.#keyspace.setAppliedIndex(applied.index);
     }
   }
@@ -199,12 +206,12 @@ export class Applier {
     this.#queue.applied(entry.index);
     this.#keyspace.setAppliedIndex(entry.index);
     this.#proposals.onEntryApplied();
-    // If the entry has opened a cluster snapshot, the replica must keep the present state of its rows readable. If it
-    // has closed one, the replica releases that state.
+    // An entry can open or close a cluster snapshot. `follow` then takes or releases this replica's engine snapshot.
     const steps = this.#stateMachine.takeClusterSnapshotSteps?.();
     if (steps !== undefined) for (const step of steps) this.#replica.clusterSnapshots.follow(step, this.#stateMachine);
   }
 
+  /** Returns the entry's proposal if this replica made it. Also reroutes writes that can no longer be committed. */
   #proposalOf(entry: Entry): Proposal | undefined {
     const { own, lost } = this.#proposals.matchCommitted(entry);
     if (lost.length > 0) coverageProbe("replica: lost proposal requeued");
@@ -212,7 +219,7 @@ export class Applier {
     return own;
   }
 
-  /** The Raft core has applied the configuration change. Returns its index, or undefined if none was pending. */
+  /** Call this when the Raft core reports a new configuration. Returns the index of the pending change, if any. */
   onConfChangeApplied(confState: ConfState): Index | undefined {
     const entry = this.#confChange;
     if (entry === undefined) return undefined;

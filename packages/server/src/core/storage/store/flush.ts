@@ -20,12 +20,17 @@ export interface FlushDependencies {
 /**
  * One flush: it writes the changes of all keyspaces to the engine as one atomic write batch.
  *
- * 1. `begin` freezes the memtable, the system rows and the applied indexes, at one point between two commands.
+ * 1. `begin` runs between two commands. It *freezes* the memtable, the system rows and the applied indexes: the flush
+ *    will write them as they are at that moment.
  * 2. `fill` encodes the frozen rows over several event-loop iterations. Commands meanwhile write to a new memtable.
  * 3. `written` turns the frozen rows into cached rows, and tells each replica which applied index is durable.
  *
- * Everything that was frozen is written, even if its keyspace is dropped meanwhile: until the drop is durable, a
- * restart still finds that keyspace.
+ * The flush also updates two indexes in the engine, which are sorted by time so that expiry needs no scan:
+ * - The *key expiry index* has a row for each key with a TTL.
+ * - The *field expiry index* has a row for each hash with field TTLs, under the earliest expiry time of its fields.
+ *
+ * Everything that was frozen is written, even if its keyspace is dropped meanwhile. The drop becomes durable only after
+ * this flush, so a restart in between still finds the keyspace, and its rows must match its applied index.
  */
 export class FlushJob implements WriteJob {
   readonly #codec: RowCodec;
@@ -39,13 +44,13 @@ export class FlushJob implements WriteJob {
   #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
   #databases: FrozenDatabase[] = [];
   rowsWritten = 0;
-  /** The following fields are the position at which `fill` resumes in the next event-loop iteration. */
+  // The following fields are the position at which `fill` resumes in the next event-loop iteration.
   #nextStaleExpiry = 0;
   #nextBlock = 0;
   #nextWord = FIRST_WORD;
   #nextDatabase = 0;
   #nextSystemRow = 0;
-  /** Iterates over the field expiries of the current database, once `fill` has reached them. */
+  /** Iterates over the current database's changes to the field expiry index, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
   constructor({ codec, rows, keyspaces, prefixes }: FlushDependencies) {
@@ -55,10 +60,12 @@ export class FlushJob implements WriteJob {
     this.#prefixes = prefixes;
   }
 
+  /** Returns false if there is nothing to write. */
   begin(): boolean {
     this.started = true;
     for (const keyspace of this.#keyspaces.all) {
       if (!needsFlush(keyspace)) continue;
+      // The owner is the keyspace's replica. It now saves its in-memory state, such as its sessions, to system rows.
       keyspace.lifecycle.owner?.onFreeze();
       this.#databases.push(...freeze(keyspace, "changed"));
     }
@@ -75,16 +82,19 @@ export class FlushJob implements WriteJob {
     return this.#fillRows(batch) && this.#fillDatabases(batch);
   }
 
-  /** Writes the frozen keys and pages. Like the other `fill` methods, it returns false if it has to pause. */
+  /** Writes the frozen keys and pages. Like the other `#fill` methods, it returns false if it has to pause. */
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozenRows;
-    // Delete the outdated rows of the key expiry index first, because the next loop may write the same row again.
+    // A stale expiry is the row in the key expiry index for a key's previous expiry time. These rows are deleted first,
+    // because the key may have that same time again by now, and the next loop then writes the row again.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
       this.#codec.buildExpiryKey(keyIndex.prefix, slot, key, expiresAtMs);
       batch.delete(this.#codec.key);
     }
+    // The memtable consists of blocks of 32-bit words, in which the rows lie one after the other. `at` is the offset of
+    // a row in its block, and `block.top` is the end of the last row.
     for (; this.#nextBlock < blocks.length; this.#nextBlock += 1) {
       const block = blocks[this.#nextBlock] as Block;
       for (;;) {
@@ -99,25 +109,25 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  /**
-   * Writes a row, and its row in the key expiry index. Both are in one write batch, so they always match.
-   */
+  /** Writes one row. For a key with a TTL, it also writes the row in the key expiry index. */
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
     const { words } = block;
+    // `keyIndex` is the in-memory index that lists the row. It provides the key prefix of the row's database.
     const keyIndex = this.#rows.keyIndexOf(block, at);
     this.rowsWritten += 1;
+    // The `build` methods leave their result in `codec.key` and `codec.value`. The arena is the set of all blocks.
     codec.buildFromArena(keyIndex, block, at);
     if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
     const expiresAtMs = expiryAt(words, at);
-    // No index row is needed if the key has no expiry time, or if an earlier flush has already indexed that time.
+    // The key expiry index needs no new row if the key has no TTL, or if an earlier flush has written that row.
     if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0) return;
     codec.buildExpiry(keyIndex.prefix, slotIn(words[at + Word.flags] as number) as Slot, keyAt(block, at), expiresAtMs);
     batch.put(codec.key, codec.value);
   }
 
-  /** Writes the metadata of each frozen database: system rows, field expiries, applied index and prefix record. */
+  /** Writes the rest of each frozen database: system rows, changes to the field expiry index, and the applied index. */
   #fillDatabases(batch: BatchWriter): boolean {
     for (; this.#nextDatabase < this.#databases.length; this.#nextDatabase += 1) {
       const frozen = this.#databases[this.#nextDatabase] as FrozenDatabase;
@@ -128,6 +138,8 @@ export class FlushJob implements WriteJob {
       }
       if (!this.#fillFieldExpiries(batch, frozen)) return false;
       putAppliedRow(this.#codec, batch, frozen);
+      // A prefix record says which database a key prefix holds. It is written for a new database, and after FLUSHDB has
+      // replaced `oldPrefix`.
       if (frozen.oldPrefix !== undefined || frozen.isNew) this.#prefixes.putFrozen(batch, frozen);
       this.#nextSystemRow = 0;
     }
@@ -143,6 +155,7 @@ export class FlushJob implements WriteJob {
         return true;
       }
       const [key, { slot, flushedExpiryMs, expiresAtMs }] = next.value;
+      // `flushedExpiryMs` is the hash's time in the index, and `expiresAtMs` is its new time. 0 means no field TTLs.
       if (flushedExpiryMs === expiresAtMs) continue;
       if (flushedExpiryMs !== 0) {
         this.#codec.buildExpiryKey(prefix, slot, key, flushedExpiryMs, RowClass.fieldExpiry);
@@ -156,11 +169,13 @@ export class FlushJob implements WriteJob {
     return false;
   }
 
+  /** Called when LevelDB has synced the write batch to its own log file `engineLogNumber`. */
   written(engineLogNumber: number): void {
     this.#rows.flushed();
     for (const frozen of this.#databases) {
       this.#prefixes.onFrozenDurable(frozen);
       const { keyspace, applied } = frozen;
+      // A keyspace's applied index is stored with database 0, so `applied` is undefined for its other databases.
       if (applied === undefined || keyspace.lifecycle.state === "dropped") continue;
       keyspace.flushState.written(applied, engineLogNumber);
       keyspace.lifecycle.owner?.onDurable(applied);

@@ -23,7 +23,7 @@ export class Flusher {
   flushedRows = 0;
   readonly #dependencies: FlusherDependencies;
   readonly #flushBytes: number;
-  /** The most recently queued flush. Further requests share it until it has frozen the memtable. */
+  /** The most recently queued flush. Until it starts, a request for another flush just waits for this one. */
   #latest: FlushJob | undefined;
 
   constructor(dependencies: FlusherDependencies, options: Pick<StoreOptions, "flushBytes" | "flushAgeMs">) {
@@ -53,8 +53,9 @@ export class Flusher {
   }
 
   /**
-   * Called when the contents of LevelDB's own log files, up to the file `engineLogNumber`, are in SSTables. Tells each
-   * replica which applied index the SSTables now cover.
+   * Called when LevelDB has moved the contents of its own log files, up to the file `engineLogNumber`, to SSTables.
+   * Tells each replica (a keyspace's `owner`) up to which applied index its rows are in SSTables. The WAL may then drop
+   * the entries up to that index.
    */
   onFlushedToTables(engineLogNumber: number): void {
     for (const { flushState, lifecycle } of this.#dependencies.keyspaces.all) {
@@ -65,6 +66,7 @@ export class Flusher {
 
   #queueFlush(): FlushJob {
     if (this.#latest !== undefined && !this.#latest.started) return this.#latest;
+    // `applyTimeMs` estimates how long a replay after a crash would take. This flush makes that replay unnecessary.
     this.schedule.applyTimeMs = 0;
     const job = new FlushJob(this.#dependencies);
     job.waiters.push(() => {

@@ -1,8 +1,9 @@
 /**
  * The write-ahead log (WAL), which holds the Raft logs of all groups on a node. Its bytes are organized in three units:
- * - A record has new entries of one group, and that group's hard state. An image record replaces the group's whole log.
+ * - A record has one group's hard state and entries. An *append record* adds the entries to the group's log. An *image
+ *   record* replaces the group's whole log with them.
  * - A frame has the records of one synchronous disk write.
- * - A segment is a file that is filled with frames.
+ * - A segment is a file that is filled with frames. Old entries are dropped in whole segments, oldest first.
  */
 
 import {
@@ -47,39 +48,36 @@ const LOG_FRAME_BYTES_MAX = 32 * MIB;
 /** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
 export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
 /**
- * The WAL may grow by this much more to keep entries for followers that are receiving a snapshot, because a snapshot is
- * useless without the entries after it. A snapshot transfer that needs more than this starts over.
+ * A follower that is receiving a snapshot will need the entries after it, so the leader *pins* those entries. To keep
+ * them, the WAL may exceed LOG_RETAINED_BYTES_MAX by this much. If that is not enough, the transfer starts over.
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * A vote-only replica, whose rows were corrupt, still acknowledges entries. It never flushes, so the WAL cannot drop
- * them. The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's
- * other replicas keep their disk space.
+ * A vote-only replica appends entries but writes no rows for them, so the WAL can never drop them. To keep them, the
+ * WAL may exceed LOG_RETAINED_BYTES_MAX by this much. Beyond that the replica stops, so that the node's other replicas
+ * keep their disk space.
  */
 const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;
 /**
- * After this long without a write, the WAL writes a sync marker. That is an empty frame which proves that the frame
- * before it was synced, so that recovery does not mistake corruption in that frame for a torn write.
+ * After this long without a write, the WAL writes an empty frame, the *sync marker*. Recovery takes a corrupt last
+ * frame for a torn write, and drops it. If a marker follows that frame, recovery knows that the frame was synced, and
+ * reports the corruption instead.
  */
 const SYNC_MARKER_IDLE_MS = 1_000;
 /**
- * The WAL is quiet if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in this time. A quiet WAL deletes the
- * segment files that it does not need.
+ * The WAL is *quiet* if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in LOG_QUIET_MS. A quiet WAL deletes
+ * its unneeded segment files. A busy WAL keeps them for reuse, because it would soon have to create them again.
  */
 const LOG_QUIET_MS = 30_000;
-/**
- * The share of a segment that a quiet WAL may write. A busier WAL would soon have to create the deleted files again.
- */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * A few entries of one group can keep an old segment in use. To free the segment, the WAL copies (rewrites) those
- * entries to its end, up to this many bytes. It first requests a flush of the store, so that the group's applied
- * entries need not be copied.
+ * A few entries of one group can keep an old segment in use. To free the segment, the WAL first requests a flush of the
+ * store, after which it can drop the group's applied entries. It then *rewrites* the remaining entries: it copies them
+ * into an image record at the end of the WAL. This constant limits the size of that copy, and fits in one frame.
  *
- * A flush cannot release uncommitted entries, so the limit is the most that a leader may have uncommitted, plus a
- * margin. The margin is for the entries' headers, and for a large entry that an earlier leader has left uncommitted.
- * The sum fits in one frame. A group that exceeds the limit keeps the old segment until its entries are committed and
- * their rows are in SSTables.
+ * Uncommitted entries always remain after the flush, so the limit is the most that a leader may have uncommitted, plus
+ * a margin. The margin covers the entries' headers, and one large uncommitted entry of an earlier leader. A group that
+ * exceeds the limit keeps the old segment until its entries are committed and their rows are in SSTables.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + UNSPLIT_COMMAND_BYTES_MAX;
 
@@ -99,15 +97,15 @@ export function openLog(
 }
 
 /**
- * The maximum time that one tick adds to a write's measured duration, so that a pause of the whole process is not
- * blamed on the disk.
+ * Ticks measure how long a write takes. One tick adds at most this much, so that a pause of the whole process, which
+ * delays the tick, is not blamed on the disk.
  */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 
 /**
  * Appends records and writes them with group commit. `Log` documents the methods. An entry takes three steps:
- * 1. `append` encodes it into the open frame, in memory.
- * 2. `startWrite` writes that frame to the current segment file, unless a write is still in flight.
+ * 1. `append` encodes it into the *open* frame, which is the frame that is being filled in memory.
+ * 2. `startWrite` writes that frame to the current segment file, unless an earlier write is still in flight.
  * 3. `#onWritten` starts the next write, and calls the `done` callbacks of the frame.
  */
 class WriteAheadLog implements Log {
@@ -134,7 +132,7 @@ class WriteAheadLog implements Log {
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
-  /** The time from which the WAL counts as quiet. It is postponed whenever `writtenBytes` exceeds `#quietUpToBytes`. */
+  /** The time from which the WAL counts as quiet, unless `#stats.writtenBytes` exceeds `#quietUpToBytes` first. */
   #quietAtMs: number;
   #quietUpToBytes: number;
   #onClosed: (() => void) | undefined;
@@ -254,7 +252,7 @@ class WriteAheadLog implements Log {
       if (first.index <= state.last) coverageProbe("log: conflicting suffix replaced");
       state.truncateAfter(first.index - 1);
     }
-    // One record is enough, unless the entries do not fit in the open frame.
+    // Entries that do not fit in one frame are split over several records. A hard state alone still gets one record.
     let from = 0;
     do from = this.#appendRecord(state, entries, from);
     while (from < entries.length);
@@ -299,9 +297,7 @@ class WriteAheadLog implements Log {
     return state;
   }
 
-  /**
-   * Adds one record, with as many of `entries[from...]` as fit in one frame. Returns the array index of the next entry.
-   */
+  /** Adds one record with as many of `entries[from...]` as fit in a frame. Returns the next value for `from`. */
   #appendRecord(state: GroupState, entries: readonly Entry[], from: number): number {
     const first = entries[from];
     let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
@@ -374,16 +370,16 @@ class WriteAheadLog implements Log {
     if (this.#isSubmitted) return;
     const frame = this.#writing;
     const segment = this.#segments.get(frame.segmentNumber);
-    // An `end` frame closes a segment and tells recovery that the next segment exists. The frame must therefore wait
-    // until that segment has been prepared.
+    // An `end` frame is the last frame of a segment, and tells recovery that the next segment exists. It must
+    // therefore wait until the next segment has been prepared.
     const mustWait =
       segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.segmentNumber + 1));
-    // Prepare the missing segment, or otherwise the one that will be needed next.
+    // If the frame waits, prepare the segment that it waits for. Otherwise prepare the next segment ahead of time.
     this.#segments.prepare(mustWait ? frame.segmentNumber + 1 : this.#frames.segmentNumber + 1);
     if (mustWait) return;
     this.#isSubmitted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
-    // Padding to the end of an OS page saves the kernel from reading that page before it writes.
+    // To write part of an uncached 4 KiB page, the kernel would first read that page. Padding with zeros avoids this.
     const zeros = zerosAfter(frame, segment.bytes);
     if (zeros > 0) parts.push(PADDING_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
@@ -396,9 +392,10 @@ class WriteAheadLog implements Log {
     this.#writeDurations.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
     this.#idleMs = 0;
-    // Each frame records the oldest segment that is still needed (`firstLive`). Now that this frame is durable, the
-    // files of older segments can be recycled.
+    // `firstLive`, which is stored in each frame, is the oldest segment that recovery needs. Now that this frame is
+    // durable, the files of older segments can be recycled.
     this.#segments.release(frame.firstLive);
+    // Entries are read back from the files, for example for a slow follower. This frame's entries are now readable.
     this.#reader.advance(frame.segmentNumber, frame.end);
     // Start the next write before the callbacks run, to keep the disk busy.
     this.startWrite();
@@ -433,7 +430,7 @@ class WriteAheadLog implements Log {
     this.#lastTickMs = nowMs;
     // Count only the part of this tick during which the write was in flight.
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
-    // After heavy writing, a write gets extra time before it counts as slow. That allowance shrinks on every tick.
+    // A busy disk is not faulty, so heavy writing raises the threshold for a slow write. Each tick lowers it again.
     this.#writeWatch.decayExtraTime(passedMs);
     this.#reader.tick();
     this.#retention.tick(nowMs);
@@ -452,8 +449,8 @@ class WriteAheadLog implements Log {
     }
     if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
     this.#retention.freeOldestWhenQuiet(nowMs);
-    // Segments are released only when a durable frame records that they are no longer needed. A quiet WAL might not
-    // write any frame for a long time, so write a sync marker.
+    // Old segments are released only when a frame with the new `firstLive` is durable (see `#onWritten`). A quiet WAL
+    // might not write any frame for a long time, so write a sync marker.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
     else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
   }
