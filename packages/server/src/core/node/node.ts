@@ -33,14 +33,15 @@ import type { TickListener } from "./tick-schedule.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
 /**
- * The reply to a cross-shard request near the end of an upgrade. The shards begin to escalate requests when they reach
- * format level 3, but the coordinator is created only shortly afterwards.
+ * The reply to a request for the coordinator while there is none. That happens near the end of an upgrade to format
+ * level 3: the shards begin to escalate requests when they reach that level, and the coordinator is created just after.
  */
 const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
 
 /**
  * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's
- * components. The daemon and the simulator drive the node through `components`.
+ * components, which `wireNode` creates. A client's command enters through `execute` or `coordinate`. The host process
+ * (`daemon/`) and the simulator drive the node through `components`.
  */
 export class Node implements NodeApi {
   readonly id: NodeId;
@@ -67,19 +68,21 @@ export class Node implements NodeApi {
     this.requestLimits = this.#currentRequestLimits(options);
     this.onTick(() => {
       this.requestLimits = this.#currentRequestLimits(options);
+      // This listener has no deadline for its next call.
       return undefined;
     });
   }
 
   /**
-   * Returns the limits of format level 3 if the cluster has that level or is about to reach it. A new cluster raises
-   * its level just after it has started, and a write that needs the higher limits waits for that.
+   * Returns the size limits for commands. Format level 3 has higher limits than level 2, and they apply as soon as the
+   * cluster is about to reach level 3. A new cluster, for example, raises its level just after it has started. A write
+   * that needs the higher limits is accepted before that, and waits until the level has been raised.
    */
   #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
     // Either condition is enough:
-    // - This node already refuses peers that do not support level 3 (`minPeerLevel`), so no older version can rejoin.
-    // - The cluster is about to raise its level by itself. That is so unless the operator has to act first, for example
-    //   to upgrade a node, in which case `obstacleTo` returns the reason.
+    // - This node refuses peers that do not support level 3 (`minPeerLevel`), so no older version of sherd can rejoin.
+    // - The cluster will reach level 3 by itself. Otherwise `obstacleTo` returns what the operator must do first, such
+    //   as upgrading a node.
     const isAtLevel3 = levels.minPeerLevel >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
     return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
   }
@@ -91,6 +94,8 @@ export class Node implements NodeApi {
   }
 
   get mapIsCurrent(): boolean {
+    // `sherd cluster recover` halts a node after a quorum is lost. The node may then be unable to update its map, but
+    // the operator must be able to log in, which requires `mapIsCurrent`.
     return this.components.map.isCurrent || this.recovery.isHalted;
   }
 
@@ -125,8 +130,10 @@ export class Node implements NodeApi {
     // A node refuses all requests while the cluster recovers from a lost quorum.
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const { map, routing, movedSlots } = this.components;
-    // Reads that list or count the keys of slots, such as the steps of SCAN, need their own retries while slots move.
+    // A read that lists or counts the keys of slots, such as a step of SCAN, cannot run on the coordinator. If its
+    // slots have moved, `readKeys` therefore retries it until this node's map has their new shard.
     if (isSlotRead(request.spec.opcode)) return movedSlots.readKeys(request);
+    // `shard` is set if the request is for one particular shard, whichever slots that shard owns.
     const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
     else routing.route(group, request, request.args);
@@ -136,8 +143,8 @@ export class Node implements NodeApi {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group !== undefined) return this.components.routing.route(group, request, request.args);
-    // There is no coordinator yet. An EVALSHA may have been escalated only because its shard lacks the script. It gets
-    // NOSCRIPT, so that the client sends the script's text, which the shard can run without the coordinator.
+    // There is no coordinator yet. A shard also escalates an EVALSHA whose script it does not have. NOSCRIPT makes the
+    // client send the script's text, which the shard may then be able to run without the coordinator.
     request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 
@@ -185,8 +192,8 @@ export class Node implements NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     const { map, mapChanges } = this.components;
     mapChanges.changeSettings(settings, (reply) => {
-      // Send the new map to all nodes before the client gets its reply. The map then arrives before the client's next
-      // forwarded command, so the shard's leader already uses the new settings, for example `notify-keyspace-events`.
+      // Send the new map to all nodes before the client gets its reply. A link keeps its messages in order, so a
+      // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
       complete(reply);
     });
@@ -285,6 +292,7 @@ export class Node implements NodeApi {
     const { eligibility, hints, leadership } = this.components;
     if (!eligibility.shuttingDown) {
       eligibility.shuttingDown = true;
+      // The leader hints also tell the other nodes not to transfer leadership to this node.
       hints.send();
     }
     const groupsStillLed = leadership.transferAll();

@@ -7,13 +7,19 @@ import { InputThrottle } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
 export interface RespOptions extends ListenOptions {
-  /** True for the cluster port, which replies MOVED. False for the RESP port, which forwards commands. */
+  /**
+   * A node has two ports for Redis clients, which differ when another node leads a command's shard. The cluster port
+   * (true) then replies MOVED. The RESP port (false) forwards the command to that node.
+   */
   readonly redirect: boolean;
 }
 
 const TOO_MANY_CLIENTS = "-ERR max number of clients reached\r\n";
 
-/** Listens for Redis clients on one port. Both ports of a node share one `Connections`, and therefore its limits. */
+/**
+ * Listens for Redis clients on one port. `connections` is the node's set of all client connections. Both ports share
+ * it, so limits such as the maximum number of clients apply to the two ports together.
+ */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
   const sockets = new RespSockets(connections, options.redirect);
   const { open } = sockets;
@@ -26,6 +32,8 @@ export async function startResp(connections: Connections, options: RespOptions):
   return {
     host: options.host,
     port,
+    // Closing has three stages. First, each connection closes when its client is idle. After CLOSE_SERVE_MS, the
+    // remaining connections ignore new input. After CLOSE_GRACE_MS, their sockets are destroyed.
     close: () =>
       new Promise((resolve) => {
         const shutdownDeadline = setTimeout(() => {
@@ -39,6 +47,7 @@ export async function startResp(connections: Connections, options: RespOptions):
           clearTimeout(destroyDeadline);
           resolve();
         });
+        // An unfinished TLS handshake would keep the server open.
         endHandshakes();
         for (const connection of open.values()) connection.beginShutdown();
       }),
@@ -50,9 +59,12 @@ export class RespSockets {
   readonly open: Map<Socket, Connection> = new Map();
   readonly #connections: Connections;
   readonly #redirect: boolean;
-  /** Limits the input that the port reads at a time, so that clients with large values cannot delay all others. */
+  /** Limits the bytes that the port reads at a time, so that clients that send large values cannot delay the others. */
   readonly #throttle = new InputThrottle();
-  /** Discards a socket's input after its last reply. Closing it with unread input could lose that reply. */
+  /**
+   * Keeps a socket open after its last reply, and discards its input. Closing a socket with unread input resets the TCP
+   * connection, and the client could then lose that reply.
+   */
   readonly #lingering = new LingeringSockets();
 
   constructor(connections: Connections, redirect: boolean) {

@@ -69,6 +69,7 @@ const DIGITS_MAX = 10;
 export class RequestParser {
   /** The client has not authenticated, so smaller limits apply. */
   unauthenticated = false;
+  /** Limits the memory that the parsers of all connections together use for incomplete commands. */
   readonly #budget: InputBudget;
   readonly #auth: AuthState;
   readonly #limits: LimitsSource;
@@ -138,9 +139,8 @@ export class RequestParser {
   }
 
   /**
-   * Whether the command exceeds the limits of format level 2: 16,384 arguments, or about 8 MiB. The connection then
-   * reserves memory for it. Such a command is not always replicated in parts: `isLargeRequest` decides that, and has
-   * higher thresholds.
+   * Whether the command has more than 16,384 arguments or about 8 MiB, which are the limits of format level 2. Level 3
+   * allows larger commands, and the connection reserves memory for them until they complete.
    */
   get exceedsLevel2Limits(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
@@ -148,7 +148,7 @@ export class RequestParser {
   }
 
   /**
-   * Releases the command's reservation in `InputBudget`, so that the caller can reserve the memory itself. The
+   * Releases the command's reservation in `#budget`, so that the caller can reserve that memory itself. The
    * command's arguments stay valid.
    */
   releaseCommand(): void {
@@ -199,8 +199,8 @@ export class RequestParser {
     }
     if (!this.#isOwnBuffer || this.#end + chunk.length > this.#bytes.length) {
       let capacity = this.#capacityFor(chunk);
-      // If the budget is exhausted, reject the partial command. Between commands there is none to reject, and the
-      // connection itself stops pushing further input.
+      // If the budget is exhausted, reject the incomplete command. If `#argsLeft` is 0, no command is being parsed, and
+      // the buffer grows anyway. It stays small, because the connection pushes no input while commands wait to start.
       if (!this.#reserve(capacity) && this.#argsLeft > 0) {
         this.#rejectAndSkip(INPUT_MEMORY_FULL_TEXT);
         this.#pendingError = this.#errorText;
@@ -232,13 +232,13 @@ export class RequestParser {
     }
     for (;;) {
       if (this.#argsLeft === 0) {
-        // `push` may have rejected a command whose last argument had already arrived, which leaves nothing to skip.
+        // A new command begins. Reset the flag here, because `push` too can finish skipping a rejected command.
         this.#skipping = false;
         if (this.#at === this.#end) {
-          // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
+          // Drop the chunk. It may be a view of a larger buffer, which an idle client would keep from being freed.
           this.close();
           this.#setSource(EMPTY_BYTES);
-          // An idle client must not keep the memory for the bounds of a very long command either.
+          // Likewise, free `#bounds` if a command with very many arguments has made it large.
           if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.needsInput;
         }
@@ -447,8 +447,8 @@ export class RequestParser {
   #capacityFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
     const parsedBytes = this.#at - this.#start;
-    // Size the buffer for the current argument only if that is the last one, or makes up most of the command. Otherwise
-    // the buffer would be copied again for each of many arguments.
+    // Growth stops at the end of the current argument if that is the last one, or makes up most of the command.
+    // Stopping at the end of every argument would copy the buffer once per argument.
     const isSizedForArg = this.#bulkBytes >= 0 && (this.#argsLeft === 1 || this.#bulkBytes > parsedBytes);
     // Leave room after a very large argument, so that it is not copied again when options or the next command follow.
     const spare = this.#bulkBytes > UNSPLIT_COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_EXEMPT : 0;

@@ -46,8 +46,8 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
 /**
- * The maximum number of commands in flight on all connections together. It is below FORWARDS_INFLIGHT_MAX, so the node
- * can forward them all.
+ * The maximum number of commands in flight on all connections together. The node can forward them all to other nodes,
+ * because its limit on forwarded requests (FORWARDS_INFLIGHT_MAX) is higher.
  *
  * The busiest connections are stopped first, so that they cannot starve the others. For example, when the total is 100
  * below this limit, only connections with fewer than 100 commands in flight may start another. A connection with
@@ -55,7 +55,7 @@ export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
  */
 export const INFLIGHT_PER_NODE_MAX = 8_192;
 
-/** The number of words before the wrapped command in `SHERD.ONCE session number acknowledged-below COMMAND ...`. */
+/** The number of words before the wrapped command in `SHERD.ONCE session sequence acked-below COMMAND ...`. */
 const ONCE_HEADER_WORDS = 4;
 
 /** An opcode identifies a command in Raft entries. A command that never runs on a shard, such as PING, has none. */
@@ -76,10 +76,10 @@ interface LocalCall {
  * Takes one client's commands from the parser, checks them, and starts them. A command on keys, such as SET, becomes a
  * request to a shard. A local command, such as PING, runs in a handler on this node.
  *
- * Commands start in the order of their arrival. A command that must wait is held, and no later command is parsed
- * meanwhile. A read waits for the writes in flight to its shard, a write waits for the reads in flight to its shard,
- * and most local commands wait for all earlier commands. The connection retries the held command at the end of the
- * event-loop iteration.
+ * Commands start in the order of their arrival. A command that must wait is *held*, and no later command is parsed
+ * meanwhile. The connection retries the held command at the end of the event-loop iteration. Reads skip the Raft log,
+ * so a read and a write could overtake each other. A read therefore waits for the client's writes in flight to its
+ * shard, and vice versa. Most local commands wait for all earlier commands.
  *
  * The ACL rules are checked when a command is parsed. A held command is checked again if the rules have changed.
  *
@@ -94,11 +94,12 @@ export class CommandIntake {
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
   readonly #sender: RequestSender;
+  /** Makes a large command (above about 8 MiB, or with very many arguments) run alone, and reserves its memory. */
   readonly #largeCommands: LargeCommands;
   readonly #sessionCommands: SessionCommands;
   /** The oldest command that has not started. */
   #held: InFlightRequest | LocalCall | undefined;
-  /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
+  /** The user for whom the held command was checked. Changing a user's ACL rules creates a new `User` object. */
   #userOfHeld: User | undefined;
   /** A local command that has started and will reply asynchronously. No later command starts until it has replied. */
   #pendingLocal: PendingLocalCommand | undefined;
@@ -195,7 +196,7 @@ export class CommandIntake {
   #refillParser(): boolean {
     const chunk = this.#client.backlog.shift();
     if (chunk === undefined) return false;
-    // A client that waits for a long pipeline sends nothing meanwhile, but it is not idle.
+    // A client sends nothing while the node works through its long pipeline, but it must not time out as idle.
     this.#client.activeMs = this.#shared.nowMs;
     this.#parser.push(chunk);
     return true;
@@ -203,8 +204,8 @@ export class CommandIntake {
 
   #startParsed(): boolean {
     const parser = this.#parser;
-    // A large command blocks the event loop for a while. The meter tells the peers that this node is busy, so that they
-    // do not start an election.
+    // Handling a command this large blocks the thread for a while. The work meter tells the peers that this node is
+    // busy, so that they do not start an election.
     if (parser.exceedsLevel2Limits)
       this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
@@ -212,8 +213,8 @@ export class CommandIntake {
   }
 
   /**
-   * Handles SHERD.ONCE, which gives a write a sequence number in a session, so that the shard can deduplicate retries.
-   * After that header is parsed, the wrapped command starts like any other.
+   * Handles SHERD.ONCE, which wraps a write and gives it a sequence number in the client's session, so that the shard
+   * can deduplicate retries. The client has received the replies for all numbers below `ackedBelow`.
    */
   #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
@@ -225,8 +226,8 @@ export class CommandIntake {
     const sessionHeader = parseOnceArguments(session, sequence, ackedBelow);
     if ("kind" in sessionHeader) return this.#reject(spec, onceArgs, sessionHeader);
     const inner = findCommand(parser.source, parser.argStart(ONCE_HEADER_WORDS), parser.argEnd(ONCE_HEADER_WORDS));
-    // Only commands that run on a shard, and EXEC, can be wrapped. An unknown command passes here, because it gets its
-    // own error later. So does a command with subcommands, because its subcommand may run on a shard.
+    // Only commands that run on a shard, and EXEC, can be wrapped. An unknown command passes, and gets its usual error
+    // later. A command with subcommands, such as OBJECT, passes too, because its subcommand may run on a shard.
     const isAllowed =
       inner === undefined || inner.opcode !== NO_OPCODE || inner.subcommands !== undefined || inner.name === "exec";
     return isAllowed
@@ -248,6 +249,7 @@ export class CommandIntake {
     // A subcommand such as OBJECT ENCODING runs on a shard, although OBJECT itself has no opcode.
     if (spec?.opcode === NO_OPCODE) spec = shardCommandOf(spec, args);
     const isInMulti = this.#transactions?.isInMulti === true;
+    // `tracker` exists if CLIENT TRACKING is on. It counts a transaction as one command, for CLIENT CACHING.
     if (!isInMulti) this.#client.tracker?.beginCommand(spec);
     const tooLarge = parser.exceedsLevel2Limits
       ? this.#largeCommands.checkAndReserve(spec, args, isInMulti)
@@ -299,13 +301,13 @@ export class CommandIntake {
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
-    // A restricted user's script carries the user's ACL rules, so that every replica can check the script's calls.
+    // If ACL rules restrict the user, a script is sent with those rules, so that every replica can check its calls.
     const wrappedScript = withAclRules(client.user, spec, args);
     const request =
       wrappedScript === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
         : new RewrittenRequest(client, spec, wrappedScript, slot, group, arrivedUs, client.user);
-    // COMMANDLOG records large requests.
+    // COMMANDLOG records requests above a configured size.
     if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
     if (request.isWrite) request.sessionHeader = sessionHeader;
     request.scriptId = scriptIdOf(spec, args);
@@ -320,8 +322,8 @@ export class CommandIntake {
     this.#held = undefined;
     const denied = this.#recheckHeld(held);
     if (denied !== undefined) {
-      // A rejected WATCH must be cancelled. The WATCH will never read its keys' versions, and a later EXEC would wait
-      // for those versions forever.
+      // A WATCH is a request that reads the versions of its keys. A rejected one must be cancelled, or a later EXEC
+      // would wait for those versions forever.
       if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, denied);
     }
@@ -340,7 +342,7 @@ export class CommandIntake {
           : checkPermission(client, this.#shared, held.spec, held.args);
       if (denied !== undefined) return denied;
     }
-    // The command may have waited for an EXEC that contained SUBSCRIBE.
+    // The command may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after that.
     return client.subscriber?.checkCommand(held.spec, held.args);
   }
 
@@ -380,8 +382,8 @@ export class CommandIntake {
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
     if (!this.#replies.isEmpty || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
-    // Only expensive local work needs admission control here. A command with an opcode, such as BLPOP, does its work on
-    // shards, which apply admission control themselves.
+    // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
+    // opcode, such as BLPOP, does its work on shards, which apply admission control themselves.
     if (spec.opcode !== NO_OPCODE || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
   }
@@ -390,7 +392,7 @@ export class CommandIntake {
     return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(call);
   }
 
-  /** Handles SHERD.OPEN and SHERD.CLOSE. */
+  /** Handles SHERD.OPEN and SHERD.CLOSE, which create and delete the session that SHERD.ONCE uses. */
   #startSessionCommand(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const request = this.#sessionCommands.requestFor(spec, args);
     return request instanceof InFlightRequest ? this.#sendOrHold(request) : this.#reject(spec, args, request);
@@ -440,8 +442,8 @@ export class CommandIntake {
       this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
       this.#client.transaction = this.#transactions;
     }
-    // Expensive local commands need admission control just before they run. That is now, unless the transaction needs a
-    // shard. In that case they run after the shard has replied, and `ExecRequest` asks for admission then.
+    // A transaction's expensive local commands, such as INFO, must be admitted just before they run. If the transaction
+    // needs no shard, they run now. Otherwise they run after the shard's reply, and `ExecRequest` has them admitted.
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const call = { spec, args, sessionHeader };
@@ -470,8 +472,8 @@ export class CommandIntake {
 
   /** Replies to a command that is rejected before it starts. */
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
-    // A client that ignores a failed SELECT would send its next commands to the wrong database, so they are rejected
-    // too.
+    // Some clients ignore a failed SELECT, and would go on to use the wrong database. `selectFailed` therefore makes
+    // the connection reject commands on keys until a SELECT succeeds.
     const [database] = args;
     const isFailedSelect =
       spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;

@@ -8,18 +8,23 @@ import { type ClientSocket, CONNECTION_OUTPUT_BYTES_PAUSE, type InFlightRequest 
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
 
 /**
- * During a shutdown, a connection closes after it has been idle this long. By then, a cluster client has been
- * redirected to another node.
+ * During a shutdown, a connection closes after it has been idle this long. That gives a cluster client the time to
+ * follow a MOVED to another node.
  */
 export const SHUTDOWN_IDLE_MS = 200;
 
 /**
  * One client's connection. This class controls the flow: when commands start, when replies are written to the socket,
- * when the socket is paused, and when it closes. `CommandIntake` decides how each command runs.
+ * when the socket is paused, and when it closes. `CommandIntake` decides how each command runs. The base class `Client`
+ * holds the client's state, and `SharedState` holds what all connections of the node share.
+ *
+ * Input goes to `parser`. While an earlier command waits to start, new input stays unparsed in `backlog` instead. A
+ * command is in flight from its start until it has its reply. `replies` puts the replies in order, and encodes them
+ * into the buffer `replies.out`. A large reply goes to `replies.streamed`, which sends it piece by piece.
  *
  * Nearly every event leads to `#processInput`, either at once or at the end of the event-loop iteration. That method
- * starts commands as long as the client reads its replies and no limit is reached. Unless it is killed, the connection
- * closes only after every accepted command has its reply.
+ * starts commands as long as the client reads its replies and no limit is reached. It closes the connection only
+ * after every accepted command has its reply. `kill`, in contrast, closes it at once.
  */
 export class Connection extends Client implements ScheduledWork {
   readonly #shared: SharedState;
@@ -55,8 +60,8 @@ export class Connection extends Client implements ScheduledWork {
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
-    // While earlier input waits, new input goes into the backlog, where it stays unparsed. A backlog normally pauses
-    // the socket. Commands rarely wait beyond the current event-loop iteration, so most clients never have a backlog.
+    // Input in the backlog normally pauses the socket. Most clients never have any, because commands rarely wait
+    // beyond the current event-loop iteration.
     if (this.#hasWaitingInput || this.backlog.bytes > 0) this.backlog.push(chunk);
     else this.parser.push(chunk);
     this.#processInput();
@@ -97,7 +102,7 @@ export class Connection extends Client implements ScheduledWork {
   beginShutdown(): void {
     this.#isShuttingDown = true;
     this.#shared.isShuttingDown = true;
-    // Release the commands that wait for the end of CLIENT PAUSE, or for the ACL users to load.
+    // Release the commands that wait for the end of CLIENT PAUSE, or for a newly started node to load the ACL users.
     this.#shared.unpause();
     this.#shared.stopAwaitingUsers();
     this.#processInput();
@@ -120,24 +125,26 @@ export class Connection extends Client implements ScheduledWork {
   /** A request has its reply. Encodes that reply if it is next in order, and the later replies that waited for it. */
   override onCompleted(request: InFlightRequest): void {
     this.#shared.requestsInFlight -= 1;
-    // A read is repeated later if an earlier read must run again first, or if its reply is too large to buffer.
+    // A read's reply is dropped if it is too large to buffer, or if an earlier read runs again (see `onRetried`). The
+    // read is then repeated later.
     if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
-    // The reply of a traced request lists the commands that its scripts have called, which MONITOR shows.
+    // MONITOR also shows the commands that a script calls. The shard lists them in the reply if `traced` is set.
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
     this.#sender.onCompleted(request);
     if (this.#sender.hasEscalated) this.#scheduleIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
-      // The reply has to wait for an earlier one. If a command is waiting to start (the held command), it may
-      // still be able to start now, because it may have waited only for this request.
+      // The reply has to wait for an earlier one. But the next command may have waited only for this request to
+      // complete, so try again to start it. `CommandIntake` calls a command that waits to start "held".
       if (this.#intake.hasHeldCommand) this.#schedule();
       return;
     }
+    // If the request has completed synchronously, inside `#processInput`, that method writes the reply.
     if (this.#isProcessingInput) return;
     // The node is in the middle of completing requests, so no new command may start yet. The connection continues at
-    // the end of the iteration, and then writes all its new replies together.
+    // the end of the iteration, and then writes all its new replies together, unless they exceed 1 MiB before then.
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
     this.#schedule();
   }
@@ -153,8 +160,8 @@ export class Connection extends Client implements ScheduledWork {
    * the client sent after it, so those reads must be repeated.
    */
   override onRetried(request: InFlightRequest): void {
-    // If `mustRepeat` is set, this read and the later reads of its shard are already marked for repetition. No command
-    // starts while a read is marked, so there are no new reads to mark.
+    // `mustRepeat` means that this read and the later reads of its shard are already marked to be repeated. No command
+    // has started since they were marked, so there are no new reads to mark.
     if (this.closed || request.isWrite || request.mustRepeat) return;
     this.replies.repeatReadsAfter(request);
     this.#schedule();
@@ -175,19 +182,21 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Admission control calls this when it is this client's turn. The command that is waiting to start then asks for
-   * admission again. If it cannot start for another reason, the next `#processInput` retries it.
+   * Admission control has made the client's next command wait, and calls this when it is the client's turn. The command
+   * then asks for admission again. The result is always true, which removes the client from admission control's queue.
+   * If the command cannot start for another reason, a later `#processInput` retries it.
    */
   runTimeSlice(): boolean {
     this.#processInput();
     return true;
   }
 
-  // --- For handlers, pub/sub and the limits on clients (see `Client`)
+  // --- For command handlers, pub/sub and the code that enforces limits on clients (`Client` documents these methods)
 
   /** Sends a pub/sub message, but never before the reply to the command that published it. */
   override push(message: PushedMessage): void {
     if (this.closed || this.#isClosing) return;
+    // During `#processInput`, the message comes from a command of this same client.
     if (this.#isProcessingInput) return this.replies.pushAfterReply(message);
     if (!this.replies.push(message)) return;
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
@@ -242,8 +251,8 @@ export class Connection extends Client implements ScheduledWork {
       this.#applyBackpressure();
       return;
     }
-    // A client that stays stalled (see `#isStalled`) for too long may be disconnected. The commands below may stall
-    // it again, so first record the end of its previous stall. Otherwise the two would count as one long stall.
+    // The node measures how long a client has been stalled (see `#isStalled`), and may disconnect it. If a stall has
+    // ended, record that now. The commands below may cause a new stall, and the two must not count as one long stall.
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#isProcessingInput = true;
     let mayHaveMoreInput = true;
@@ -288,8 +297,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * A paused socket stays paused until the commands from its backlog have started, even if they have all moved into the
-   * parser already. The exception is a stalled client.
+   * A paused socket stays paused while commands wait to start, even if they have all moved from the backlog into the
+   * parser. New input would only refill the backlog. The exception is a stalled client.
    */
   #mustStayPaused(): boolean {
     return this.#isSocketPaused && this.#hasWaitingInput && !this.#isStalled();
@@ -299,8 +308,9 @@ export class Connection extends Client implements ScheduledWork {
    * A client is stalled if its commands wait for something that the node does not control. Either the client does not
    * read its replies, or it is in a blocking command. CLIENT PAUSE is not a stall, because it ends at a known time.
    *
-   * The socket of a stalled client is still read (see `InputBacklog`). That is also how the node notices that a client
-   * in BLPOP has disconnected, so that the next element goes to another client.
+   * The socket of a stalled client is still read, into the backlog and within limits, for two reasons:
+   * - Some clients write a whole pipeline before they read a reply. Pausing their socket would cause a deadlock.
+   * - The node must notice that a client in BLPOP has disconnected, so that the next element goes to another client.
    */
   #isStalled(): boolean {
     return this.replies.isBackedUp || this.blockedBy !== undefined;
@@ -326,8 +336,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Like `#schedule`, but also requests an iteration of the node's `EventLoop`, which runs only on request. Use this
-   * outside an iteration, or at its end.
+   * Like `#schedule`, but also requests an event-loop iteration. Use this outside an iteration or at its end, when no
+   * further iteration may be due.
    */
   #scheduleIteration(): void {
     this.#schedule();

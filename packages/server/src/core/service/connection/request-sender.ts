@@ -11,12 +11,12 @@ import { EscalatedRequests, type InFlightRequest, type ShardOrder, TO_COORDINATO
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * Passes one client's requests to the node, each as soon as the client's earlier requests (`ShardOrder`) and admission
- * control allow. A request goes to the shard that owns its keys, or to the coordinator if its keys are in several
- * shards.
+ * Passes one client's requests to the node. A request goes to the shard that owns its keys, or to the coordinator if
+ * its keys are in several shards. Before that, it may have to wait for admission control, or for the client's earlier
+ * requests: `ShardOrder` counts the requests in flight to each shard, and decides whether the next one may start.
  *
  * This class also sends a request a second time in two cases, which `requests/index.ts` explains:
- * - A shard has escalated the request to the coordinator.
+ * - A shard has escalated the request, which must now go to the coordinator.
  * - The reply of a read was dropped, so the read has to be repeated.
  */
 export class RequestSender {
@@ -28,11 +28,11 @@ export class RequestSender {
   readonly #escalated: EscalatedRequests;
   /**
    * The id that this connection's writes carry. Once a shard has escalated one write to the coordinator, it escalates
-   * all later writes with the same id, so that they cannot overtake it (see `PipelineOrderFeature`). The connection
-   * then switches to a new id.
+   * all later writes with the same id, so that they cannot overtake it. The connection then switches to a new id, so
+   * that its future writes can run on the shard again.
    */
   #pipelineId: number = NO_PIPELINE;
-  /** The value of `NodeApi.ownerChanges` when the last request started. That counter grows when slots move. */
+  /** `NodeApi.ownerChanges` when the last request started. That counter grows when slots move to another shard. */
   #ownerChanges: number;
 
   constructor(client: Client & ScheduledWork, shared: SharedState) {
@@ -59,17 +59,18 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script that uses keys of other shards is escalated, and then runs later. Commands to those shards must not
+    // A script that uses keys of other shards is escalated, and so runs later. Commands to those shards must not
     // overtake it, so it is marked as a barrier: while it is in flight, the connection sends nothing to another shard.
-    // A write in a session needs no barrier, because its client takes care of the order.
+    // A write in SHERD.ONCE needs no barrier, because the node promises no order for it. That is up to its client.
     if (request.scriptId !== NOT_A_SCRIPT && request.sessionHeader === undefined) {
       request.isBarrier = this.#dispatcher.mayLeaveShard(request.scriptId);
     }
-    // The first request after a move of slots is a barrier too, because its keys may now be in several shards.
+    // The first request after a move of slots is a barrier too. It may have been routed before the move, and is
+    // escalated if its keys are now in several shards.
     request.isBarrier ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // A log operation, such as opening a session, has no `spec.run` and gets no pipeline id. With an id it could be
-    // escalated, and the coordinator could not run it.
+    // A log operation, such as opening a session, has no command handler (`spec.run`), so the coordinator cannot run
+    // it. It gets no pipeline id, because a shard would otherwise escalate it along with an earlier write.
     if (request.isWrite && request.group !== TO_COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
@@ -77,8 +78,9 @@ export class RequestSender {
     this.#order.started(request);
     this.#shared.requestsInFlight += 1;
     client.replies.enqueue(request);
-    // A script or EXEC runs other commands. If any client uses MONITOR, the request is traced, which means that its
-    // reply lists the calls of its scripts. The commands may also publish messages, which must not overtake the reply.
+    // A script or EXEC calls other commands, which has two consequences:
+    // - MONITOR must show the calls of a script. `traced` makes the shard list them in the reply.
+    // - One of the commands may be PUBLISH, whose message must not reach this client before the reply.
     if (request.mayCallCommands) {
       request.traced = this.#shared.monitors.size > 0;
       client.replies.holdMessagesAfter(request);
@@ -89,8 +91,8 @@ export class RequestSender {
   }
 
   /**
-   * Looks up the request's shard again after slots have moved. Returns false while earlier requests are in flight. The
-   * shard that used to own a slot may still escalate an earlier request, which this request must not overtake.
+   * Looks up the request's shard again after slots have moved. Returns false while earlier requests are in flight,
+   * because a slot's old shard may still escalate one of them. This request could then overtake it on the new shard.
    */
   #rerouteAfterMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
@@ -132,8 +134,8 @@ export class RequestSender {
   }
 
   /**
-   * Sends a request again. A repeated read returns current data, possibly long after its ACL check, so the read is
-   * checked again against the current rules.
+   * Sends a request again. A read may be repeated long after its ACL check, and then returns current data. It is
+   * therefore checked again, against the current rules.
    */
   #sendAgain(request: InFlightRequest): void {
     const error = request.isWrite ? undefined : recheckPermission(request, this.#client, this.#shared);

@@ -30,7 +30,7 @@ import { NOT_A_SCRIPT, ScriptRoutes } from "./script-routes.ts";
 
 /**
  * The route of a command that needs several requests, such as BLPOP, or an MGET over several shards. The caller must
- * run the command's handler from `Dispatcher.handlers`.
+ * run it as a local command, with its handler from `Dispatcher.handlers`.
  */
 export const USE_HANDLER = "handler";
 
@@ -46,19 +46,25 @@ export class CoordinatorRoute {
 
 /** A request that need not be ordered with other requests, such as a gRPC call. */
 export interface RoutedRequest extends Request {
-  /** The route is `CoordinatorRoute`. */
+  /** `Dispatcher.route` has returned a `CoordinatorRoute`, so the request goes straight to the coordinator. */
   readonly isCoordinated?: boolean;
-  /** Identifies the script that the request runs, if any (see `scriptIdOf`). */
+  /** If the request runs a script, a hash that identifies the script (see `scriptIdOf`). */
   readonly scriptId?: number;
 }
 
-/** A request that remembers its estimated cost, so that a write that has to wait is estimated only once. */
+/** A request that stores its cost for admission control, so that a write that has to wait is estimated only once. */
 export interface CostedRequest extends Request {
-  /** The result of `NodeApi.costOf`. It starts at 0, and stays 0 for reads and cheap writes. */
+  /**
+   * An estimate of the bytes that a replica must read or copy to apply the write (`NodeApi.costOf`). It starts at 0,
+   * and stays 0 for reads and for cheap writes such as HSET or a plain SET.
+   */
   cost: number;
 }
 
-/** Scripts and SORT may use any key. So may internal commands, such as the one with which a node runs KEYS. */
+/**
+ * Whether a command may use keys that its arguments do not name. A script may (`hasUndeclaredKeys`), and so may SORT
+ * through its patterns (`derivedKeysIn`) and internal commands, such as the one with which a node runs KEYS.
+ */
 const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
   hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";
 
@@ -86,7 +92,7 @@ export class Dispatcher {
 
   /**
    * Returns the function that maps a slot to its shard. Validation uses it to accept keys of different slots in the
-   * same shard. Returns undefined for a cluster client, whose keys must share one slot, as in Redis Cluster.
+   * same shard. Returns undefined for a cluster client (`redirect`), whose keys must share a slot, as in Redis Cluster.
    */
   shardLookupFor({ redirect }: KeyScope): ShardOf | undefined {
     return redirect ? undefined : this.#shardOf;
@@ -104,7 +110,8 @@ export class Dispatcher {
    * - `USE_HANDLER`
    * - an error reply
    *
-   * Unless `mayBlock` is set, a blocking command is routed like any other, and replies immediately.
+   * A blocking command such as BLPOP gets `USE_HANDLER`, because its handler does the waiting. If `mayBlock` is false,
+   * the command is routed like any other instead, and replies without waiting.
    */
   route(
     spec: CommandSpec,
@@ -117,9 +124,10 @@ export class Dispatcher {
     if (typeof slotOrError === "number")
       return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slotOrError;
     if (client.redirect || !isCrossSlotError(slotOrError)) return slotOrError;
-    // The keys are in several shards. A command such as MGET or MSET is split by shard, unless it is a write that must
-    // be atomic. A read that must be atomic is still split, because that is faster than the coordinator. The shards
-    // then confirm in a second round that its keys have not changed (`atomic-read.ts`).
+    // The keys are in several shards. A divisible command, such as MGET or MSET, is split by shard in its handler.
+    // If the setting `atomic-multi-key-commands` is on, a divisible write goes to the coordinator instead. A read is
+    // split even then, because that is faster. To make the read atomic, the shards confirm in a second round that its
+    // keys have not changed (`atomic-read.ts`).
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
     const route = this.#routeToCoordinator(spec, args, database, client, slotOrError);
     return route instanceof CoordinatorRoute && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
@@ -163,7 +171,7 @@ export class Dispatcher {
     return typeof slotOrError === "number" && database !== 0 ? withDatabaseNumber(database, slotOrError) : slotOrError;
   }
 
-  /** Whether a script may use keys outside the shard that it is sent to, judging by its recent runs. */
+  /** Whether a script may use keys outside the shard that it is sent to, judging by the script's recent runs. */
   mayLeaveShard(scriptId: number): boolean {
     const { map } = this.#node;
     return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.staysInShard(scriptId);
@@ -178,8 +186,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new pipeline id. A connection marks its writes with such an id, so that a shard that escalates one of
-   * them to the coordinator escalates the later ones too, and they stay in order.
+   * Returns a new pipeline id. A connection marks its writes with this id. A shard that escalates one write to the
+   * coordinator then escalates the later writes with the same id too, so that they cannot overtake it.
    *
    * Each node counts up from a random start, so two nodes rarely use the same id. If they do, the only harm is that a
    * shard may escalate a write needlessly.
@@ -192,8 +200,8 @@ export class Dispatcher {
 
   /**
    * Asks admission control whether a write may start. A cheap write always may. If the result is true, the caller must
-   * execute the write, and call `release` when it completes. Otherwise `waiter.runTimeSlice` is called when the caller
-   * should ask again.
+   * execute the write, and call `release` when it completes. If it is false, admission control later calls
+   * `waiter.runTimeSlice`, and the caller then asks again.
    */
   admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
     if (request.cost === 0) request.cost = this.#node.costOf(request);
@@ -206,7 +214,8 @@ export class Dispatcher {
   }
 
   /**
-   * Runs a request on its shard or on the coordinator. Unlike a connection, this method keeps no order among requests.
+   * Runs a request on its shard or on the coordinator, without ordering it with other requests. Redis connections need
+   * an order, and use `RequestSender` instead.
    */
   execute(request: RoutedRequest): void {
     const { isCoordinated = false, scriptId = NOT_A_SCRIPT } = request;
@@ -220,8 +229,8 @@ export class Dispatcher {
   }
 
   /**
-   * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Writes with
-   * the same `client` count as one client for fair queuing.
+   * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Admission
+   * control shares the node's time fairly among clients, and `client` says whose share the write uses.
    */
   executeWhenAdmitted(write: RoutedRequest, client: string): void {
     const complete = (reply: Reply): void => {

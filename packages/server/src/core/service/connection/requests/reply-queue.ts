@@ -17,12 +17,13 @@ export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
 /**
  * A reorder buffer that puts one connection's replies into the order of its commands. The queue has an item for each
  * command that is in flight, and for each reply that waits for an earlier one. A reply that is next in order is encoded
- * into `out`. A large reply goes to `streamed` instead, which encodes it piece by piece.
+ * into `out`. A large reply (above about 8 MiB) goes to `streamed` instead, which encodes it piece by piece.
  *
  * Two further tasks depend on this order:
  * - A pub/sub message must not overtake the reply to the command that published it.
- * - Some reads must be repeated, because an earlier read is being retried or because the reply is too large to buffer.
- *   Such a read loses its reply, but keeps its position in the queue.
+ * - Some reads must be repeated. The reply of such a read is dropped, but the read keeps its position in the queue. One
+ *   cause is a reply that is too large to buffer. The other is an earlier read that runs again: it could see newer data
+ *   than the later read did, so the client would see time go backwards.
  */
 export class ReplyQueue {
   /** The encoded replies that have not been written to the socket yet. */
@@ -35,7 +36,7 @@ export class ReplyQueue {
   #largeWaitingBytes = 0;
   /** The number of reads that have to be repeated. No new command starts until it is 0. */
   readsToRepeat = 0;
-  /** The client has too much unread output. No command starts until the client has read it. */
+  /** The client has too much unread output, or a large reply is being sent. No command starts meanwhile. */
   isBackedUp = false;
   /** The items whose replies have not been encoded, oldest first. */
   #first: QueuedReply | undefined;
@@ -45,8 +46,8 @@ export class ReplyQueue {
   /** The number of replies that CLIENT REPLY still suppresses. */
   #repliesToSuppress = 0;
   /**
-   * Pub/sub messages wait until this item is encoded. It is either the latest command that may publish, or the latest
-   * message that is already waiting.
+   * A new pub/sub message waits until this item is encoded. The item is the latest command that may publish, or the
+   * latest message that is already waiting.
    */
   #messagesAfter: QueuedReply | undefined;
   /** The messages that the running command has published to its own client. */
@@ -113,8 +114,8 @@ export class ReplyQueue {
    * commands that cannot have published it.
    */
   push(message: PushedMessage): boolean {
-    // In RESP2, an EXEC that contains SUBSCRIBE may be in flight, and the client would mistake the message for its
-    // reply.
+    // In RESP2, a message never overtakes a reply. The command in flight may be an EXEC that contains SUBSCRIBE, and
+    // the client would mistake the message for the reply to that EXEC.
     if (this.#messagesAfter !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
       this.#holdMessage(message.reply);
       return false;
@@ -134,7 +135,8 @@ export class ReplyQueue {
     if (this.#ownMessages.length === 0) return;
     for (const reply of this.#ownMessages.splice(0)) {
       this.#countWaiting(reply, -1);
-      // A pending local command, such as BLPOP, must stay the only item of the queue.
+      // A local command that has not replied yet, such as BLPOP, must stay the only item of the queue (see
+      // `removeOnly`). The message is therefore not queued behind it.
       if (this.#first === undefined || this.#first instanceof PendingLocalCommand) this.#encode(reply);
       else this.#holdMessage(reply);
     }
@@ -204,7 +206,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
+   * `request` is a read that will run again. Marks the later reads of its shard to be repeated after it, including
+   * those that already have replies.
    */
   repeatReadsAfter(request: InFlightRequest): void {
     for (let item = request.next; item !== undefined; item = item.next) {
@@ -212,7 +215,7 @@ export class ReplyQueue {
       if (item.reply?.type === "error" || item.isEscalated) continue;
       assert(!item.isWrite, "a write waits for the reads before it");
       item.mustRepeat = true;
-      // A read whose reply was dropped for its size has been counted already.
+      // A read whose reply was dropped for its size is already included in `readsToRepeat`.
       if (item.droppedReplyBytes === undefined) this.readsToRepeat += 1;
       if (item.reply === undefined) continue;
       // The read had already completed. It loses its reply, and counts as in flight again.
@@ -227,7 +230,8 @@ export class ReplyQueue {
    */
   onReadEscalated(request: InFlightRequest): void {
     if (!request.mustRepeat) return this.repeatReadsAfter(request);
-    // The later reads are marked already. This read now runs again on the coordinator, so it needs no repetition.
+    // This read was already marked to be repeated, and so were the later ones. Its run on the coordinator now serves
+    // as its repetition.
     request.mustRepeat = false;
     this.readsToRepeat -= 1;
   }
@@ -304,12 +308,12 @@ export class ReplyQueue {
     if (request.isWrite) return false;
     const isOldest = request === this.#first;
     const bytes = replyBytes(request.reply as Reply);
-    // A large reply is kept only if streaming it can begin at once. While it waited in this queue, it would not count
-    // against the node's memory limit for large replies (`ReplyMemory`).
+    // A read's large reply is kept only if streaming it can begin at once. The node's memory limit for large replies
+    // (`ReplyMemory`) counts a reply that is being streamed, but not one that waits in this queue.
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
-    // For the oldest reply, the waiting replies do not count, because they cannot be sent before it.
+    // The waiting replies do not count against the oldest reply, because their memory is freed only after it is sent.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
-    // In two cases a reply is kept even if it exceeds the limit below:
+    // In two cases a reply is kept even if it exceeds CONNECTION_OUTPUT_BYTES_MAX:
     // - It is the oldest reply, and the client has little unread output. Dropping it would gain nothing, because the
     //   read would be repeated at once.
     // - It is not the oldest reply, and nothing else is buffered.
@@ -319,7 +323,8 @@ export class ReplyQueue {
 
   /** Encodes a reply, and returns its size for COMMANDLOG. Returns 0 for pub/sub output and for a suppressed reply. */
   #encode(reply: Reply): number {
-    // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
+    // As in Redis, CLIENT REPLY does not suppress pub/sub messages (`push`) or the confirmations of SUBSCRIBE and its
+    // relatives (`consecutiveReplies`, one per channel).
     if (reply.type === "push" || reply.type === "consecutiveReplies") {
       this.out.reply(reply);
       return 0;
