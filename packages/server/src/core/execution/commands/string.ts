@@ -1,9 +1,14 @@
 /**
- * GET, SET and the other commands on the whole value of one string.
+ * GET, SET and the other commands on the whole value of one string. In a command's declaration, `check` validates the
+ * arguments before the command is sent to a shard, and `run` is the handler. `CommandSpec` documents the other fields.
  *
- * Each handler first looks its key up. A lookup returns null if the key does not exist (`exists` returns false), and
- * undefined if the command cannot continue. After undefined, the handler returns `ABORTED`. The usual cause is that the
- * key's row is not in memory, and the handler then runs again when the row has been fetched.
+ * Each handler first looks its key up, in one of three ways:
+ * - `context.get` returns the row, or null if the key does not exist.
+ * - `context.metadata` does the same, but the row has only the value's length instead of its bytes.
+ * - `context.exists` returns true or false.
+ *
+ * All three return undefined if the command cannot continue, and the handler then returns `ABORTED`. The usual cause is
+ * that the key's row is not in memory. In that case the handler runs again when the row has been fetched.
  */
 
 import { assert, LEVEL_2_VALUE_BYTES_MAX, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
@@ -41,6 +46,7 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   const options = parseStringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : NO_TTL;
+  // `form` is EX, PX, EXAT or PXAT.
   if (options.form !== undefined) {
     const expiry = parseExpiry("set", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof expiry !== "number") return expiry;
@@ -67,8 +73,8 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
 }
 
 /**
- * Validates the arguments of SET. Below format level 3, the maximum length of a value is lower, and conditions such as
- * IFEQ do not exist.
+ * Validates the arguments of SET before it is replicated. Below format level 3, `bytesMax` is lower, and conditions
+ * such as IFEQ are not accepted.
  */
 function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditions: boolean): Reply | undefined {
   const error = valueTooLong(args[1] as Uint8Array, bytesMax);
@@ -76,6 +82,7 @@ function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditio
   const options = parseStringOptions("set", args, 2);
   if (options === undefined || (options.condition !== undefined && !acceptsConditions)) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
+  // The current time is not known before the command is in the log, so 0 stands in for it.
   const expiry = parseExpiry("set", options.form, options.time as Uint8Array, 0);
   return typeof expiry === "number" ? undefined : expiry;
 }
@@ -84,7 +91,7 @@ function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditio
 function readsValue(args: readonly Uint8Array[]): boolean {
   for (let at = 2; at < args.length; at += 1) {
     const name = args[at] as Uint8Array;
-    // Only the option's name matters here, so any operand will do.
+    // `conditionOf` takes an option and its operand. The operand does not matter here, so `name` stands in for it.
     if (isWord(name, "get") || conditionOf(name, name) !== undefined) return true;
   }
   return false;
@@ -119,7 +126,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   let { expiresAtMs } = row;
   if (options.persist) expiresAtMs = NO_TTL;
   if (options.form !== undefined) {
-    // The time is validated only here, because Redis does not report an invalid time for a missing key.
+    // `check` has not validated the time, because Redis reports an invalid time only if the key exists.
     const expiry = parseExpiry("getex", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
@@ -177,16 +184,18 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
     events: SET,
+    // Tells admission control whose values SET reads: that of its key, or none.
     cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
     check: (args) => checkSet(args, STRING_BYTES_MAX, true),
     checkBelowLevel3: (args) => checkSet(args, LEVEL_2_VALUE_BYTES_MAX, false),
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
-      // The old value is not needed. But `put` must know whether the key exists, to count keys and to free old pages.
+      // SET does not read the old value. It looks the key up because `put` must know whether the key exists, in order
+      // to update the key count and to free the old value's pages.
       if (context.exists(slot, key) === undefined) return ABORTED;
-      // Unlike the RESP parser, the caller of a handler does not promise that the arguments stay valid. So `put` copies
-      // the value, unless the value is large and its buffer is known never to change (`canRetainWithoutCopy`).
+      // A handler's arguments may become invalid when it returns, so `put` copies the value. It skips the copy only for
+      // a large value in a buffer that is known never to change (`canRetainWithoutCopy`).
       const payload = args[1] as Uint8Array;
       const row = newRow(RowKind.string, NO_TTL, context.version, payload);
       // A value that is too long for one row is written as pages, and `put` then gets their head row.

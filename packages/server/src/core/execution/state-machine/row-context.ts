@@ -30,8 +30,8 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
  * `begin` resets it for each command. It has three layers:
  * - `CommandBudget` counts the command's work against its limits.
  * - `RowLookups` reads rows, and records cache misses.
- * - This class writes rows. It also maintains the key counts, frees the pages of replaced values, and tells the
- *   observers of a key.
+ * - This class writes rows. It also maintains the key counts, frees the pages of replaced values, and reports each
+ *   write to observers, such as keyspace notifications.
  *
  * The layers are base classes and not separate objects, so that a command pays for no forwarding calls.
  *
@@ -39,12 +39,12 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
  * before it changes the first one.
  */
 export class RowContext extends RowLookups implements CommandContext, SlicedContext {
-  /** The version of the rows that the command writes. */
+  /** The version that is stored in the rows that the command writes. WATCH compares versions to detect a write. */
   version = 0;
   /** The number of expired keys that have been deleted or replaced since `setClock`. */
   expiredRemoved = 0;
   readonly scripts: Scripts;
-  /** Only the coordinator's context can clear or swap databases within a command. It overrides this field. */
+  /** Clears or swaps whole databases. Undefined on a shard: only the coordinator's subclass of this class sets it. */
   readonly databases: DatabaseChanges | undefined;
   /** Set while the command runs in time slices. */
   slices: SlicedTransaction | undefined;
@@ -54,13 +54,13 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   events: KeyEvents | undefined;
   /** Sends those notifications, and the invalidations of client-side caching. */
   notifier: KeyNotifier = new KeyNotifier();
-  /** Set while clients are blocked on keys, for example in BLPOP. */
+  /** Learns of writes to keys on which clients are blocked, as in BLPOP. Undefined while no client is blocked. */
   readyKeys: ReadyKeyTracker | undefined;
-  /** Remembers when keys were created or deleted, for reads such as WATCH. */
+  /** Remembers when keys were created or deleted. WATCH needs this for a missing key, which has no row version. */
   history: ShardKeyHistory | undefined;
 
   readonly #databases: Databases;
-  /** Set while `change` runs. It identifies the values in the new rows, whose pages must not be freed. */
+  /** Set while `change` runs. It names the values that the new rows refer to, whose pages must not be freed. */
   #retainedValues: ReadonlySet<string> | undefined;
   #isApplyingRemoteChanges = false;
 
@@ -85,9 +85,11 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   }
 
   /**
-   * Resets the context before each run of a command, including a restart. `shardLevel` is the shard's format level,
-   * which selects the limits. `this.level` is the level whose rules the command follows. The two differ only for a
-   * read, which is not logged and so can follow the newest rules even on a shard with an older level.
+   * Resets the context before each run of a command, including a run after a cache miss.
+   *
+   * `shardLevel` is the shard's format level, which selects the limits. `this.level` is the level whose rules the
+   * command follows. The two differ only for a read. A read is not logged, so it can follow the newest rules even on a
+   * shard with an older level.
    */
   begin(limits: CommandLimits, shardLevel: Level = this.level): void {
     this.resetBudget(limits, shardLevel);
@@ -97,17 +99,20 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.pages.begin();
   }
 
+  /** Returns the same hash slot in another database. `database` is the client's number for it. */
   slotIn(database: number, slot: Slot): Slot {
     return this.#databases.slotIn(database, slot);
   }
 
+  /** The version of the last SWAPDB of the slot's database. WATCH treats that SWAPDB as a write of every key. */
   lastSwapOf(slot: Slot): number {
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
   /**
-   * Row versions are positions in one shard's log, so a key could get the same version again in another shard. WATCH
-   * therefore adds an offset that depends on the slot's epoch, which starts at 1 and increases with each move.
+   * WATCH adds this offset to row versions. Versions are LSNs of one shard, so after its slot has moved, a key could
+   * get the same version again in the new shard. The offset therefore depends on the slot's epoch, a counter that
+   * starts at 1 and increases with each move.
    */
   versionOffsetOf(slot: Slot): number {
     return versionOffsetOfEpoch(this.pages.ownership?.epochAndSeedsOf(slot)?.epoch ?? 1);
@@ -118,11 +123,12 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   put(commandSlot: Slot, key: Uint8Array, row: Row): void {
     const slot = slotFor(commandSlot, key);
     this.#announceChange(slot, key, true);
+    // Charge the written bytes, without checking the limit, because `put` cannot abort.
     this.workLeft -= row.payload.length;
     this.meter.add(ROW_WORK_BYTES);
 
     const oldExpiresAtMs = this.storedExpiryOf(slot, key);
-    // The old row is at hand only if the command has just read it. A plain SET has not.
+    // `oldRow` is undefined unless the command has just read the row with `get`. A plain SET calls only `exists`.
     const oldRow = this.takeLastLookup(slot, key);
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command replaces is known");
     if (oldExpiresAtMs === NO_ROW) this.counts.change(slot, 1);
@@ -144,10 +150,11 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #putHeadRow(slot: Slot, key: Uint8Array, row: Row, oldFieldExpiryMs: number): void {
     // The pages of a value are stored under its value id. The id is 0 if the value has never had pages.
     const valueId = idOf(row.payload);
-    // Storing a page marks its value id as used. That is not enough for a collection that once had pages and now fits
-    // in its head row: copying it allocates a new id, but stores no page. The id is therefore marked here too.
-    // Format level 2 lacks this step, and so can give the id to a second value. That bug is fixed only from level 3 on,
-    // because old entries must keep their effect when they are replayed.
+    // `allocateValueId` may return an id again until it is marked as used. Storing a page marks it, but a value can
+    // have a new id and no page. That happens on a COPY of a collection that once had pages and now fits in its head
+    // row. So the id is marked here too.
+    // Format level 2 lacks this step, and can give the id to a second value. That level keeps the bug, because
+    // old entries must have the same effect when they are replayed.
     if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);
@@ -171,7 +178,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     else edit.applyInPlace(buffer);
   }
 
-  /** The store does not edit a large payload in place, because another row may share its buffer. */
+  /** Edits a copy of the row. The store refuses to edit a large payload in place, since rows may share its buffer. */
   #editCopy(slot: Slot, key: Uint8Array, edit: RowEdit): void {
     const row = this.keyspace.get(slot, key, false);
     assert(row !== undefined && row !== null, "a row is read before it is edited");
@@ -231,8 +238,10 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   /**
    * Applies changes that come from outside the shard: from a cross-shard commit, or from a shard whose slots are moving
    * here. It differs from `change` in two ways:
-   * - It frees no pages. The sender lists the pages to free, and the caller has already queued them.
-   * - It invalidates no client caches. A cross-shard commit did so when it was prepared, and moved keys are unchanged.
+   * - It frees no pages of replaced values. The changes come with a list of the pages to free, which the caller has
+   *   already queued for garbage collection.
+   * - It sends no invalidations for client-side caching. A cross-shard commit has sent them in its prepare phase, and
+   *   a key does not change when its slot moves.
    */
   applyRemoteChanges(changes: readonly RowChange[]): void {
     this.#isApplyingRemoteChanges = true;
@@ -241,10 +250,12 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   }
 
   /**
-   * Whether all that is needed to write these keys is in memory. If not, it records the cache misses.
+   * Returns true if everything that is needed to write these keys is in memory. If not, it records the cache misses.
+   * For example, a transaction that has run in several time slices calls this, because rows may have been evicted
+   * between the slices.
    *
-   * This check is not charged to the command. A replica that runs a transaction in one time slice never calls it, and
-   * all replicas must charge the same amount.
+   * The check is not charged. All replicas must charge the same amount, and another replica may run the transaction in
+   * one time slice, without this check.
    */
   areCached(changes: Iterable<RowChange>): boolean {
     let areCached = true;
@@ -264,8 +275,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #announceChange(slot: Slot, key: Uint8Array, willExist: boolean): void {
     this.events?.changing(slot, key, willExist);
     if (this.#isApplyingRemoteChanges) return;
-    // With CLIENT TRACKING NOLOOP, the writer gets no invalidation for its own write. But if the write replaces an
-    // expired value, the writer must still hear of the expiry, so the change is reported without a writer.
+    // With CLIENT TRACKING NOLOOP, a client gets no invalidation for its own write. But the write may replace an
+    // expired value, and the client must hear of that expiry. So a command that has seen an expiry names no writer.
     this.notifier.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.notifier.writer);
   }
 
@@ -281,15 +292,15 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const valueId = idOf(payload);
     const mayFreePages = valueId !== 0 && !this.#isApplyingRemoteChanges;
-    // The top pages are those that the head row refers to directly. Garbage collection finds the others through them.
+    // `unlink` queues only the pages that the head row points to. Garbage collection finds the others through them.
     if (mayFreePages && !isStillReferenced(this, slot, key, payload, nextRow, this.#retainedValues))
       this.pages.unlink(slot, valueId, topPagesOf(payload));
     return nextExpiryOf(payload);
   }
 
   /**
-   * Updates the store's index of field expiries, which lists each hash under the earliest expiry time of its fields.
-   * A time of 0 means that no field has a TTL.
+   * Updates the store's field expiry index, through which a background job finds expired fields. It lists each hash
+   * under the earliest expiry time of its fields. A time of 0 means that no field has a TTL.
    */
   #updateFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     if (beforeMs === afterMs) return;

@@ -26,8 +26,9 @@ import type { CommandKeyspace, PageBudget, ShardPages } from "./shard-pages.ts";
 import type { LockCheck } from "./two-phase/locking-batch.ts";
 
 /**
- * A command fetches at most this many rows of unknown size in full, because more could exceed its memory limit. For
- * further rows it first fetches only the metadata, which includes the length of the value.
+ * The number of missing rows that a command fetches with their values before it knows their sizes. It is 8, because 8
+ * rows of the maximum size (8 MiB) reach the command's memory limit at format level 2. For further rows, the command
+ * first fetches only the metadata, which includes the length of the value.
  */
 const FULL_ROW_FETCHES_MAX: number = LEVEL_2_COMMAND_VALUES_BYTES_MAX / LEVEL_2_VALUE_BYTES_MAX;
 
@@ -35,15 +36,16 @@ const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
 );
 
+/** The shard's counts of keys, of keys with a TTL, and of hashes with field TTLs. */
 export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
  * The reading half of `RowContext`. It looks keys up in memory, hides expired keys, and charges each lookup to the
  * command's limits. `CommandContext` documents the methods that command handlers call.
  *
- * A lookup returns null for a key that does not exist (`exists` returns false), and undefined if the command cannot
- * continue. After undefined, the handler returns ABORTED without having written anything. It may look up more keys
- * first, so that all missing rows are fetched together. An abort has one of these causes:
+ * `get` and `metadata` return null for a key that does not exist, and `exists` returns false. All three return
+ * undefined if the command cannot continue. The handler then returns ABORTED without having written anything. It may
+ * look up more keys first, so that all missing rows are fetched together. An abort has one of these causes:
  * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
  * - An error (`abortError`), which becomes the command's reply. For example, the command has exceeded a limit, or it
  *   needs the cross-shard coordinator.
@@ -54,10 +56,9 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
 export class RowLookups extends CommandBudget implements PageBudget {
   /** The format level whose rules the command follows. */
   level: Level = LEVEL_1;
-  /**
-   * The seed of the command's random numbers. For a write it is derived from the LSN. For a read the caller chooses it.
-   */
+  /** Seeds the command's random numbers, as in SPOP. A write uses its LSN, so that all replicas agree. */
   seed = 0;
+  /** The command's access to the pages of large values. */
   readonly pages: ShardPages;
   /** The locks that a two-phase commit holds on this shard. The caller sets this field after `RowContext.begin`. */
   locks: LockCheck | undefined;
@@ -77,8 +78,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   /** The rows that the command needs and that are not in memory. */
   missingRows: RowToFetch[] = [];
   /**
-   * The complete key lists that were fetched for the command (KEYS, for example), by physical database. That is the
-   * database's number in the store, which differs from the client's number after SWAPDB.
+   * For each physical database, the list of all its keys, if that has been fetched for the command. KEYS needs such a
+   * list when it runs in a transaction or script.
    */
   readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
   /** The physical database whose keys must be listed, because the command needs them and `keyLists` lacks them. */
@@ -99,7 +100,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
   #lastRow: Row | null | undefined = undefined;
   /** What `Keyspace.expiryOf` returned, if the last lookup was `exists`. */
   #lastExpiresAtMs: number | undefined = undefined;
-  /** The address of `#lastRow` in the store's memory. */
+  /** The address of `#lastRow` in the store's memory (`MemoryRows`). */
   protected lastRowAddress = 0;
 
   constructor(
@@ -131,7 +132,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   get(commandSlot: Slot, key: Uint8Array): Row | null | undefined {
     const slot = slotFor(commandSlot, key);
     if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
-    // If the reply may refer to the row's bytes, the store must never edit those bytes in place.
+    // Unless the reply is self-contained, it may hold a view of the row's bytes. `isShared` then tells the store never
+    // to edit those bytes in place.
     const isShared = !this.pages.isReplySelfContained;
     const row = this.keyspace.get(slot, key, isShared);
     this.#lastKey = key;
@@ -146,13 +148,13 @@ export class RowLookups extends CommandBudget implements PageBudget {
     }
     this.keyHits += 1;
     if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
-    // Some rows without a TTL are stored with a placeholder as their expiry time (see `isReadyToReplace`).
+    // Some keys without a TTL are stored with a placeholder expiry time (`isReadyToReplace` says why). Handlers see 0.
     return withoutPlaceholderExpiry(row);
   }
 
   /**
-   * Continues `get` when the value is not in memory. If the row's metadata is in memory, it may show that the value
-   * need not be fetched.
+   * Continues `get` when the value is not in memory. The row's metadata may still be in memory. If it shows that the
+   * key has expired, or that the value is too large for the command, the value may not have to be fetched.
    */
   #getUncached(slot: Slot, key: Uint8Array): null | undefined {
     const metadata = this.keyspace.metadata(slot, key);
@@ -180,6 +182,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
       this.recordMissingMetadata(slot, key);
       return undefined;
     }
+    // The command may go on to replace or delete the row.
     if (row !== null && row.expiresAtMs > 0 && !this.isReadyToReplace(slot, key)) return undefined;
     if (row !== null && this.isUnexpired(row.expiresAtMs)) {
       this.keyHits += 1;
@@ -201,6 +204,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
       this.recordMissingMetadata(slot, key);
       return undefined;
     }
+    // `expiresAtMs` is NO_ROW (negative) if the key does not exist, and 0 if it has no expiry time.
     if (expiresAtMs > 0 && !this.isReadyToReplace(slot, key)) return undefined;
     const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
     if (exists) this.keyHits += 1;
@@ -233,6 +237,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     const keys = this.counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.databaseToList = database;
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
+    // Leave out expired keys, and the keys of slots that this shard does not own.
     return keys?.filter(
       (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
     );
@@ -246,8 +251,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- Expiry
 
   /**
-   * Checks an expiry time on which the command's reply depends. If the time has passed, this sets `hasSeenExpiry`, and
-   * if log time has not reached it yet, also `awaitsLogTime`.
+   * Checks an expiry time on which the command's reply depends. 0 means no TTL. If `nowMs` has reached the expiry time,
+   * this sets `hasSeenExpiry`. If log time has not reached it yet, this sets `awaitsLogTime` too.
    */
   isUnexpired(expiresAtMs: number): boolean {
     if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
@@ -264,12 +269,13 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- What a later `put` or `delete` of the key needs
 
   /**
-   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. If the
-   * old value may have pages or field TTLs, they need its row to clean those up. Unless that row is in memory or is a
-   * plain string, this method records a cache miss and returns false.
+   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. They
+   * need nothing more to replace a string without pages. For any other value they need the old row, to clean up its
+   * pages and field TTLs. If that row is not in memory, this method records a cache miss and returns false.
    *
-   * Callers skip this check for a row without an expiry time. That is safe because a value with pages or field TTLs is
-   * always stored with one. If its key has no TTL, it gets the placeholder NEVER_MS (see `placeholder-expiry.ts`).
+   * Callers skip this check for a key without an expiry time, so that SET usually needs no disk read. That is safe
+   * because a value with pages or field TTLs is always stored with an expiry time. If its key has no TTL, that time is
+   * the placeholder NEVER_MS (`placeholder-expiry.ts`).
    */
   protected isReadyToReplace(slot: Slot, key: Uint8Array): boolean {
     const kind = this.keyspace.kindOf(slot, key);
@@ -278,7 +284,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     return false;
   }
 
-  /** Returns the same as `Keyspace.expiryOf`, from the last lookup if that was for this key. */
+  /** Returns the key's stored expiry time, like `Keyspace.expiryOf`. Reuses the last lookup if it was for this key. */
   protected storedExpiryOf(slot: Slot, key: Uint8Array): number | undefined {
     if (key !== this.#lastKey || slot !== this.#lastSlot) return this.keyspace.expiryOf(slot, key);
     if (this.#lastRow === null) return NO_ROW;
@@ -286,8 +292,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
   }
 
   /**
-   * Returns the stored row that the last lookup found for this key, or null if it found none. Returns undefined unless
-   * that lookup was a `get` of this key. It also forgets the lookup.
+   * If the last lookup was a `get` of this key, returns the stored row that it found, or null if it found none.
+   * Otherwise returns undefined. In both cases, the last lookup is then forgotten.
    */
   protected takeLastLookup(slot: Slot, key: Uint8Array): Row | null | undefined {
     const isSameKey = key === this.#lastKey && slot === this.#lastSlot;
@@ -303,8 +309,9 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- The causes of an abort
 
   /**
-   * The command needs something that is not in memory. A handler may go on after a miss, to find more missing rows. An
-   * error that it then hits might not occur on other replicas, so the miss takes precedence over `abortError`.
+   * The command needs something that is not in memory. This takes precedence over `abortError`, for this reason: a
+   * handler may go on after a miss, to find more missing rows. It could then hit an error that does not occur on a
+   * replica that has all the rows in memory.
    */
   get hasCacheMiss(): boolean {
     return this.missingRows.length > 0 || this.databaseToList !== undefined;
@@ -318,6 +325,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     this.missingRows.push(page);
   }
 
+  /** Call this if a head row or page refers to a page that does not exist. */
   failOnLostPage(): void {
     this.abortWith(LOST_PAGE);
   }

@@ -24,6 +24,7 @@ const out = new ByteWriter(4096);
 export class BufferedCollection {
   /** The value id, or 0 if the collection has never had pages. */
   readonly id: number;
+  /** Reads the collection's pages, and buffers the changes to them. */
   readonly pages: BufferedPages;
   /** The earliest expiry time of a hash's fields, or 0 if no field has a TTL. */
   nextExpiryMs = 0;
@@ -38,7 +39,7 @@ export class BufferedCollection {
   /** The trees that have been opened. */
   readonly #trees: (Tree | undefined)[] = [undefined, undefined];
 
-  /** `payload` is that of the head row (`head-row.ts`), or undefined for a new collection. */
+  /** `payload` is the head row's payload, or undefined for a new collection. `head-row.ts` has its layout. */
   constructor(shapes: readonly Shape[], payload: Uint8Array | undefined, store: PageStore, slot: Slot) {
     this.#shapes = shapes;
     this.#store = store;
@@ -64,8 +65,7 @@ export class BufferedCollection {
     at += 1;
     for (let i = 0; i < this.#storedTreeCount; i += 1) {
       this.#rootOffsets[i] = at;
-      // Skip a 2-byte length and a leaf of that length. A length of 0 means that the root is a separate page, and a
-      // 4-byte element count follows instead.
+      // Skip the root: a 2-byte length, and then either a leaf of that length or, if it is 0, a 4-byte element count.
       at += 2 + (u16At(payload, at) || 4);
     }
     this.#rootOffsets[this.#storedTreeCount] = at;
@@ -116,7 +116,10 @@ export class BufferedCollection {
     return treeNumber < this.#storedTreeCount && u16At(this.#payload, this.#rootOffsets[treeNumber] as number) === 0;
   }
 
-  /** Encodes the new head row, and returns it with the changes to the pages. */
+  /**
+   * Encodes the new head row, and returns it with the changes to the pages: pages to write or delete (`pages`), pages
+   * to edit in place (`edits`), and the roots of removed subtrees, which are garbage-collected later (`unlinked`).
+   */
   encodeChanges(): EncodedChanges {
     const { pages } = this;
     for (let i = 0; i < this.#shapes.length; i += 1) {
@@ -127,7 +130,7 @@ export class BufferedCollection {
       else if (this.#hadRootPage(i)) pages.delete(rootNumber(i));
     }
     const id = this.id === 0 && pages.changes.size > 0 ? this.#store.allocateValueId() : this.id;
-    // Empty trees at the end are not stored, except for the first tree.
+    // Empty trees at the end are not stored. The first tree is stored even if it is empty.
     let treeCount = this.#shapes.length;
     while (treeCount > 1 && this.countOf(treeCount - 1) === 0) treeCount -= 1;
     out.reset();
@@ -144,8 +147,8 @@ export class BufferedCollection {
     out.u8(treeCount);
     for (let i = 0; i < treeCount; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
-    // If a payload fills its whole buffer, callers keep it instead of copying it (`canRetainWithoutCopy`). But `out` is
-    // reused, so return a copy in that case.
+    // The store assumes that it may keep a payload that fills its whole buffer, without a copy. But the next call
+    // overwrites `out`, so a payload that fills `out` must be copied here.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }

@@ -23,7 +23,7 @@ export class InPlaceCollection implements Pages {
   head: Uint8Array = EMPTY_BYTES;
   /** The earliest expiry time of a hash's fields, or 0 if no field has a TTL. */
   nextExpiryMs = 0;
-  /** The offset of the type-specific data in `head`. */
+  /** The offset in `head` of the type-specific data, such as a stream's last ID. */
   typeDataAt = 0;
   /** The pending change to the head row. */
   readonly headEdit: HeadEdit = new HeadEdit();
@@ -35,12 +35,17 @@ export class InPlaceCollection implements Pages {
   #slot: Slot | undefined;
   #pages: EditablePageStore | undefined;
 
-  /** `shapes` has one `Shape` per tree, which gives the tree's key length and maximum leaf size. */
+  /** `shapes` has one `Shape` per tree, which gives the length of the tree's sort keys and its maximum leaf size. */
   constructor(shapes: readonly Shape[]) {
     this.trees = shapes.map((shape, treeNumber) => new InPlaceTree(this, shape, treeNumber));
   }
 
-  /** Decodes a head row, whose layout is in `head-row.ts`. This reads no page. */
+  /**
+   * Decodes a head row, without reading any page. The row consists of these parts (`head-row.ts`):
+   *
+   *   flags | value id and next page number (optional) | earliest field expiry (optional) | number of trees |
+   *   the root of each tree | type-specific data
+   */
   open(head: Uint8Array, pages: EditablePageStore, slot: Slot): void {
     const flags = head[0] as number;
     const hasValueId = (flags & HAS_VALUE_ID) !== 0;
@@ -64,8 +69,8 @@ export class InPlaceCollection implements Pages {
         tree.openEmpty();
         continue;
       }
-      // A tree that is a single leaf is stored here, after its length. A length of 0 means that the root is a separate
-      // page, and the tree's element count follows instead.
+      // Each root starts with a 2-byte length. If the whole tree is one leaf, that leaf follows. Otherwise the length
+      // is 0, the root is a separate page, and the tree's 4-byte element count follows.
       const leafBytes = u16At(head, at);
       this.#rootOffsets[i] = at;
       at += 2;
@@ -92,6 +97,7 @@ export class InPlaceCollection implements Pages {
     const rootOffset = this.#rootOffsets[treeNumber] as number;
     // A tree that is a single leaf is stored in the head row, so no page changes.
     if (tree.isLeaf) return this.headEdit.editRoot(rootOffset, edit);
+    // This records the edit of the leaf, and the changes to the element counts in the pages above it.
     tree.collectEdits(edit, delta, this.#edits);
     if (delta !== 0) this.headEdit.addToCount(rootOffset, delta);
   }
@@ -110,7 +116,7 @@ export class InPlaceCollection implements Pages {
       pages.editPage(this.#slot as Slot, this.#valueId, this.#edits[i] as PageEdit);
   }
 
-  // --- `Pages`, through which the trees read their pages
+  // --- The interface `Pages`, through which the trees read. A page that is not in memory is queued for fetching.
 
   has(pageNumber: number): boolean {
     return this.#pages?.page(this.#slot as Slot, this.#valueId, pageNumber) !== undefined;
@@ -120,6 +126,7 @@ export class InPlaceCollection implements Pages {
     return this.#pages?.page(this.#slot as Slot, this.#valueId, pageNumber) ?? abortCommand();
   }
 
+  /** Reads ahead for a command that is about to abort, so that its next run misses fewer pages (`PagePrefetcher`). */
   peek(pageNumber: number, bytes: number): Uint8Array | undefined {
     return this.#pages?.peekPage(this.#slot as Slot, this.#valueId, pageNumber, bytes);
   }

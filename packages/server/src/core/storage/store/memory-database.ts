@@ -13,19 +13,23 @@ export interface DatabaseDependencies {
   readonly newPrefix: () => PrefixId;
 }
 
-/** The key prefix of a database at the moment when a flush freezes it, with the changed field expiries. */
+/**
+ * What a flush needs of one database besides its rows. A flush starts by *freezing* the state that it will write, as
+ * LevelDB makes its memtable immutable. Later changes go into the next flush.
+ */
 export interface FrozenPrefix {
   readonly database: MemoryDatabase;
-  /** The prefix under which the flush writes the rows. A clear can replace it before the flush completes. */
+  /** The prefix under which the flush writes the rows. A later `clear` changes only `database.prefix`. */
   readonly prefix: PrefixId;
   /** The prefix that the previous flush used, if the database was cleared since then. Its rows become garbage. */
   readonly oldPrefix: PrefixId | undefined;
   /**
-   * True if the engine has no prefix record for this database yet. That record says which database a prefix holds.
+   * True if the engine has no *prefix record* for this database yet. That record says which replica and database a key
+   * prefix belongs to.
    */
   readonly isNew: boolean;
   /**
-   * The changes to the index of field expiries, by key (latin1). A field expiry is the earliest expiry time among the
+   * The changes to the field expiry index, by key (latin1). A field expiry is the earliest expiry time among the
    * fields of one hash.
    */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
@@ -39,8 +43,8 @@ export interface FrozenPrefix {
  * indexes (`KeyIndex`) that point to its rows. One finds a row by its key, and the other finds a page by its name.
  *
  * In the engine, all keys of a database start with the same 4-byte key prefix. `clear` takes constant time because it
- * only switches to empty indexes and a new prefix. Until that switch has been flushed, a database therefore has up to
- * three prefixes: the current one, the one in the flush in flight, and the durable one.
+ * only switches to empty indexes and a new prefix. The switch is durable only after the next flush. So a database can
+ * have three prefixes at once: the current one, the one that a flush in flight is writing to, and the durable one.
  */
 export class MemoryDatabase implements Database {
   readonly number: number;
@@ -59,7 +63,7 @@ export class MemoryDatabase implements Database {
   #frozenPrefix: PrefixId;
   /** The prefix under which a restart would find the rows. */
   durablePrefix: PrefixId;
-  /** True once a write batch, durable or in flight, has told the engine about this database (`prefixes.ts`). */
+  /** True once the database's prefix record is in a write batch, which may still be in flight (`prefixes.ts`). */
   hasPrefixRecord: boolean;
 
   /**
@@ -79,8 +83,8 @@ export class MemoryDatabase implements Database {
     this.#prefix = prefix;
     this.#frozenPrefix = prefix;
     this.durablePrefix = prefix;
-    // The prefix record of database 0 is written when the keyspace is created. The others get theirs with their first
-    // rows.
+    // The prefix record of database 0 is written when the keyspace is created. For another database, the flush of its
+    // first rows writes the record.
     this.hasPrefixRecord = number === 0 || !isNew;
   }
 
@@ -123,7 +127,10 @@ export class MemoryDatabase implements Database {
     return this.#rows.metadata(address);
   }
 
-  /** Looks the key up and counts the access. A positive result is the row's address; see `MemoryRows.find`. */
+  /**
+   * Looks the key up and counts the access. A positive result is the row's address in `MemoryRows`. ABSENT (0) means
+   * that the key does not exist, and a negative result that the engine must be read.
+   */
   #find(slot: Slot, key: Uint8Array): number {
     const rows = this.#rows;
     rows.currentKey.set(key);
@@ -140,7 +147,7 @@ export class MemoryDatabase implements Database {
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
     this.#rows.currentKey.set(key);
     const address = this.#rows.find(this.#keyIndex, slot);
-    // A tombstone has the kind 0.
+    // `RowKind` is the type of a value. A tombstone has the kind 0, for which this returns undefined.
     return address > 0 ? ((this.#rows.kindOf(address) || undefined) as RowKind | undefined) : undefined;
   }
 
@@ -209,9 +216,9 @@ export class MemoryDatabase implements Database {
   }
 
   /**
-   * Marks the page index as incomplete, because a snapshot's page goes to the engine without an index entry. A page
-   * that is not in the index must then be looked up in the engine. The index stays incomplete, because only key indexes
-   * are ever loaded from the engine.
+   * Marks the page index as incomplete in all slots, because a snapshot's page goes to the engine without being added
+   * to that index. A page that the index lacks must then be looked up in the engine. The page index stays incomplete:
+   * unlike the index of keys, it is never rebuilt from the engine.
    */
   addSnapshotPage(): void {
     this.#pageIndex.completeBelowSlot = 0;
@@ -219,7 +226,7 @@ export class MemoryDatabase implements Database {
 
   // --- flushing and clearing
 
-  /** Returns this database's state for a new flush. The caller must freeze the rows too, before it yields. */
+  /** Returns this database's state for a new flush. The caller must call `MemoryRows.freeze` in the same event. */
   freeze(): FrozenPrefix {
     const fieldExpiries = this.#fieldExpiries;
     if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();

@@ -44,6 +44,7 @@ import {
  * The rest of the store uses these parts directly.
  */
 export class MemoryKeyspace implements Keyspace {
+  /** Set while slots move to another shard, so that rows that change during the move are copied again. */
   observer: RowObserver | undefined;
   readonly group: GroupId;
   readonly replica: ReplicaId;
@@ -53,7 +54,10 @@ export class MemoryKeyspace implements Keyspace {
   readonly lifecycle: Lifecycle;
   readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
-  /** Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. */
+  /**
+   * Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. This is
+   * allowed only for a command that has already wasted much work on restarts after cache misses.
+   */
   #blockingReads: BlockingReadPolicy | undefined;
 
   /**
@@ -121,6 +125,7 @@ export class MemoryKeyspace implements Keyspace {
 
   /**
    * Reads a missing row from the engine synchronously, if `allowBlockingReads` permits. Returns true if it was read.
+   * `name` is a key or a page's name, and `keyIndex` is the in-memory index to which the row belongs.
    */
   #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
     const policy = this.#blockingReads;
@@ -137,6 +142,7 @@ export class MemoryKeyspace implements Keyspace {
     return this.#rows.frequencies.estimate(this.#rows.currentKey.hashCode);
   }
 
+  /** Queues a key for `prefetchKeys`, which loads rows from memory into the CPU cache. It never reads the disk. */
   addPrefetchKey(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
     const database = this.databases.get(databaseOf(slot));
     if (database === undefined || to - from > KEY_BYTES_MAX) return;
@@ -148,6 +154,7 @@ export class MemoryKeyspace implements Keyspace {
     this.#rows.prefetcher.run();
   }
 
+  /** Reads rows from the engine into memory. They are not evicted until the caller releases `pins`. */
   fetch(
     rows: readonly RowToFetch[],
     done: (pins: Pins) => void,
@@ -162,6 +169,7 @@ export class MemoryKeyspace implements Keyspace {
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
     this.#beginWrite();
+    // Active expiry finds only flushed keys, so a flush is due when the earliest unflushed key expires.
     this.flushState.noteExpiry(row.expiresAtMs);
     this.observer?.changed(slot, key, false);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, row);
@@ -212,7 +220,8 @@ export class MemoryKeyspace implements Keyspace {
       if (number !== undefined && database.number !== number) continue;
       coverageProbe("store: database cleared");
       database.clear();
-      // The system rows are stored under the prefix of database 0, so they must move to its new prefix.
+      // `clear` can switch to a new key prefix. The system rows are stored under the prefix of database 0, so the next
+      // flush must write them again.
       if (database.number === 0) this.systemRows.rewriteAll();
     }
   }
@@ -241,6 +250,7 @@ export class MemoryKeyspace implements Keyspace {
   }
 
   putSystem(name: string, bytes: Uint8Array, isBulk = false): void {
+    // A large system row counts toward the size of the memtable, so that it can trigger a flush.
     if (isBulk) this.#rows.arena.countUnflushed(bytes.length);
     this.systemRows.put(name, bytes);
   }

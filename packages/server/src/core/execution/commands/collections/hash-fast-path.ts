@@ -16,16 +16,18 @@ type Args = readonly Uint8Array[];
  * The fast path for hashes: the common reads, such as HGET and HGETALL, and writes that change one field in place.
  * `Hash` is the slow path. One instance serves all commands, and refers to the hash that was opened last.
  *
- * `tree` is the hash's B+tree, and also a cursor that `seek` moves to a field. A stored value starts with a header: a
- * flag byte, followed by the expiry time if the field has a TTL (`hash-field.ts`). Such a field is also in a second
- * tree, the TTL tree, which only the slow path changes.
+ * `tree` is the hash's B+tree. It is also a cursor, which `seek` moves to a field.
  *
- * `tree.valuePrefix` returns the first bytes of the value, including that header, without reading an overflow page.
+ * A stored value starts with a header: a flag byte, followed by the expiry time if the field has a TTL. Fields with a
+ * TTL are also listed in a second tree, the TTL tree, which only the slow path changes.
+ *
+ * A field that is too long for its leaf continues in separate *overflow pages*, but the header always stays in the
+ * leaf. `tree.value` returns the whole value. `tree.valuePrefix` returns at least the header, and reads only the leaf.
  */
 class FastHash extends InPlaceEditor {
   // --- Writes
 
-  /** Also returns false if any field has a TTL, because a write might then have to update the TTL tree. */
+  /** Refuses a hash in which any field has a TTL, because a write might then have to update the TTL tree. */
   override openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     return super.openForEdit(context, slot, key) && this.nextExpiryMs === 0;
   }
@@ -36,8 +38,9 @@ class FastHash extends InPlaceEditor {
   }
 
   /**
-   * Adds `by` to a field, and returns the sum. This works for integers of up to 15 digits (`parseShortInteger`), and a
-   * missing field counts as 0. Returns undefined without a change if the slow path is needed.
+   * Adds `by` to a field, and returns the sum. A missing field counts as 0. Returns undefined without a change if the
+   * slow path is needed. That includes an operand that is not an integer of up to 15 digits, for which
+   * `parseShortInteger` returns NaN.
    */
   increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);
@@ -46,7 +49,7 @@ class FastHash extends InPlaceEditor {
     return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
   }
 
-  /** Implements `set`. The cursor must be at the field or, if it does not exist, at its place in the order. */
+  /** Does the work of `set` and returns its result. Call `seek(field)` first, and pass what it returns as `exists`. */
   #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
     const bytes = encodeField(value, NO_TTL);
     const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
@@ -72,8 +75,8 @@ class FastHash extends InPlaceEditor {
   }
 
   /**
-   * True if the field at the cursor has not expired. Its expiry time is read only if some field of the hash has
-   * expired.
+   * True if the field at the cursor has not expired. The field's own expiry time is read only if the earliest one in
+   * the hash, `nextExpiryMs`, has passed.
    */
   get isLive(): boolean {
     const { nextExpiryMs, context } = this;
@@ -85,7 +88,8 @@ class FastHash extends InPlaceEditor {
   /** The value of the field at the cursor. */
   get fieldValue(): Uint8Array {
     const { tree } = this;
-    // `locate` gives the value's offsets in its leaf. It returns false for a long element, which has overflow pages.
+    // `locate` sets `page` to the leaf, and `valueFrom` and `valueEnd` to the value's offsets in it. It returns false
+    // if the field has overflow pages.
     if (tree.locate())
       return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
     return tree.value.subarray(headerBytesOf(tree.valuePrefix[0]));
@@ -95,7 +99,7 @@ class FastHash extends InPlaceEditor {
     return this.tree.valueLength - headerBytesOf(this.tree.valuePrefix[0]);
   }
 
-  /** Appends the value of the field at the cursor to the reply, which `packer` encodes straight from the pages. */
+  /** Appends the value of the field at the cursor to the reply. `packer` builds that reply directly as RESP bytes. */
   packFieldValue(): void {
     const { tree } = this;
     if (tree.locate())

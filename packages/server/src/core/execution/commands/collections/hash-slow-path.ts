@@ -7,7 +7,7 @@ import { eachMember } from "./each-member.ts";
 import { encodeField, expiryAt, expiryKey, expiryOfField, headerBytesOf } from "./hash-field.ts";
 import { HASH } from "./types.ts";
 
-/** `expiredFields` stops after about this many bytes, because deleting more could exceed a command's work limit. */
+/** `expiredFields` stops at about this total length of field names, so that deleting them stays within work limits. */
 const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
 
 /**
@@ -15,8 +15,9 @@ const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
  * expiry time. An expired field stays stored until a background job of the shard's leader deletes it. Until then it is
  * invisible to all commands except HLEN.
  *
- * Each tree is also a cursor, which `seek` moves to an element. In the TTL tree, an element's `key` is an expiry time,
- * and its `name` is the field.
+ * `tree` holds the fields, and `buffered` is the `BufferedCollection` with both trees. Each tree is also a cursor,
+ * which `seek` moves to an element. An element consists of a sort key (`key`), a `name` and a `value`. In the TTL tree,
+ * the sort key is the expiry time, the name is the field, and the value is empty.
  */
 export class Hash extends Collection {
   #expiriesChanged = false;
@@ -129,7 +130,7 @@ export class Hash extends Collection {
     return fields;
   }
 
-  /** Removes expired fields. `fields` must be the result of `expiredFields`, which is a prefix of the TTL tree. */
+  /** Removes expired fields. `fields` must come from `expiredFields`, so that they are the first in the TTL tree. */
   removeExpired(fields: readonly Uint8Array[]): void {
     eachMember(this, fields, (field) => {
       if (this.seek(field)) this.tree.remove();
@@ -142,14 +143,15 @@ export class Hash extends Collection {
   get nextLiveExpiryMs(): number {
     const expiries = this.#ttlTree();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
+    // `rank` is the number of elements before the cursor, and `seekAt(n)` moves to the element with rank n.
     const expiredCount = expiries.rank();
     if (expiredCount > 0 && expiries.seekAt(expiredCount - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expiredCount) ? expiryAt(expiries.key, 0) : 0;
   }
 
   /**
-   * Tells the context that the reply treats a field as expired. A read must then hold its reply until log time has
-   * reached `expiresAtMs`. `isUnexpired` is called only for its side effect, which is to record this.
+   * Tells the context that the reply depends on a field having expired at `expiresAtMs`. A read then holds its reply
+   * until log time has reached that time. `isUnexpired` records this as a side effect, and its result is not needed.
    */
   #noteExpired(expiresAtMs: number): void {
     this.context.isUnexpired(expiresAtMs);
@@ -163,8 +165,9 @@ export class Hash extends Collection {
   }
 
   /**
-   * Seeks a field only so that its missing pages are queued for fetching (see `eachMember`). If the command changes
-   * TTLs, it does the same for the field's entry in the TTL tree.
+   * `eachMember` calls this for a command's remaining fields after one of them has missed a page, so that all missing
+   * pages are fetched together. It only seeks the field. If the command has changed a TTL, it also seeks the field in
+   * the TTL tree.
    */
   override prefetch(field: Uint8Array): void {
     if (this.seek(field) && this.#expiriesChanged && this.expiresAtMs !== 0)

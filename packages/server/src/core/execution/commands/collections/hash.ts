@@ -1,12 +1,14 @@
 /**
- * The commands on hashes, except those on the TTLs of fields. A hash is stored as a B+tree (`storage/btree/`), and
- * there are two ways to use it:
+ * The commands on hashes, except those on the TTLs of fields. A hash is stored as a B+tree (`storage/btree/`), and a
+ * handler accesses it in one of two ways:
  * - `fastPath` reads fields, and changes one field in place. It allocates almost nothing.
- * - `Hash`, the slow path, can make any change. A write uses it if the fast path declines, which happens before
- *   anything has changed.
+ * - `Hash`, the slow path, can make any change. It buffers its changes until `save`.
  *
- * Both paths throw if the command cannot continue (`../abort.ts`): if a row or page is not in memory, if the command
- * exceeds a limit, or if its reply is an error such as WRONGTYPE.
+ * HSET, HDEL and HINCRBY try the fast path first. If it cannot make the change, it changes nothing, and the command
+ * uses the slow path.
+ *
+ * Both paths throw if a row or page is not in memory, if the command exceeds a limit, or if its reply is an error such
+ * as WRONGTYPE. `defineCommands` wraps each handler, and turns the exception into `ABORTED` or into the error reply.
  */
 
 import { latin1Bytes, type Slot } from "../../../base/index.ts";
@@ -46,7 +48,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   const hash = Hash.open(context, slot, arg(args, 0));
   let added = 0;
   const fields = args.filter((_, at) => at % 2 === 1);
-  // Normally each change copies its leaf. With several fields, copy a leaf only once, and then edit that copy in place.
+  // The slow path normally copies a leaf for each change. With several fields, make it copy each leaf only once.
   if (fields.length > 1) hash.tree.editLeavesInPlace();
   eachMember(hash, fields, (field, at) => {
     if (hash.set(field, arg(args, 2 + at * 2), NO_TTL)) added += 1;

@@ -4,26 +4,29 @@ import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
 /**
- * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
- * has to be split or merged. Most writes need nothing more, and so avoid the allocations of the slow path,
- * `Collection`.
+ * The fast path for writes to a collection, such as a hash or a set. It inserts, removes or updates one element in
+ * place, provided that no page has to be split or merged. Most writes need nothing more, and so avoid the allocations
+ * of the slow path, `Collection`.
  *
- * A command calls `openForEdit`, seeks the element, gets an edit from a `plan` method, and passes it to `applyEdit`. If
- * `openForEdit` returns false or the `plan` method returns undefined, nothing has changed, and the command must use the
- * slow path.
+ * A command calls `openForEdit` and seeks the element. It then calls a `plan` method such as `planInsert`, which
+ * returns a description of the change (a `PageEdit`), and passes that to `applyEdit`. If `openForEdit` returns
+ * false or the `plan` method returns undefined, nothing has changed, and the command must use the slow path.
+ *
+ * The base class `CollectionReader` provides `find`, `seek` and `tree`. It extends `InPlaceCollection`, which holds the
+ * head row (`head`) and the recorded edits.
  */
 export class InPlaceEditor extends CollectionReader {
   #slot: Slot = 0 as Slot;
   #key: Uint8Array = EMPTY_BYTES;
 
   /**
-   * Opens the collection at a key for editing. Returns false if the key does not exist, or if the context buffers its
-   * writes, as transactions and scripts do.
+   * Opens the collection at a key for editing. Returns false if the key does not exist. Also returns false in a
+   * transaction or script, whose context buffers all writes and therefore has no `editRow`.
    */
   openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // Format level 2 could give several collections the same value id. Only the slow path repairs such an id
-    // (`btree/value-id.ts`).
+    // A bug in format level 2 could give several collections the same value id. From level 3 on, a write must first
+    // replace such a *legacy id* or make it exclusive, and only the slow path can do that (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
@@ -32,8 +35,8 @@ export class InPlaceEditor extends CollectionReader {
   }
 
   /**
-   * Plans to insert a member, such as a hash's field, into a tree that is ordered by the members' hash codes. Call it
-   * after a `seek` that did not find the member. That `seek` has also computed `hashCode`.
+   * Plans to insert a member, such as a hash's field. The tree must be ordered by the hash codes of its members. Call
+   * this after a `seek` that did not find the member, because that `seek` sets the cursor and `this.hashCode`.
    */
   planInsert(member: Uint8Array, value: Uint8Array, tree: InPlaceTree = this.tree): PageEdit | undefined {
     return tree.planInsert(this.hashCode, member, value);
@@ -50,7 +53,7 @@ export class InPlaceEditor extends CollectionReader {
 
   /**
    * Charges the command for the recorded edits, and applies them to the pages and the head row. The command has
-   * changed nothing before this call, so it can still abort if the charge exceeds its limit.
+   * changed nothing before this call, so it can still abort if the charge exceeds its limit. `abortCommand` throws.
    */
   save(): void {
     if (!this.context.charge(this.changedBytes)) abortCommand();

@@ -42,12 +42,12 @@ const SAMPLE_ROWS_PER_BLOCK = 64;
 export const ABSENT = 0;
 /** The key exists, but its row is only in the engine. */
 export const COLD = -1;
-/** Only the engine knows whether the key exists, because the key index is incomplete. */
+/** Only the engine knows whether the key exists, because the in-memory index does not have all keys. */
 export const UNKNOWN = -2;
 
 /**
- * An outdated row of the key expiry index, which has one row for each key with an expiry time. The next flush must
- * delete the outdated row.
+ * An outdated row of the *key expiry index*, which the next flush must delete. That index is a set of rows in the
+ * engine that list keys by expiry time, for active expiry. It is unrelated to the in-memory `KeyIndex`.
  */
 export interface StaleExpiry {
   readonly keyIndex: KeyIndex;
@@ -70,7 +70,7 @@ export interface MemoryRowsOptions {
   readonly smallValueBytesMax: number;
   /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
   readonly keyIndexBytesMax: number;
-  /** The limit of the pool of free blocks, which should be the size of one flush. Defaults to FLUSH_BYTES. */
+  /** How many bytes of free blocks are kept for reuse. It should be the size of one flush. Defaults to FLUSH_BYTES. */
   readonly spareBytesMax?: number;
   /** Tests use small blocks. */
   readonly blockWords?: number;
@@ -92,13 +92,13 @@ export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
  * - `evictor.ts` frees blocks.
  *
  * Rows are copy-on-write: a change appends a new row and points the key's index entry to it. A flush in flight
- * therefore still finds the old row, and a reply can keep a view of the old payload. Only a row that neither of them
- * needs is edited in place (`editInPlace`).
+ * therefore still finds the old row, and a reply can keep a view of the old payload. A row is edited in place
+ * (`editInPlace`) only if no flush and no reply refers to it.
  *
  * To avoid allocations, the methods take no key. Call `currentKey.set(key)` first, which also hashes the key.
  */
 export class MemoryRows {
-  /** The key on which `find`, `put` and the other methods with a key index and a slot work. */
+  /** The key that `find`, `put` and the other methods look up or write. */
   readonly currentKey: KeyHash;
   readonly arena: RowArena;
   readonly #tableMemory: TableMemory = new TableMemory();
@@ -113,6 +113,7 @@ export class MemoryRows {
   #lastEntry = -1;
   /** The address that the last successful `find` returned. */
   lastAddress = 0;
+  /** Estimates how often each key is accessed, to find hot keys. */
   readonly frequencies: FrequencySketch = new FrequencySketch();
   readonly prefetcher: CpuCachePrefetcher;
   /** The number of lookups that found their row in memory. */
@@ -133,10 +134,7 @@ export class MemoryRows {
     return this.#tableMemory.bytes;
   }
 
-  /**
-   * True if the key indexes use at most half of their limit, so that there is room to load the keys that were left out
-   * when the indexes were full.
-   */
+  /** True if the key indexes use at most half of their limit. Keys that did not fit earlier are then loaded again. */
   get keyIndexHalfEmpty(): boolean {
     return this.#tableMemory.bytes <= this.#keyIndexBytesMax / 2;
   }
@@ -145,7 +143,7 @@ export class MemoryRows {
     return this.#tableMemory.bytes > this.#keyIndexBytesMax;
   }
 
-  /** Creates an empty index. Pass `isComplete` if the engine has no rows under this key prefix either. */
+  /** Creates an empty index. It is *complete* (it lacks no key) if the engine has no rows under this key prefix. */
   addKeyIndex(prefix: PrefixId, isComplete: boolean, isPageIndex = false): KeyIndex {
     return this.#keyIndexes.add(prefix, isComplete, isPageIndex);
   }
@@ -164,7 +162,7 @@ export class MemoryRows {
     return this.#keyIndexes.of(block, at);
   }
 
-  /** See `Evictor.run`. */
+  /** Does a bounded amount of eviction work (`Evictor.run`). */
   evict(rowsMax: number, cacheBytesMax: number): boolean {
     return this.#evictor.run(rowsMax, cacheBytesMax);
   }
@@ -180,7 +178,8 @@ export class MemoryRows {
     for (let at = table.seek(slot, hashCode); at >= 0; at = table.next(hashCode, at)) {
       const address = table.words[at + 1] as number;
       if (address < 0) {
-        // The entry is cold: its row is only in the engine. In place of an address, it has a fingerprint of the key.
+        // The entry is *cold*: its row is only in the engine. In place of an address, it has more bits of the key's
+        // hash (the fingerprint) and two flags.
         if ((address & ~COLD_FLAGS) === key.fingerprint) coldEntry = at;
       } else if (this.#hasCurrentKey(address)) {
         this.#lastEntry = at;
@@ -189,7 +188,7 @@ export class MemoryRows {
       }
     }
     this.#lastEntry = coldEntry;
-    // A cold entry with the flag REMOVED stands for a deleted key.
+    // A cold entry with the flag REMOVED records that the key was deleted.
     if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
     // The key has no entry. That proves its absence only if the index has all keys of this slot.
     return slot < keyIndex.completeBelowSlot ? ABSENT : UNKNOWN;
@@ -214,8 +213,8 @@ export class MemoryRows {
 
   /**
    * Sets the CLOCK reference bit of the row that `find` has just returned, which protects it from the next eviction.
-   * The bit is not set while a fetch has pinned the row's block (`pin`). A row that is read from the engine for one
-   * command therefore does not count as frequently used.
+   * The bit is not set while the row's block is pinned (`pin`). A row is pinned from its fetch until the command that
+   * needs it has run, so a row that is read from the engine for just one command does not count as frequently used.
    */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.blockAt(address).pins > 0) return;
@@ -254,12 +253,12 @@ export class MemoryRows {
     });
   }
 
-  /** See `Keyspace.expiryOf`. */
+  /** Returns the expiry time, 0 for none, NO_ROW if the key does not exist, or undefined if the engine must be read. */
   expiryOf(keyIndex: KeyIndex, slot: number): number | undefined {
     const address = this.find(keyIndex, slot);
     if (address === ABSENT) return NO_ROW;
     if (address === UNKNOWN) return undefined;
-    // A cold entry says whether the key has an expiry time, but not which.
+    // A cold entry says whether the key has an expiry time, but not what that time is.
     if (address === COLD)
       return ((keyIndex.table.words[this.#lastEntry + 1] as number) & HAS_EXPIRY) === 0 ? 0 : undefined;
     const { words } = this.arena.blockAt(address);
@@ -267,7 +266,6 @@ export class MemoryRows {
     return kindIn(words[at + Word.flags] as number) === DELETED ? NO_ROW : expiryAt(words, at);
   }
 
-  /** Returns the kind of the row at this address. */
   kindOf(address: number): number {
     return kindIn(this.arena.blockAt(address).words[wordOf(address) + Word.flags] as number);
   }
@@ -285,8 +283,8 @@ export class MemoryRows {
    * Resizes the payload of the current key, whose row must be in memory, and returns it for editing. If the row cannot
    * be edited where it is, it is first copied to the memtable, with spare capacity if it grows.
    *
-   * Returns undefined if the payload is too large. A large payload may have its own buffer, which another row may
-   * share.
+   * Returns undefined if the payload is too large to edit. In particular, a very large payload is *external*: it has a
+   * buffer of its own, which another row may share.
    */
   editInPlace(keyIndex: KeyIndex, slot: number, length: number, version: number): Uint8Array | undefined {
     let address = this.find(keyIndex, slot);
@@ -308,8 +306,10 @@ export class MemoryRows {
   }
 
   /**
-   * Returns true if the payload at this address can be edited and resized to `length` bytes. The row must be the key's
-   * newest, be in the memtable and not frozen, not be referenced by a reply, and have enough capacity.
+   * Returns true if the payload at this address can be edited and resized to `length` bytes. All of these must hold:
+   * - the row has not been replaced, has no separate buffer, and is not referenced by a reply (NOT_EDITABLE);
+   * - its block is in the memtable, and no flush has frozen it;
+   * - its capacity is large enough.
    */
   canEditAt(address: number, length: number): boolean {
     const { words, flushNumber } = this.arena.blockAt(address);
@@ -378,14 +378,14 @@ export class MemoryRows {
   // --- writing
 
   /**
-   * Writes the current key's row, or a tombstone if `row` is null. The old row need not be in memory if `expiryOf` has
-   * shown that it has no expiry.
+   * Writes the current key's row, or a tombstone if `row` is null. An old row with an expiry time must be in memory, at
+   * least as metadata. `capacityBytes` reserves room into which the payload can later grow in place.
    */
   put(keyIndex: KeyIndex, slot: number, row: Row | null, capacityBytes = 0): void {
     const oldAddress = this.find(keyIndex, slot);
     if (row === null && oldAddress === ABSENT) return;
     const { table } = keyIndex;
-    // The key expiry index needs an update only if the key's expiry changes.
+    // If the key expiry index lists the key under a time that no longer applies, the next flush must delete that row.
     const indexedExpiryMs = oldAddress > 0 ? this.arena.indexedExpiry(oldAddress) : 0;
     const keepsExpiry = row !== null && indexedExpiryMs !== 0 && row.expiresAtMs === indexedExpiryMs;
     if (indexedExpiryMs !== 0 && !keepsExpiry) this.#addStaleExpiry(keyIndex, oldAddress, indexedExpiryMs);
@@ -422,7 +422,7 @@ export class MemoryRows {
     }
     const metadataOnly = !withValue && row !== null && row.payload.length > this.#smallValueBytesMax;
     const { table } = keyIndex;
-    // If the engine lacks the key, the cold entry may belong to another key with the same hash. Leave it in place.
+    // If the engine lacks the key, the cold entry may be that of another key with the same hash bits, so keep it.
     const entry = this.#lastEntry < 0 || (oldAddress === COLD && row === null) ? -1 : this.#lastEntry;
     const address = this.arena.write(
       "cache",
@@ -439,8 +439,8 @@ export class MemoryRows {
   }
 
   /**
-   * Records in the index that the current key exists, and that its row is only in the engine. The engine must have the
-   * key before it is next looked up. `hasExpiry` must be true if the row may have an expiry.
+   * Adds a cold entry for the current key, which says that its row exists only in the engine. The row must be there
+   * before the key is next looked up. `hasExpiry` must be true if the row may have an expiry time.
    */
   addCold(keyIndex: KeyIndex, slot: number, hasExpiry: boolean): void {
     this.find(keyIndex, slot);
@@ -468,9 +468,7 @@ export class MemoryRows {
     return { blocks: this.arena.freeze(), staleExpiries };
   }
 
-  /**
-   * Returns the offset of the next row to flush in a frozen block, starting at word `from`, or `block.top` at the end.
-   */
+  /** Returns the offset of the first row to flush from word `from` on, or the block's end (`top`) if there is none. */
   nextFrozen(block: Block, from: number): number {
     const { words, flushNumber } = block;
     let at = from;
