@@ -130,8 +130,9 @@ export class Node implements NodeApi {
     // A node refuses all requests while the cluster recovers from a lost quorum.
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const { map, routing, movedSlots } = this.components;
-    // A read that lists or counts the keys of slots, such as a step of SCAN, cannot run on the coordinator. If its
-    // slots have moved, `readKeys` therefore retries it until this node's map has their new shard.
+    // A shard escalates requests for slots that have moved away. But the coordinator cannot run a read that lists or
+    // counts the keys of slots, such as a step of SCAN. `readKeys` instead retries such a read until this node's map
+    // has the slots' new shard.
     if (isSlotRead(request.spec.opcode)) return movedSlots.readKeys(request);
     // `shard` is set if the request is for one particular shard, whichever slots that shard owns.
     const group = request.shard ?? map.shardOf(request.slot);

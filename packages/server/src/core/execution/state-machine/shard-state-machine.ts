@@ -120,7 +120,10 @@ export class ShardStateMachine implements StateMachine {
     return !this.#state.context.pages.garbage.isEmpty;
   }
 
-  /** Whether the shard may have more than system rows. After a move of slots, its key count can miss some rows. */
+  /**
+   * Whether the shard may have any rows besides its system rows. A shard that has taken part in a move of slots may
+   * have rows that its key count does not include, so the result is then always true.
+   */
   get hasRows(): boolean {
     return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasTakenPartInMove;
   }

@@ -54,7 +54,10 @@ export class Proposals {
   #inLogCost = 0;
   /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
-  /** Predicts how long a value can be when a new write reaches it: its applied length plus all unapplied bytes. */
+  /**
+   * Gives an upper bound on the length that a value will have when a new write is applied. The bound is the value's
+   * length in the applied state, plus the bytes of all unapplied writes.
+   */
   readonly #lengths: ValueLengthBounds;
   readonly #inLogCostMax: number;
 

@@ -49,9 +49,10 @@ export class ReplicaRequests {
       // little harm. An unknown length counts as 0.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // At level 1, a replica loads all rows of an entry at once, so the estimate must never be too low. Undefined
-      // makes the caller assume the maximum length. It is returned if an unapplied write may replace the value:
-      // - An earlier leader's write may, until this leader has applied an entry of its own term.
-      // - A write that moves values between keys, such as RENAME, may. `mayMove` says that one is pending.
+      // makes the caller assume the maximum length. It is returned in two cases, in which an unapplied write may
+      // replace the value:
+      // - This leader has not applied an entry of its own term yet, so an earlier leader's writes may be unapplied.
+      // - A write that moves values between keys, such as RENAME, is pending (`mayMove`).
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
     // `largeRequests` sets the size from which a write counts as large and is split into parts. The simulator lowers

@@ -336,8 +336,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Like `#schedule`, but also requests an event-loop iteration. Use this outside an iteration or at its end, when no
-   * further iteration may be due.
+   * Like `#schedule`, but also requests an event-loop iteration. Use this outside an iteration or at its end. The
+   * scheduled call then needs another iteration, and iterations run only on request.
    */
   #scheduleIteration(): void {
     this.#schedule();

@@ -147,8 +147,8 @@ export class BufferedCollection {
     out.u8(treeCount);
     for (let i = 0; i < treeCount; i += 1) this.#writeRoot(i);
     out.bytes(this.typeData);
-    // The store assumes that it may keep a payload that fills its whole buffer, without a copy. But the next call
-    // overwrites `out`, so a payload that fills `out` must be copied here.
+    // If a payload spans the whole of its underlying `ArrayBuffer`, the store may keep it without copying it. But the
+    // next call overwrites `out`, so a payload that fills `out` must be copied here.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }

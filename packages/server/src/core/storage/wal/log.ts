@@ -97,8 +97,8 @@ export function openLog(
 }
 
 /**
- * Ticks measure how long a write takes. One tick adds at most this much, so that a pause of the whole process, which
- * delays the tick, is not blamed on the disk.
+ * To detect a slow disk, each tick adds the elapsed time to the duration of the write in flight. It adds at most this
+ * much, so that a pause of the whole process, which delays the tick, is not blamed on the disk.
  */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 

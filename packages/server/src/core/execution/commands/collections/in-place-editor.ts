@@ -25,8 +25,9 @@ export class InPlaceEditor extends CollectionReader {
    */
   openForEdit(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // A bug in format level 2 could give several collections the same value id. From level 3 on, a write must first
-    // replace such a *legacy id* or make it exclusive, and only the slow path can do that (`btree/value-id.ts`).
+    // A bug in format level 2 could give several collections the same value id. From level 3 on, a write to a
+    // collection with such a *legacy id* must first give it a new id, or claim the old id for this collection alone.
+    // Only the slow path can do that (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
