@@ -1,15 +1,15 @@
-//! The command numbers. `docs/formats/raft-core.md` describes the fields of each command.
+//! The numbers of the commands that the host passes to `exec`. `docs/formats/raft-core.md` describes their fields.
 
 pub const OPEN: u8 = 1;
 pub const CLOSE: u8 = 2;
 pub const TICK: u8 = 3;
 pub const PROPOSE: u8 = 4;
-pub const PROPOSE_CHANGE: u8 = 5;
+pub const PROPOSE_CONF_CHANGE: u8 = 5;
 pub const READ_INDEX: u8 = 6;
 pub const STEP: u8 = 7;
 pub const PERSISTED: u8 = 8;
 pub const APPLIED: u8 = 9;
-pub const APPLY_CHANGE: u8 = 10;
+pub const APPLY_CONF_CHANGE: u8 = 10;
 pub const TRUNCATED: u8 = 11;
 pub const TRANSFER_LEADER: u8 = 12;
 pub const FORGET_LEADER: u8 = 13;
@@ -19,7 +19,7 @@ pub const REPORT_SNAPSHOT: u8 = 16;
 pub const PROVIDE_ENTRIES: u8 = 17;
 pub const PROVIDE_SNAPSHOT: u8 = 18;
 pub const STEP_SNAPSHOT: u8 = 19;
-pub const ABSTAIN: u8 = 20;
-pub const PROPOSE_KEPT: u8 = 21;
-pub const STEP_KEPT: u8 = 22;
-pub const KEPT: u8 = 23;
+pub const SET_VOTE_ONLY: u8 = 20;
+pub const PROPOSE_EXTERNAL: u8 = 21;
+pub const STEP_EXTERNAL: u8 = 22;
+pub const PAYLOADS_ADDED: u8 = 23;

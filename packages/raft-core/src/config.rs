@@ -1,6 +1,4 @@
 //! Builds raft-rs' configuration from the node's settings and from the options that are fixed in sherd.
-//!
-//! "Thesis" in this crate refers to Diego Ongaro's "Consensus: Bridging Theory and Practice".
 
 use raft::{Config, ReadOnlyOption};
 

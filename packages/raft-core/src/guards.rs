@@ -1,4 +1,4 @@
-//! Preconditions for calls into raft-rs. Each comment says what would go wrong without the check.
+//! Checks the preconditions of calls into raft-rs.
 
 use prost::Message as _;
 use raft::eraftpb::{ConfChangeV2, Message};
@@ -10,13 +10,14 @@ use crate::storage::GroupStorage;
 
 type Replica = Raft<GroupStorage>;
 
-pub fn leads(raft: &Replica) -> bool {
+pub fn is_leader(raft: &Replica) -> bool {
     raft.state == StateRole::Leader
 }
 
-/// A follower would forward the proposal, which could then take effect long after its client received an error.
-pub fn refuse_proposal(raft: &Replica) -> Option<DropReason> {
-    if !leads(raft) {
+/// Without this check, a follower would forward the proposal, which could then take effect long after its client
+/// received an error.
+pub fn reason_to_drop_proposal(raft: &Replica) -> Option<DropReason> {
+    if !is_leader(raft) {
         Some(DropReason::NotLeader)
     } else if raft.lead_transferee.is_some() {
         Some(DropReason::Transferring)
@@ -25,27 +26,28 @@ pub fn refuse_proposal(raft: &Replica) -> Option<DropReason> {
     }
 }
 
-/// A follower would forward the read. A leader that has not yet committed an entry in its term would silently drop it
-/// (thesis 6.4).
-pub fn refuse_read(raft: &Replica) -> Option<DropReason> {
-    if leads(raft) && raft.commit_to_current_term() {
+/// Without this check, a follower would forward the read, and a leader that has not yet committed an entry in its term
+/// would silently drop it (thesis 6.4).
+pub fn reason_to_drop_read(raft: &Replica) -> Option<DropReason> {
+    if is_leader(raft) && raft.commit_to_current_term() {
         None
     } else {
         Some(DropReason::NotLeader)
     }
 }
 
-/// Whether the leader and the sender of `answer` form a quorum. In a joint configuration, they must be a majority of
+/// Whether the leader and the sender of `response` form a quorum. In a joint configuration, they must be a majority of
 /// both the old and the new voters.
-pub fn one_confirms(raft: &Replica, answer: &Message) -> bool {
-    let pair = [raft.id, answer.from].iter().copied().collect();
-    leads(raft) && answer.term == raft.term && raft.prs().has_quorum(&pair)
+pub fn forms_quorum_with_sender(raft: &Replica, response: &Message) -> bool {
+    let pair = [raft.id, response.from].iter().copied().collect();
+    is_leader(raft) && response.term == raft.term && raft.prs().has_quorum(&pair)
 }
 
-/// If another change is pending, or this one does not fit the joint state, raft-rs would replace it with an empty entry
-/// and report success. An invalid change would be detected only when each replica applies it.
-pub fn refuse_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason> {
-    if let Some(reason) = refuse_proposal(raft) {
+/// Without this check, raft-rs would replace some changes with an empty entry and report success: a change while
+/// another is pending, a new change in a joint configuration, and leaving a configuration that is not joint. Any other
+/// invalid change would be detected only when each replica applies it.
+pub fn reason_to_drop_conf_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason> {
+    if let Some(reason) = reason_to_drop_proposal(raft) {
         return Some(reason);
     }
     let joint = !raft.prs().conf().to_conf_state().voters_outgoing.is_empty();
@@ -72,12 +74,12 @@ pub fn refuse_change(raft: &Replica, change: &ConfChangeV2) -> Option<DropReason
 
 /// Whether a leader or candidate is no longer a voter, and must step down. raft-rs no longer tracks the progress of
 /// such a leader, and would panic at the next commit.
-pub fn leads_or_campaigns_without_vote(raft: &Replica) -> bool {
+pub fn must_step_down(raft: &Replica) -> bool {
     !raft.promotable() && raft.state != StateRole::Follower
 }
 
-/// Decodes a membership change. Returns `None` for malformed data, which every replica then ignores alike.
-pub fn decode_change(kind: EntryType, data: &[u8]) -> Option<ConfChangeV2> {
+/// Decodes a membership change. Returns `None` for malformed data, which all replicas then ignore.
+pub fn decode_conf_change(kind: EntryType, data: &[u8]) -> Option<ConfChangeV2> {
     match kind {
         EntryType::EntryConfChangeV2 => ConfChangeV2::decode(data).ok(),
         // sherd proposes only ConfChangeV2.

@@ -6,7 +6,9 @@
 //! only imports are `random` and `log`.
 //!
 //! A panic becomes a WebAssembly trap, which stops the node. A message from a peer must therefore never cause a panic
-//! (see `inbound.rs`). A bug in the host, such as a gap in the entries or an index that decreases, panics on purpose.
+//! (see `inbound.rs`). A bug in the host, such as a gap in the entries, causes a panic on purpose.
+//!
+//! "Thesis" in this crate refers to Diego Ongaro's "Consensus: Bridging Theory and Practice".
 
 mod catch_up;
 mod commands;
@@ -15,10 +17,10 @@ mod group;
 mod guards;
 mod host;
 mod inbound;
-mod kept;
 mod memory;
 mod node;
 mod output;
+mod payloads;
 mod storage;
 mod wire;
 
@@ -28,7 +30,7 @@ use config::Settings;
 use node::Node;
 
 /// The input and output buffers shrink to this size after use, so that one huge `exec` does not hold memory for ever.
-const BUFFER_KEPT_BYTES: usize = 1 << 20;
+const BUFFER_BYTES_RETAINED: usize = 1 << 20;
 
 struct Core {
     node: Node,
@@ -41,7 +43,7 @@ thread_local! {
 }
 
 fn with_core<T>(run: impl FnOnce(&mut Core) -> T) -> T {
-    CORE.with(|core| run(core.borrow_mut().as_mut().expect("configure comes first")))
+    CORE.with(|core| run(core.borrow_mut().as_mut().expect("configure is called before any other export")))
 }
 
 /// The host must call this once, before any other export.
@@ -86,10 +88,10 @@ pub extern "C" fn exec(len: u32) -> u32 {
     with_core(|core| {
         let mut input = std::mem::take(&mut core.input);
         core.output.clear();
-        core.output.shrink_to(BUFFER_KEPT_BYTES);
+        core.output.shrink_to(BUFFER_BYTES_RETAINED);
         core.node.exec(&input[..len as usize], &mut core.output);
         input.clear();
-        input.shrink_to(BUFFER_KEPT_BYTES);
+        input.shrink_to(BUFFER_BYTES_RETAINED);
         core.input = input;
         core.output.len() as u32
     })

@@ -23,6 +23,7 @@ pub fn used_bytes() -> usize {
     wasm32::memory_size(0) * PAGE_BYTES - (RESERVE_BYTES - RESERVE_TAKEN.load(Relaxed))
 }
 
+/// The source from which dlmalloc gets its memory.
 struct Pages;
 
 unsafe impl Allocator for Pages {

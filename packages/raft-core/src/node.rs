@@ -1,5 +1,5 @@
-//! Holds all groups of a node. `exec` runs the commands in order, and then takes one Ready from each group that has
-//! one.
+//! Holds all Raft groups of a node, and dispatches the host's commands to them. `exec` runs the commands in order, and
+//! then takes at most one Ready from each group.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -11,12 +11,14 @@ use raft::prelude::MessageType;
 
 use crate::commands;
 use crate::config::Settings;
-use crate::group::{Group, Stepped};
+use crate::group::{Group, StepResult};
 use crate::inbound;
-use crate::kept::{data_length, Needs};
 use crate::output::{DropReason, Events};
-use crate::storage::{entry_bytes, GroupStorage, Start};
+use crate::payloads::{payload_length, PayloadRefCounts};
+use crate::storage::{entry_bytes, GroupStart, GroupStorage};
 use crate::wire::{Fields, Reader};
+
+const HEADER_BYTES: usize = 16;
 
 pub struct Node {
     settings: Settings,
@@ -25,10 +27,12 @@ pub struct Node {
     touched: Vec<u32>,
     /// The bytes of the entries that all groups hold in memory.
     held_bytes: Rc<Cell<usize>>,
-    needs: Rc<RefCell<Needs>>,
+    /// The reference counts of the external payloads (see `payloads.rs`).
+    payload_refs: Rc<RefCell<PayloadRefCounts>>,
     /// The bytes of the entries that arrived during this `exec` and are not yet counted in `held_bytes`.
     incoming_bytes: usize,
     messages_malformed: u32,
+    /// The number of appends that were dropped because their entries exceeded `node_bytes_max`.
     messages_over_budget: u32,
 }
 
@@ -39,15 +43,15 @@ impl Node {
             groups: BTreeMap::new(),
             touched: Vec::new(),
             held_bytes: Rc::default(),
-            needs: Rc::default(),
+            payload_refs: Rc::default(),
             incoming_bytes: 0,
             messages_malformed: 0,
             messages_over_budget: 0,
         }
     }
 
-    /// Writes a header and then the events to `out`. The header holds whether more Readies are waiting, the two
-    /// counters of dropped messages, and `held_bytes`.
+    /// Runs the commands in `input`, and writes a header and then the events to `out`. The header holds whether more
+    /// Readies are waiting, the two counters of dropped messages, and `held_bytes`.
     pub fn exec(&mut self, input: &[u8], out: &mut Vec<u8>) {
         out.resize(HEADER_BYTES, 0);
         let mut events = Events::new(out);
@@ -56,9 +60,9 @@ impl Node {
             self.command(&mut reader, &mut events);
         }
         self.take_readies(&mut events);
-        let needless = self.needs.borrow_mut().take_needless();
-        if !needless.is_empty() {
-            events.needless(&needless);
+        let released = self.payload_refs.borrow_mut().take_unreferenced();
+        if !released.is_empty() {
+            events.payloads_released(&released);
         }
         let mut header = Vec::with_capacity(HEADER_BYTES);
         header.u32(u32::from(!self.touched.is_empty()));
@@ -72,7 +76,7 @@ impl Node {
         for id in std::mem::take(&mut self.touched) {
             // A group may have been closed after it was touched.
             if let Some(group) = self.groups.get_mut(&id) {
-                group.report_wanted(self.settings.message_bytes_max, events);
+                group.report_needed(self.settings.message_bytes_max, events);
                 group.touched = group.take_ready(events);
                 if group.touched {
                     self.touched.push(id);
@@ -82,137 +86,150 @@ impl Node {
         self.incoming_bytes = 0;
     }
 
-    fn command(&mut self, from: &mut Reader, events: &mut Events) {
-        let kind = from.u8();
-        let id = from.u32();
+    fn command(&mut self, reader: &mut Reader, events: &mut Events) {
+        let kind = reader.u8();
+        let id = reader.u32();
         match kind {
-            commands::OPEN => self.open(id, from),
+            commands::OPEN => self.open(id, reader),
             commands::CLOSE => {
                 self.groups.remove(&id);
                 self.touched.retain(|touched| *touched != id);
             }
-            commands::PROPOSE | commands::PROPOSE_KEPT | commands::PROPOSE_CHANGE => self.propose(kind, id, from, events),
-            commands::STEP => self.step(id, None, false, from.block(), events),
-            commands::STEP_KEPT => self.step(id, None, true, from.block(), events),
-            commands::KEPT => {
-                let (first, end) = (from.u64(), from.u64());
-                self.needs.borrow_mut().came(first, end);
+            commands::PROPOSE | commands::PROPOSE_EXTERNAL | commands::PROPOSE_CONF_CHANGE => {
+                self.propose(kind, id, reader, events)
+            }
+            commands::STEP => self.step(id, None, false, reader.block(), events),
+            commands::STEP_EXTERNAL => self.step(id, None, true, reader.block(), events),
+            commands::PAYLOADS_ADDED => {
+                let (first, end) = (reader.u64(), reader.u64());
+                self.payload_refs.borrow_mut().track_new(first, end);
             }
             commands::STEP_SNAPSHOT => {
-                let staged = from.u64();
-                self.step(id, Some(staged), false, from.block(), events);
+                let received_index = reader.u64();
+                self.step(id, Some(received_index), false, reader.block(), events);
             }
             commands::READ_INDEX => {
-                let context = from.u64();
+                let context = reader.u64();
                 match self.groups.contains_key(&id) {
-                    true => self.run(id, events, |group, events| group.read_index(context, events)),
+                    true => self.with_group(id, events, |group, events| group.read_index(context, events)),
                     false => events.read_dropped(id, context, DropReason::UnknownGroup),
                 }
             }
-            commands::TICK => self.run(id, events, |group, _| group.tick()),
+            commands::TICK => self.with_group(id, events, |group, _| group.tick()),
             commands::PERSISTED => {
-                let number = from.u64();
-                self.run(id, events, |group, _| group.persisted(number));
+                let number = reader.u64();
+                self.with_group(id, events, |group, _| group.persisted(number));
             }
             commands::APPLIED => {
-                let index = from.u64();
-                // Entries for lagging followers may use half of the memory budget. The rest is for unapplied entries.
-                let scarce = self.held_bytes.get() > self.settings.node_bytes_max / 2;
-                self.run(id, events, |group, _| {
+                let index = reader.u64();
+                // Leaders keep applied entries for lagging followers only while at most half of the memory budget is
+                // in use. The rest is reserved for unapplied entries.
+                let memory_is_low = self.held_bytes.get() > self.settings.node_bytes_max / 2;
+                self.with_group(id, events, |group, _| {
                     group.applied(index);
-                    group.release(scarce);
+                    group.free_applied_entries(memory_is_low);
                 });
             }
-            commands::APPLY_CHANGE => {
-                let Entry { index, data, entry_type, .. } = from.entry();
-                let kind = raft::prelude::EntryType::from_i32(entry_type).expect("checked when read");
-                self.run(id, events, |group, events| group.apply_change(index, kind, &data, events));
+            commands::APPLY_CONF_CHANGE => {
+                let Entry { index, data, entry_type, .. } = reader.entry();
+                let kind =
+                    raft::prelude::EntryType::from_i32(entry_type).expect("Reader::entry has checked the entry type");
+                self.with_group(id, events, |group, events| group.apply_conf_change(index, kind, &data, events));
             }
             commands::TRUNCATED => {
-                let index = from.u64();
-                self.run(id, events, |group, _| group.truncated(index));
+                let index = reader.u64();
+                self.with_group(id, events, |group, _| group.truncated(index));
             }
             commands::TRANSFER_LEADER => {
-                let to = from.u64();
-                self.run(id, events, |group, _| group.transfer_leader(to));
+                let to = reader.u64();
+                self.with_group(id, events, |group, _| group.transfer_leader(to));
             }
-            commands::FORGET_LEADER => self.run(id, events, |group, _| group.forget_leader()),
-            commands::CAMPAIGN => self.run(id, events, |group, _| group.campaign()),
-            commands::ABSTAIN => {
-                let abstains = from.u8() != 0;
-                let leads_for = self.settings.election_ticks;
-                self.run(id, events, |group, _| group.abstain(abstains.then(|| leads_for)));
+            commands::FORGET_LEADER => self.with_group(id, events, |group, _| group.forget_leader()),
+            commands::CAMPAIGN => self.with_group(id, events, |group, _| group.campaign()),
+            commands::SET_VOTE_ONLY => {
+                let is_vote_only = reader.u8() != 0;
+                let step_down_ticks = self.settings.election_ticks;
+                self.with_group(id, events, |group, _| group.set_vote_only(is_vote_only.then(|| step_down_ticks)));
             }
             commands::REPORT_UNREACHABLE => {
-                let peer = from.u64();
-                self.run(id, events, |group, _| group.report_unreachable(peer));
+                let peer = reader.u64();
+                self.with_group(id, events, |group, _| group.report_unreachable(peer));
             }
             commands::REPORT_SNAPSHOT => {
-                let peer = from.u64();
-                let arrived = from.u8() != 0;
-                self.run(id, events, |group, _| group.report_snapshot(peer, arrived));
+                let peer = reader.u64();
+                let arrived = reader.u8() != 0;
+                self.with_group(id, events, |group, _| group.report_snapshot(peer, arrived));
             }
             commands::PROVIDE_ENTRIES => {
-                let peer = from.u64();
-                let entries = from.entries();
-                self.run(id, events, |group, _| group.provide_entries(peer, entries));
+                let peer = reader.u64();
+                let entries = reader.entries();
+                self.with_group(id, events, |group, _| group.provide_entries(peer, entries));
             }
             commands::PROVIDE_SNAPSHOT => {
-                let peer = from.u64();
-                let (index, term) = (from.u64(), from.u64());
-                let metadata = SnapshotMetadata { index, term, conf_state: Some(from.conf_state()) };
-                self.run(id, events, |group, _| group.provide_snapshot(peer, metadata));
+                let peer = reader.u64();
+                let (index, term) = (reader.u64(), reader.u64());
+                let metadata = SnapshotMetadata { index, term, conf_state: Some(reader.conf_state()) };
+                self.with_group(id, events, |group, _| group.provide_snapshot(peer, metadata));
             }
             _ => panic!("command {} is not known", kind),
         }
     }
 
-    fn open(&mut self, id: u32, from: &mut Reader) {
-        assert!(!self.groups.contains_key(&id), "group {} is opened once", id);
-        let replica = from.u64();
-        let start = Start::read(from);
-        let (held_bytes, needs) = (Rc::clone(&self.held_bytes), Rc::clone(&self.needs));
-        let group = Group::open(id, replica, start, &self.settings, |start| GroupStorage::new(start, held_bytes, needs));
+    fn open(&mut self, id: u32, reader: &mut Reader) {
+        assert!(!self.groups.contains_key(&id), "group {} is opened only once", id);
+        let replica = reader.u64();
+        let start = GroupStart::read(reader);
+        let (held_bytes, payload_refs) = (Rc::clone(&self.held_bytes), Rc::clone(&self.payload_refs));
+        let group =
+            Group::open(id, replica, start, &self.settings, |start| GroupStorage::new(start, held_bytes, payload_refs));
         self.groups.insert(id, group);
         self.touch(id);
     }
 
-    fn propose(&mut self, kind: u8, id: u32, from: &mut Reader, events: &mut Events) {
-        let ticket = from.u64();
+    fn propose(&mut self, kind: u8, id: u32, reader: &mut Reader, events: &mut Events) {
+        let proposal_id = reader.u64();
         let entry = match kind {
-            commands::PROPOSE_KEPT => from.kept().entry(),
-            _ => Entry { data: from.block().to_vec(), ..Entry::default() },
+            commands::PROPOSE_EXTERNAL => reader.placeholder().into_entry(),
+            _ => Entry { data: reader.block().to_vec(), ..Entry::default() },
         };
-        let bytes = data_length(&entry);
+        let bytes = payload_length(&entry);
         if !self.groups.contains_key(&id) {
-            events.dropped(id, ticket, DropReason::UnknownGroup);
-        } else if !self.has_room(bytes) {
-            events.dropped(id, ticket, DropReason::Full);
+            events.dropped(id, proposal_id, DropReason::UnknownGroup);
+        } else if !self.fits_memory_budget(bytes) {
+            events.dropped(id, proposal_id, DropReason::Full);
         } else {
             self.incoming_bytes += bytes;
-            self.run(id, events, |group, events| match kind {
-                commands::PROPOSE_CHANGE => group.propose_change(ticket, entry, events),
-                _ => group.propose(ticket, entry, events),
+            self.with_group(id, events, |group, events| match kind {
+                commands::PROPOSE_CONF_CHANGE => group.propose_conf_change(proposal_id, entry, events),
+                _ => group.propose(proposal_id, entry, events),
             });
         }
     }
 
     /// Decodes a message from a peer and passes it to its group.
     ///
-    /// `staged` is the index of the incoming snapshot whose rows the host has received. If it is set, the message must
-    /// be the MsgSnapshot with that index, and otherwise it must not be a MsgSnapshot.
+    /// `received_index` is the index of the incoming snapshot whose rows the host has received. If it is `Some`, the
+    /// message must be the MsgSnapshot with that index. If it is `None`, the message must not be a MsgSnapshot.
     ///
-    /// `kept` says that the host has replaced large payloads with their ids (see `kept.rs`). If it is false, an entry's
-    /// context can only have come from the peer, and makes the message malformed.
-    fn step(&mut self, id: u32, staged: Option<u64>, kept: bool, bytes: &[u8], events: &mut Events) {
+    /// `has_placeholders` says that the host has replaced large payloads with placeholders, which it marks with the
+    /// entry's `context` (see `payloads.rs`). If the flag is false, a `context` can only have come from the peer, and
+    /// makes the message malformed.
+    fn step(
+        &mut self,
+        id: u32,
+        received_index: Option<u64>,
+        has_placeholders: bool,
+        bytes: &[u8],
+        events: &mut Events,
+    ) {
         // Messages for a group that is not open are normal during membership changes.
         if !self.groups.contains_key(&id) {
             return;
         }
         let message = match Message::decode(bytes) {
             Ok(message)
-                if inbound::snapshot_index(&message) == staged
-                    && (kept || message.entries.iter().all(|entry| entry.context.is_empty())) =>
+                if inbound::snapshot_index(&message) == received_index
+                    && (has_placeholders || message.entries.iter().all(|entry| entry.context.is_empty())) =>
             {
                 message
             }
@@ -223,28 +240,28 @@ impl Node {
         };
         if message.msg_type == MessageType::MsgAppend as i32 && !message.entries.is_empty() {
             let bytes: usize = message.entries.iter().map(entry_bytes).sum();
-            // Drop the append if memory is full. Heartbeats are still acknowledged, so the leader stays in office and
-            // resends the entries later.
-            if !self.has_room(bytes) {
+            // Drop the append if memory is full. Heartbeats are still acknowledged, so the leader does not step down,
+            // and resends the entries later.
+            if !self.fits_memory_budget(bytes) {
                 self.messages_over_budget = self.messages_over_budget.wrapping_add(1);
                 return;
             }
             self.incoming_bytes += bytes;
         }
         let mut malformed = false;
-        self.run(id, events, |group, _| malformed = matches!(group.step(message), Stepped::Malformed));
+        self.with_group(id, events, |group, _| malformed = matches!(group.step(message), StepResult::Malformed));
         if malformed {
             self.messages_malformed = self.messages_malformed.wrapping_add(1);
         }
     }
 
-    fn has_room(&self, bytes: usize) -> bool {
+    fn fits_memory_budget(&self, bytes: usize) -> bool {
         self.held_bytes.get() + self.incoming_bytes + bytes <= self.settings.node_bytes_max
     }
 
     /// Runs a command on a group. A command for a group that is not open is ignored, because the host may have closed
     /// the group in the meantime.
-    fn run(&mut self, id: u32, events: &mut Events, command: impl FnOnce(&mut Group, &mut Events)) {
+    fn with_group(&mut self, id: u32, events: &mut Events, command: impl FnOnce(&mut Group, &mut Events)) {
         if let Some(group) = self.groups.get_mut(&id) {
             command(group, events);
             group.report_role(events);
@@ -252,6 +269,7 @@ impl Node {
         }
     }
 
+    /// Adds the group to `touched`, unless it is already there.
     fn touch(&mut self, id: u32) {
         if let Some(group) = self.groups.get_mut(&id) {
             if !group.touched {
@@ -261,12 +279,13 @@ impl Node {
         }
     }
 
+    /// Writes one record for each member of the group, if this node's replica is the leader.
     pub fn progress(&self, id: u32, out: &mut Vec<u8>) {
         let group = match self.groups.get(&id) {
-            Some(group) if crate::guards::leads(&group.node.raft) => group,
+            Some(group) if crate::guards::is_leader(&group.raw_node.raft) => group,
             _ => return,
         };
-        let mut members: Vec<_> = group.node.raft.prs().iter().collect();
+        let mut members: Vec<_> = group.raw_node.raft.prs().iter().collect();
         members.sort_unstable_by_key(|(peer, _)| **peer);
         for (peer, progress) in members {
             out.u64(*peer);
@@ -281,5 +300,3 @@ impl Node {
         }
     }
 }
-
-const HEADER_BYTES: usize = 16;

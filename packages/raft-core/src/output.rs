@@ -13,13 +13,14 @@ const COMMITTED: u8 = 5;
 const READ_READY: u8 = 6;
 const READ_DROPPED: u8 = 7;
 const ROLE: u8 = 8;
-const ENTRIES_WANTED: u8 = 9;
-const SNAPSHOT_WANTED: u8 = 10;
+const ENTRIES_NEEDED: u8 = 9;
+const SNAPSHOT_NEEDED: u8 = 10;
 const CONF_STATE: u8 = 11;
-const NEEDLESS: u8 = 12;
+const PAYLOADS_RELEASED: u8 = 12;
 
-/// A flag in a message's type: the host must insert the large payloads that it keeps before it sends the message.
-const TYPE_KEPT: u8 = 0x80;
+/// A flag in a message's type, which means that the message has placeholders. The host must replace them with their
+/// payloads before it sends the message (see `payloads.rs`).
+const EXTERNAL_PAYLOAD_FLAG: u8 = 0x80;
 
 const READY_HARD_STATE: u8 = 1;
 const READY_SNAPSHOT: u8 = 2;
@@ -43,10 +44,10 @@ pub struct ReadyParts<'a> {
     pub snapshot: Option<&'a SnapshotMetadata>,
     pub must_sync: bool,
     pub entries: &'a [Entry],
-    pub held_messages: &'a [Message],
+    pub messages_after_persist: &'a [Message],
 }
 
-/// The output of one exec.
+/// The output of one `exec`.
 pub struct Events<'a> {
     out: &'a mut Vec<u8>,
 }
@@ -61,16 +62,16 @@ impl<'a> Events<'a> {
         self.out.u32(group);
     }
 
-    pub fn proposed(&mut self, group: u32, ticket: u64, term: u64, index: u64) {
+    pub fn proposed(&mut self, group: u32, proposal_id: u64, term: u64, index: u64) {
         self.begin(PROPOSED, group);
-        self.out.u64(ticket);
+        self.out.u64(proposal_id);
         self.out.u64(term);
         self.out.u64(index);
     }
 
-    pub fn dropped(&mut self, group: u32, ticket: u64, reason: DropReason) {
+    pub fn dropped(&mut self, group: u32, proposal_id: u64, reason: DropReason) {
         self.begin(DROPPED, group);
-        self.out.u64(ticket);
+        self.out.u64(proposal_id);
         self.out.u8(reason as u8);
     }
 
@@ -104,8 +105,8 @@ impl<'a> Events<'a> {
             self.out.conf_state(snapshot.get_conf_state());
         }
         self.out.entries(ready.entries);
-        self.out.u32(ready.held_messages.len() as u32);
-        for message in ready.held_messages {
+        self.out.u32(ready.messages_after_persist.len() as u32);
+        for message in ready.messages_after_persist {
             self.put_message(message);
         }
     }
@@ -134,18 +135,18 @@ impl<'a> Events<'a> {
         self.out.u64(term);
     }
 
-    pub fn entries_wanted(&mut self, group: u32, peer: u64, from: u64, to: u64, bytes_max: u64) {
-        self.begin(ENTRIES_WANTED, group);
+    pub fn entries_needed(&mut self, group: u32, peer: u64, from: u64, to: u64, bytes_max: u64) {
+        self.begin(ENTRIES_NEEDED, group);
         self.out.u64(peer);
         self.out.u64(from);
         self.out.u64(to);
         self.out.u64(bytes_max);
     }
 
-    pub fn snapshot_wanted(&mut self, group: u32, peer: u64, at_least: u64) {
-        self.begin(SNAPSHOT_WANTED, group);
+    pub fn snapshot_needed(&mut self, group: u32, peer: u64, index_min: u64) {
+        self.begin(SNAPSHOT_NEEDED, group);
         self.out.u64(peer);
-        self.out.u64(at_least);
+        self.out.u64(index_min);
     }
 
     pub fn conf_state(&mut self, group: u32, state: &ConfState) {
@@ -153,19 +154,19 @@ impl<'a> Events<'a> {
         self.out.conf_state(state);
     }
 
-    /// Tells the host that no entry refers to these large payloads any more.
-    pub fn needless(&mut self, ids: &[u64]) {
-        self.begin(NEEDLESS, 0);
+    /// Tells the host that no entry refers to these external payloads any more.
+    pub fn payloads_released(&mut self, ids: &[u64]) {
+        self.begin(PAYLOADS_RELEASED, 0);
         self.out.u32(ids.len() as u32);
         ids.iter().for_each(|id| self.out.u64(*id));
     }
 
     fn put_message(&mut self, message: &Message) {
         self.out.u64(message.to);
-        let kept = message.entries.iter().any(|entry| !entry.context.is_empty());
-        self.out.u8(message.msg_type as u8 | if kept { TYPE_KEPT } else { 0 });
+        let has_placeholders = message.entries.iter().any(|entry| !entry.context.is_empty());
+        self.out.u8(message.msg_type as u8 | if has_placeholders { EXTERNAL_PAYLOAD_FLAG } else { 0 });
         self.out.u32(message.encoded_len() as u32);
         // Encoding can fail only if the Vec cannot grow, and a failed allocation aborts.
-        message.encode(self.out).expect("a Vec takes any message");
+        message.encode(self.out).expect("a Vec has space for any message");
     }
 }

@@ -1,8 +1,8 @@
-//! Implements raft-rs' `Storage` for one group. It holds the terms of all entries in the log, but of the entries
-//! themselves only the unapplied ones and a few recently applied ones. The host has the whole log on disk.
+//! Implements raft-rs' `Storage` for one group. The host has the whole log on disk. This storage holds the terms of
+//! all entries, but only the tail of the log itself: the unapplied entries and a few recently applied ones.
 //!
 //! `term()` never needs the host. If raft-rs needs older entries to send an append, `entries()` records them in
-//! `Wanted`, and the host later provides them in `fetched`. Entries that were truncated from the log are reported as
+//! `Needed`, and the host later provides them in `fetched`. Entries that were truncated from the log are reported as
 //! `Compacted`, which makes raft-rs ask for a snapshot.
 
 use std::cell::{Cell, RefCell};
@@ -12,7 +12,7 @@ use std::rc::Rc;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
-use crate::kept::{data_length, Needs};
+use crate::payloads::{payload_length, PayloadRefCounts};
 use crate::wire::Reader;
 
 #[derive(Clone, Copy)]
@@ -31,7 +31,7 @@ struct TermRun {
 /// The data that raft-rs could not send because it is not in memory. It is collected while the commands of an `exec`
 /// run, and requested from the host at its end.
 #[derive(Default)]
-pub struct Wanted {
+pub struct Needed {
     /// The first index of each range of entries that must be read from the disk.
     pub entries: Vec<u64>,
     /// The snapshots that are needed, as (peer, minimum index).
@@ -39,79 +39,86 @@ pub struct Wanted {
 }
 
 /// The recovered state from which a group is opened.
-pub struct Start {
+pub struct GroupStart {
     pub hard_state: HardState,
     pub conf_state: ConfState,
     pub applied: u64,
     truncated: Position,
-    runs: VecDeque<TermRun>,
+    term_runs: VecDeque<TermRun>,
     last: u64,
     entries: VecDeque<Entry>,
 }
 
-impl Start {
-    pub fn read(from: &mut Reader) -> Self {
-        let hard_state = HardState { term: from.u64(), vote: from.u64(), commit: from.u64() };
-        let conf_state = from.conf_state();
-        let applied = from.u64();
-        let truncated = Position { index: from.u64(), term: from.u64() };
-        let runs = (0..from.u32()).map(|_| TermRun { first: from.u64(), term: from.u64() }).collect();
-        let last = from.u64();
-        let entries: VecDeque<Entry> = from.entries().into();
-        let start = Start { hard_state, conf_state, applied, truncated, runs, last, entries };
+impl GroupStart {
+    pub fn read(reader: &mut Reader) -> Self {
+        let hard_state = HardState { term: reader.u64(), vote: reader.u64(), commit: reader.u64() };
+        let conf_state = reader.conf_state();
+        let applied = reader.u64();
+        let truncated = Position { index: reader.u64(), term: reader.u64() };
+        let term_runs = (0..reader.u32()).map(|_| TermRun { first: reader.u64(), term: reader.u64() }).collect();
+        let last = reader.u64();
+        let entries: VecDeque<Entry> = reader.entries().into();
+        let start = GroupStart { hard_state, conf_state, applied, truncated, term_runs, last, entries };
         start.check();
         start
     }
 
     fn check(&self) {
         let commit = self.hard_state.commit;
-        assert!(self.truncated.index <= self.applied, "the log begins no later than behind applied");
+        assert!(self.truncated.index <= self.applied, "truncated <= applied");
         assert!(self.applied <= commit && commit <= self.last, "applied <= commit <= last");
-        assert_eq!(self.applied + self.entries.len() as u64, self.last, "all entries above applied are given");
-        let first_run = self.runs.front().map_or(self.last + 1, |run| run.first);
+        assert_eq!(
+            self.applied + self.entries.len() as u64,
+            self.last,
+            "all entries after the applied index are given"
+        );
+        let first_run = self.term_runs.front().map_or(self.last + 1, |run| run.first);
         assert_eq!(first_run, self.truncated.index + 1, "the term runs cover the retained log");
         let members = self.conf_state.voters.len() + self.conf_state.learners.len();
         // If the log started at index 0, a new replica could replay it from an empty configuration. A later start
         // forces the replica to get its configuration from a snapshot.
-        assert!(members == 0 || self.truncated.index > 0, "a group with members begins behind index 0");
+        assert!(members == 0 || self.truncated.index > 0, "the log of a group with members starts after index 0");
     }
 }
 
 pub struct GroupStorage {
     initial: RaftState,
+    /// The position just before the first entry that the log on disk still has.
     truncated: Position,
-    runs: VecDeque<TermRun>,
+    /// The terms of the entries in (truncated, last].
+    term_runs: VecDeque<TermRun>,
     last: u64,
     /// The tail of the log, up to `last`. It includes at least all unapplied entries.
     entries: VecDeque<Entry>,
+    /// The bytes of `entries`.
     bytes: usize,
     /// The bytes of the entries that all groups of the node hold in memory.
-    node_bytes: Rc<Cell<usize>>,
-    needs: Rc<RefCell<Needs>>,
+    held_bytes: Rc<Cell<usize>>,
+    payload_refs: Rc<RefCell<PayloadRefCounts>>,
     /// Older entries that the host has read from the disk. They are here only during `provide_entries`.
     pub fetched: Vec<Entry>,
     /// Snapshots that wait to be sent, by peer.
-    snapshots: RefCell<BTreeMap<u64, Snapshot>>,
-    wanted: RefCell<Wanted>,
+    pending_snapshots: RefCell<BTreeMap<u64, Snapshot>>,
+    needed: RefCell<Needed>,
 }
 
 impl GroupStorage {
-    pub fn new(start: Start, node_bytes: Rc<Cell<usize>>, needs: Rc<RefCell<Needs>>) -> Self {
+    pub fn new(start: GroupStart, held_bytes: Rc<Cell<usize>>, payload_refs: Rc<RefCell<PayloadRefCounts>>) -> Self {
         let mut storage = GroupStorage {
             initial: RaftState { hard_state: start.hard_state, conf_state: start.conf_state },
             truncated: start.truncated,
-            runs: start.runs,
+            term_runs: start.term_runs,
             last: start.applied,
             entries: VecDeque::new(),
             bytes: 0,
-            node_bytes,
-            needs,
+            held_bytes,
+            payload_refs,
             fetched: Vec::new(),
-            snapshots: RefCell::default(),
-            wanted: RefCell::default(),
+            pending_snapshots: RefCell::default(),
+            needed: RefCell::default(),
         };
         for entry in start.entries {
-            assert_eq!(entry.index, storage.last + 1, "entries follow each other");
+            assert_eq!(entry.index, storage.last + 1, "the entries are consecutive");
             assert_eq!(storage.term_in_runs(entry.index), entry.term, "entries agree with the term runs");
             storage.push(entry);
         }
@@ -123,7 +130,7 @@ impl GroupStorage {
     }
 
     /// Returns the index of the first entry in memory, or `last + 1` if there is none.
-    pub fn memory_first(&self) -> u64 {
+    pub fn first_in_memory(&self) -> u64 {
         self.last + 1 - self.entries.len() as u64
     }
 
@@ -133,29 +140,29 @@ impl GroupStorage {
             Some(entry) => entry.index,
             None => return,
         };
-        assert!(first >= self.memory_first() && first <= self.last + 1, "an append leaves no gap");
+        assert!(first >= self.first_in_memory() && first <= self.last + 1, "an append leaves no gap");
         while self.last >= first {
-            let entry = self.entries.pop_back().expect("what is replaced is in memory");
-            self.forget(&entry);
+            let entry = self.entries.pop_back().expect("a replaced entry is in memory");
+            self.uncount(&entry);
             self.last -= 1;
         }
-        while self.runs.back().map_or(false, |run| run.first >= first) {
-            self.runs.pop_back();
+        while self.term_runs.back().map_or(false, |run| run.first >= first) {
+            self.term_runs.pop_back();
         }
         for entry in entries {
-            let known = self.runs.back().map_or(self.truncated.term, |run| run.term);
-            if self.runs.is_empty() || entry.term != known {
-                self.runs.push_back(TermRun { first: entry.index, term: entry.term });
+            let previous_term = self.term_runs.back().map_or(self.truncated.term, |run| run.term);
+            if self.term_runs.is_empty() || entry.term != previous_term {
+                self.term_runs.push_back(TermRun { first: entry.index, term: entry.term });
             }
             self.push(entry.clone());
         }
     }
 
     /// Frees the entries up to and including `up_to`.
-    pub fn release(&mut self, up_to: u64) {
-        while self.memory_first() <= up_to && !self.entries.is_empty() {
+    pub fn free_up_to(&mut self, up_to: u64) {
+        while self.first_in_memory() <= up_to && !self.entries.is_empty() {
             let entry = self.entries.pop_front().expect("not empty");
-            self.forget(&entry);
+            self.uncount(&entry);
         }
     }
 
@@ -165,73 +172,74 @@ impl GroupStorage {
             return;
         }
         self.truncated = Position { index, term: self.term_in_runs(index) };
-        self.release(index);
-        while self.runs.get(1).map_or(false, |next| next.first <= index + 1) {
-            self.runs.pop_front();
+        self.free_up_to(index);
+        while self.term_runs.get(1).map_or(false, |next| next.first <= index + 1) {
+            self.term_runs.pop_front();
         }
         if index == self.last {
-            self.runs.clear();
-        } else if let Some(run) = self.runs.front_mut() {
+            self.term_runs.clear();
+        } else if let Some(run) = self.term_runs.front_mut() {
             run.first = index + 1;
         }
     }
 
     /// A snapshot replaces the whole log.
     pub fn reset(&mut self, snapshot: &SnapshotMetadata) {
-        self.release(self.last);
-        self.runs.clear();
+        self.free_up_to(self.last);
+        self.term_runs.clear();
         self.truncated = Position { index: snapshot.index, term: snapshot.term };
         self.last = snapshot.index;
     }
 
-    pub fn offer_snapshot(&mut self, peer: u64, metadata: SnapshotMetadata) {
+    pub fn add_pending_snapshot(&mut self, peer: u64, metadata: SnapshotMetadata) {
         let snapshot = Snapshot { data: Vec::new(), metadata: Some(metadata) };
-        self.snapshots.get_mut().insert(peer, snapshot);
+        self.pending_snapshots.get_mut().insert(peer, snapshot);
     }
 
     /// Discards the snapshots that were waiting to be sent when this replica stopped being the leader.
-    pub fn forget_offers(&mut self) {
-        self.snapshots.get_mut().clear();
+    pub fn discard_pending_snapshots(&mut self) {
+        self.pending_snapshots.get_mut().clear();
     }
 
-    pub fn take_wanted(&mut self) -> Wanted {
-        std::mem::take(self.wanted.get_mut())
+    pub fn take_needed(&mut self) -> Needed {
+        std::mem::take(self.needed.get_mut())
     }
 
     fn push(&mut self, entry: Entry) {
         let bytes = entry_bytes(&entry);
         self.bytes += bytes;
-        self.node_bytes.set(self.node_bytes.get() + bytes);
-        self.needs.borrow_mut().add(&entry);
+        self.held_bytes.set(self.held_bytes.get() + bytes);
+        self.payload_refs.borrow_mut().add(&entry);
         self.last = entry.index;
         self.entries.push_back(entry);
     }
 
-    fn forget(&mut self, entry: &Entry) {
+    /// Subtracts an entry that has left `entries` from the byte counts and the reference counts.
+    fn uncount(&mut self, entry: &Entry) {
         let bytes = entry_bytes(entry);
         self.bytes -= bytes;
-        self.node_bytes.set(self.node_bytes.get() - bytes);
-        self.needs.borrow_mut().remove(entry);
+        self.held_bytes.set(self.held_bytes.get() - bytes);
+        self.payload_refs.borrow_mut().remove(entry);
     }
 
     /// Returns the term of the entry at `index`, which must be in (truncated, last].
     fn term_in_runs(&self, index: u64) -> u64 {
-        match self.runs.back() {
+        match self.term_runs.back() {
             Some(run) if run.first <= index => run.term,
-            _ => self.runs[self.runs.partition_point(|run| run.first <= index) - 1].term,
+            _ => self.term_runs[self.term_runs.partition_point(|run| run.first <= index) - 1].term,
         }
     }
 }
 
 impl Drop for GroupStorage {
     fn drop(&mut self) {
-        self.release(self.last);
+        self.free_up_to(self.last);
     }
 }
 
 /// Returns the bytes that an entry counts toward the limits: its payload and the `Entry` struct.
 pub fn entry_bytes(entry: &Entry) -> usize {
-    data_length(entry) + std::mem::size_of::<Entry>()
+    payload_length(entry) + std::mem::size_of::<Entry>()
 }
 
 /// Clones as many leading entries as fit in `bytes_max`, but at least one.
@@ -263,12 +271,12 @@ impl Storage for GroupStorage {
     ) -> Result<Vec<Entry>> {
         let max_size = max_size.into();
         let count = (high - low) as usize;
-        let memory_first = self.memory_first();
+        let first_in_memory = self.first_in_memory();
         if low <= self.truncated.index {
             return Err(Error::Store(StorageError::Compacted));
         }
-        if low >= memory_first {
-            let skipped = (low - memory_first) as usize;
+        if low >= first_in_memory {
+            let skipped = (low - first_in_memory) as usize;
             return Ok(take_limited(self.entries.iter().skip(skipped).take(count), max_size));
         }
         let fetched_first = self.fetched.first().map_or(u64::MAX, |entry| entry.index);
@@ -276,8 +284,8 @@ impl Storage for GroupStorage {
             let skipped = (low - fetched_first) as usize;
             return Ok(take_limited(self.fetched.iter().skip(skipped).take(count), max_size));
         }
-        assert!(context.can_async(), "only sending appends may ask for applied entries");
-        self.wanted.borrow_mut().entries.push(low);
+        assert!(context.can_async(), "only the sending of an append reads freed entries");
+        self.needed.borrow_mut().entries.push(low);
         Err(Error::Store(StorageError::LogTemporarilyUnavailable))
     }
 
@@ -303,11 +311,11 @@ impl Storage for GroupStorage {
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> Result<Snapshot> {
-        let at_least = request_index.max(self.truncated.index);
-        match self.snapshots.borrow_mut().remove(&to) {
-            Some(snapshot) if snapshot.get_metadata().index >= at_least => Ok(snapshot),
+        let index_min = request_index.max(self.truncated.index);
+        match self.pending_snapshots.borrow_mut().remove(&to) {
+            Some(snapshot) if snapshot.get_metadata().index >= index_min => Ok(snapshot),
             _ => {
-                self.wanted.borrow_mut().snapshots.push((to, at_least));
+                self.needed.borrow_mut().snapshots.push((to, index_min));
                 Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable))
             }
         }

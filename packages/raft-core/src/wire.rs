@@ -4,10 +4,10 @@
 use raft::eraftpb::{ConfState, Entry};
 use raft::prelude::EntryType;
 
-use crate::kept::Kept;
+use crate::payloads::Placeholder;
 
-/// A flag in an entry's kind: the host keeps the entry's payload (see `kept.rs`).
-const KIND_KEPT: u8 = 0x80;
+/// A flag in an entry's kind, which means that the entry's payload is external (see `payloads.rs`).
+const EXTERNAL_PAYLOAD_FLAG: u8 = 0x80;
 
 /// Reads the host's commands. The host is trusted, so truncated input is a bug and panics.
 pub struct Reader<'a> {
@@ -41,6 +41,7 @@ impl<'a> Reader<'a> {
         u64::from_le_bytes(self.take(8).try_into().unwrap())
     }
 
+    /// Reads a byte string that is prefixed with its length.
     pub fn block(&mut self) -> &'a [u8] {
         let len = self.u32() as usize;
         self.take(len)
@@ -67,18 +68,20 @@ impl<'a> Reader<'a> {
     pub fn entry(&mut self) -> Entry {
         let (index, term) = (self.u64(), self.u64());
         let kind = self.u8();
-        let mut entry = match kind & KIND_KEPT {
+        let mut entry = match kind & EXTERNAL_PAYLOAD_FLAG {
             0 => Entry { data: self.block().to_vec(), ..Entry::default() },
-            _ => self.kept().entry(),
+            _ => self.placeholder().into_entry(),
         };
         entry.index = index;
         entry.term = term;
-        entry.set_entry_type(EntryType::from_i32(i32::from(kind & !KIND_KEPT)).expect("a known kind of entry"));
+        entry.set_entry_type(
+            EntryType::from_i32(i32::from(kind & !EXTERNAL_PAYLOAD_FLAG)).expect("the entry type is known"),
+        );
         entry
     }
 
-    pub fn kept(&mut self) -> Kept {
-        Kept { id: self.u64(), length: self.u32() }
+    pub fn placeholder(&mut self) -> Placeholder {
+        Placeholder { id: self.u64(), length: self.u32() }
     }
 }
 
@@ -126,14 +129,14 @@ impl Fields for Vec<u8> {
         for entry in value {
             self.u64(entry.index);
             self.u64(entry.term);
-            match Kept::of(entry) {
+            match Placeholder::of(entry) {
                 None => {
                     self.u8(entry.entry_type as u8);
                     self.block(&entry.data);
                 }
-                Some(kept) => {
-                    self.u8(entry.entry_type as u8 | KIND_KEPT);
-                    self.u64(kept.id);
+                Some(placeholder) => {
+                    self.u8(entry.entry_type as u8 | EXTERNAL_PAYLOAD_FLAG);
+                    self.u64(placeholder.id);
                 }
             }
         }
