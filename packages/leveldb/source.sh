@@ -21,4 +21,4 @@ LEVELDB_FILES=(
   table/{block,block_builder,filter_block,format,iterator,merger,table,table_builder,two_level_iterator}
   util/{arena,bloom,cache,coding,comparator,crc32c,env,filter_policy,hash,logging,options,status}
 )
-OUR_FILES=(damage env exports libc reclaim sample)
+OUR_FILES=(corruption env exports libc reclaim sample)

@@ -3,7 +3,7 @@
 # with assertions enabled, and run on one thread with in-memory files.
 #
 #   test.sh            all of them
-#   test.sh NAME...    some: db_test, damage_test, ...
+#   test.sh NAME...    some: db_test, tolerate_corruption_test, ...
 set -euo pipefail
 
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
@@ -20,10 +20,11 @@ PROGRAMS=(
   helpers/memenv/memenv_test issues/issue{178,200,320}_test table/{filter_block,table}_test
   util/{arena,bloom,cache,coding,crc32c,env,hash,logging,no_destructor,status}_test
 )
-# These run a second time with Options::survives_damage, prefix_bytes and wide_filters.
-PROGRAMS_OF_DATABASES=(corruption_test db_test fault_injection_test recovery_test)
+# These run a second time with Options::tolerate_corruption, prefix_bytes and wide_filters.
+DATABASE_PROGRAMS=(corruption_test db_test fault_injection_test recovery_test)
 
-NOT_HERE=(
+# These tests cannot run in this environment.
+EXCLUDED=(
   # They need threads.
   DBTest.MultiThreaded EnvTest.StartThread 'SkipTest.Concurrent?'
   # The host locks the directory, not LevelDB.
@@ -31,13 +32,13 @@ NOT_HERE=(
   # It expects . and .. among a directory's files.
   DBTest.DestroyEmptyDir
 )
-# These expect behaviour that Options::survives_damage changes. damage_test covers the new behaviour.
-NOT_WITH_SURVIVES_DAMAGE=(
+# These expect behaviour that Options::tolerate_corruption changes. tolerate_corruption_test covers the new behaviour.
+EXCLUDED_WITH_TOLERATE_CORRUPTION=(
   # Recovery ignores the writes after a corrupt log record, or after a gap between logs.
   CorruptionTest.Recovery RecoveryTest.MultipleLogFiles
-  # Writes go on when a compaction cannot read a table.
+  # Writes continue when a compaction cannot read a table.
   CorruptionTest.CompactionInputErrorParanoid
-  # The database opens without a table that is missing.
+  # The database opens although a table is missing.
   DBTest.MissingSSTFile
 )
 
@@ -54,7 +55,7 @@ pair() { printf '%s\n' "$@"; }
 # compile [FLAG...]: reads pairs of lines, an object and its source.
 compile() { xargs -d '\n' -P "$(nproc)" -n 2 nice clang++-16 "@$scratch/flags" "$@" -c -o; }
 
-programs=("$here"/test/{damage,libc}_test "${PROGRAMS[@]/#/$scratch/leveldb/}")
+programs=("$here"/test/{tolerate_corruption,libc}_test "${PROGRAMS[@]/#/$scratch/leveldb/}")
 if [ $# -gt 0 ]; then
   wanted=" $* "
   for i in "${!programs[@]}"; do
@@ -101,9 +102,9 @@ for program in "${programs[@]}"; do
     --wrap=_ZN7leveldb3Env7DefaultEv --wrap=_ZN7leveldb7OptionsC1Ev --wrap=__imported_wasi_snapshot_preview1_fd_write \
     /usr/lib/wasm32-wasi/crt1.o "$scratch/tests/$name.o" "$scratch"/lib/*.o -L/usr/lib/wasm32-wasi -lc++ -lc++abi -lc -lm \
     /usr/lib/llvm-16/lib/clang/16/lib/wasi/libclang_rt.builtins-wasm32.a -o "$scratch/tests/$name.wasm"
-  run "$name" "$name" "$(joined "${NOT_HERE[@]}")"
-  if [[ " ${PROGRAMS_OF_DATABASES[*]} " == *" $name "* ]]; then
-    SURVIVES_DAMAGE=1 run "$name" "$name with survives_damage" "$(joined "${NOT_HERE[@]}" "${NOT_WITH_SURVIVES_DAMAGE[@]}")"
+  run "$name" "$name" "$(joined "${EXCLUDED[@]}")"
+  if [[ " ${DATABASE_PROGRAMS[*]} " == *" $name "* ]]; then
+    TOLERATE_CORRUPTION=1 run "$name" "$name with tolerate_corruption" "$(joined "${EXCLUDED[@]}" "${EXCLUDED_WITH_TOLERATE_CORRUPTION[@]}")"
   fi
 done
 [ ${#failed[@]} -eq 0 ] || { echo "test.sh: ${#failed[@]} failed" >&2; exit 1; }

@@ -10,39 +10,39 @@
 #include <deque>
 #include <vector>
 
-#include "damage.h"
+#include "corruption.h"
 #include "module.h"
 #include "port/port.h"
 
 #define IMPORT(name) __attribute__((import_module("host"), import_name(name)))
 extern "C" {
-// A negative result is an error (see Refusal). The host remembers the details.
+// A negative result is an error (see HostError). The host remembers the details.
 IMPORT("open") int host_open(const char* name, size_t n, int write);
 IMPORT("read") int host_read(int file, char* to, size_t n, double offset);
 IMPORT("write") int host_write(int file, const char* from, size_t n);
-// If `created` is set, the file's directory entry must become durable too. If `serve` is set, the host may call into
-// the module while it waits for the disk.
-IMPORT("sync") int host_sync(int file, int created, int serve);
+// If `created` is set, the file's directory entry must become durable too. If `may_serve` is set, the host may call
+// into the module while it waits for the disk.
+IMPORT("sync") int host_sync(int file, int created, int may_serve);
 IMPORT("close") int host_close(int file);
 IMPORT("size") double host_size(const char* name, size_t n);
 IMPORT("remove") int host_remove(const char* name, size_t n);
 IMPORT("rename") int host_rename(const char* from, size_t n, const char* to, size_t m);
 IMPORT("mkdir") int host_mkdir(const char* name, size_t n);
-// Writes the directory's file names to `room`, each terminated by \0, and returns their total length.
+// Writes the directory's file names to `input`, each terminated by \0, and returns their total length.
 IMPORT("list") int host_list(const char* name, size_t n);
 IMPORT("micros") double host_micros();
 IMPORT("yield") void host_yield();
 }
 
-std::string room;
-bool reading = false;
+std::string input;
+bool in_read = false;
 
 namespace leveldb {
 
-int port::held = 0;
+int port::locked_mutexes = 0;
 
 void port::Yield() {
-  if (held == 0 && !reading) host_yield();
+  if (locked_mutexes == 0 && !in_read) host_yield();
 }
 
 void port::RunBackground() {
@@ -52,9 +52,10 @@ void port::RunBackground() {
 
 namespace {
 
-enum Refusal { kMissing = -1, kUnreadable = -2 };
+// Any other negative result is an I/O error.
+enum HostError { kMissing = -1, kUnreadable = -2 };
 
-Status Result(const std::string& name, double code) {
+Status ToStatus(const std::string& name, double code) {
   if (code >= 0) return Status::OK();
   if (code == kMissing) return Status::NotFound(name, "no such file");
   if (code == kUnreadable) return Status::Corruption(name, "the disk cannot read it");
@@ -73,24 +74,24 @@ class InputFile : public SequentialFile, public RandomAccessFile {
     port::Yield();
     last_read_name = name_;
     last_read_offset = offset;
-    const int got = host_read(file_, scratch, n, static_cast<double>(offset));
-    *result = Slice(scratch, got < 0 ? 0 : got);
-    return Result(name_, got);
+    const int bytes_read = host_read(file_, scratch, n, static_cast<double>(offset));
+    *result = Slice(scratch, bytes_read < 0 ? 0 : bytes_read);
+    return ToStatus(name_, bytes_read);
   }
   Status Read(size_t n, Slice* result, char* scratch) override {
-    const Status status = Read(at_, n, result, scratch);
-    at_ += result->size();
+    const Status status = Read(offset_, n, result, scratch);
+    offset_ += result->size();
     return status;
   }
   Status Skip(uint64_t n) override {
-    at_ += n;
+    offset_ += n;
     return Status::OK();
   }
 
  private:
   const std::string name_;
   const int file_;
-  uint64_t at_ = 0;
+  uint64_t offset_ = 0;
 };
 
 class OutputFile : public WritableFile {
@@ -102,36 +103,37 @@ class OutputFile : public WritableFile {
   }
 
   Status Append(const Slice& data) override {
-    // A write is waiting for each append to a log, so only background work, such as writing a table, yields here.
+    // Only background work, such as writing a table, yields here. An append to a log does not, because a write is
+    // waiting for it.
     if (!is_log_) port::Yield();
     Status status;
-    if (buffer_.size() + data.size() > kBufferBytes) status = Drain();
-    if (status.ok() && data.size() > kBufferBytes) return Result(name_, host_write(file_, data.data(), data.size()));
+    if (buffer_.size() + data.size() > kBufferBytes) status = WriteBuffer();
+    if (status.ok() && data.size() > kBufferBytes) return ToStatus(name_, host_write(file_, data.data(), data.size()));
     buffer_.append(data.data(), data.size());
     return status;
   }
   // Does nothing, because all data that must survive a crash is followed by Sync().
   Status Flush() override { return Status::OK(); }
   Status Sync() override {
-    Status status = Drain();
-    if (status.ok()) status = Result(name_, host_sync(file_, created_, port::held == 0 && !reading));
+    Status status = WriteBuffer();
+    if (status.ok()) status = ToStatus(name_, host_sync(file_, created_, port::locked_mutexes == 0 && !in_read));
     if (status.ok()) created_ = false;
     return status;
   }
   Status Close() override {
-    const Status status = Drain();
+    const Status status = WriteBuffer();
     const int code = host_close(file_);
     file_ = -1;
-    return status.ok() ? Result(name_, code) : status;
+    return status.ok() ? ToStatus(name_, code) : status;
   }
 
  private:
   static constexpr size_t kBufferBytes = 256 << 10;
 
-  Status Drain() {
+  Status WriteBuffer() {
     const int code = buffer_.empty() ? 0 : host_write(file_, buffer_.data(), buffer_.size());
     buffer_.clear();
-    return Result(name_, code);
+    return ToStatus(name_, code);
   }
 
   const std::string name_;
@@ -141,7 +143,7 @@ class OutputFile : public WritableFile {
   const bool is_log_;
 };
 
-// The host locks the directory that holds the database.
+// LevelDB needs no file lock, because the host locks the directory that holds the database.
 class NoLock : public FileLock {};
 
 // Discards LevelDB's info log. The host learns of errors from return values.
@@ -158,22 +160,22 @@ class HostEnv : public Env {
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
     names->clear();
     const int n = host_list(directory.data(), directory.size());
-    for (int at = 0; at < n; at += names->back().size() + 1) names->emplace_back(room.data() + at);
-    return Result(directory, n);
+    for (int at = 0; at < n; at += names->back().size() + 1) names->emplace_back(input.data() + at);
+    return ToStatus(directory, n);
   }
   Status RemoveFile(const std::string& name) override {
     port::Yield();
-    return Result(name, host_remove(name.data(), name.size()));
+    return ToStatus(name, host_remove(name.data(), name.size()));
   }
-  Status CreateDir(const std::string& name) override { return Result(name, host_mkdir(name.data(), name.size())); }
+  Status CreateDir(const std::string& name) override { return ToStatus(name, host_mkdir(name.data(), name.size())); }
   Status RemoveDir(const std::string& name) override { return Status::NotSupported(name, "only LevelDB's tests remove directories"); }
   Status GetFileSize(const std::string& name, uint64_t* size) override {
     const double n = host_size(name.data(), name.size());
     *size = n < 0 ? 0 : static_cast<uint64_t>(n);
-    return Result(name, n);
+    return ToStatus(name, n);
   }
   Status RenameFile(const std::string& from, const std::string& to) override {
-    return Result(from, host_rename(from.data(), from.size(), to.data(), to.size()));
+    return ToStatus(from, host_rename(from.data(), from.size(), to.data(), to.size()));
   }
   Status LockFile(const std::string&, FileLock** lock) override {
     *lock = new NoLock;
@@ -208,27 +210,27 @@ class HostEnv : public Env {
   Status Open(const std::string& name, bool write, Base** opened) {
     const int file = host_open(name.data(), name.size(), write);
     *opened = file < 0 ? nullptr : new T(name, file);
-    return Result(name, file);
+    return ToStatus(name, file);
   }
 };
 
-HostEnv* TheEnv() {
+HostEnv* HostEnvInstance() {
   static HostEnv* const env = new HostEnv;
   return env;
 }
 
 }  // namespace
 
-Env* Env::Default() { return TheEnv(); }
+Env* Env::Default() { return HostEnvInstance(); }
 
-std::string LastRead() { return last_read_name + ", byte " + std::to_string(last_read_offset); }
+std::string LastReadLocation() { return last_read_name + ", byte " + std::to_string(last_read_offset); }
 
 }  // namespace leveldb
 
-bool IsScheduled() { return !leveldb::TheEnv()->scheduled.empty(); }
+bool IsScheduled() { return !leveldb::HostEnvInstance()->scheduled.empty(); }
 
 bool RunScheduled() {
-  auto& scheduled = leveldb::TheEnv()->scheduled;
+  auto& scheduled = leveldb::HostEnvInstance()->scheduled;
   if (scheduled.empty()) return false;
   const auto work = scheduled.front();
   scheduled.pop_front();

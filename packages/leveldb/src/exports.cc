@@ -1,11 +1,12 @@
 // The functions that the host calls. Each instance of the module holds one database.
 //
-// The host writes variable-length input to the buffer `room`, after it has called reserve(). It reads variable-length
-// output from the buffer `out`, which is valid until the next call. Integers in both buffers are 32-bit little-endian.
+// The host writes variable-length input to the buffer `input`, after it has called reserveInput(). It reads
+// variable-length output from the buffer `output`, which is valid until the next call. Integers in both buffers are
+// 32-bit little-endian. A function that can fail returns a ResultCode, and leaves the error message in `output`.
 #include <cstring>
 #include <memory>
 
-#include "damage.h"
+#include "corruption.h"
 #include "db/db_impl.h"
 #include "db/write_batch_internal.h"
 #include "leveldb/cache.h"
@@ -20,34 +21,34 @@ using namespace leveldb;
 namespace {
 
 DBImpl* db = nullptr;
-std::string out;
+std::string output;
 // The write batch that the host is filling.
 std::unique_ptr<WriteBatch> batch;
 
-enum Code { kOk = 0, kDamaged = 1, kFailed = 2 };
+enum ResultCode { kOk = 0, kCorrupt = 1, kFailed = 2 };
 
-int CodeOf(const Status& status) {
+int ToResultCode(const Status& status) {
   if (status.ok()) return kOk;
-  out = status.ToString();
-  return status.IsCorruption() || status.IsNotFound() ? kDamaged : kFailed;
+  output = status.ToString();
+  return status.IsCorruption() || status.IsNotFound() ? kCorrupt : kFailed;
 }
 
 // getMany() returns these instead of a value's length.
 constexpr uint32_t kAbsent = 0xffffffff, kUnreadable = 0xfffffffe, kNotRead = 0xfffffffd;
 
-uint32_t Number(const char* at) {
+uint32_t ReadUint32(const char* at) {
   uint32_t value;
   std::memcpy(&value, at, 4);
   return value;
 }
-void Set(size_t at, uint32_t value) { std::memcpy(&out[at], &value, 4); }
-void Add(uint32_t value) { out.append(reinterpret_cast<char*>(&value), 4); }
-void Add(const std::string& bytes) {
-  Add(bytes.size());
-  out += bytes;
+void SetOutput(size_t at, uint32_t value) { std::memcpy(&output[at], &value, 4); }
+void AppendOutput(uint32_t value) { output.append(reinterpret_cast<char*>(&value), 4); }
+void AppendOutput(const std::string& bytes) {
+  AppendOutput(bytes.size());
+  output += bytes;
 }
 
-ReadOptions Reading(const Snapshot* snapshot, bool fill_cache) {
+ReadOptions MakeReadOptions(const Snapshot* snapshot, bool fill_cache) {
   ReadOptions options;
   options.verify_checksums = true;
   options.fill_cache = fill_cache;
@@ -59,37 +60,38 @@ ReadOptions Reading(const Snapshot* snapshot, bool fill_cache) {
 
 extern "C" {
 
-EXPORT("reserve") char* Reserve(size_t n) {
-  room.resize(n);
-  return room.data();
+EXPORT("reserveInput") char* ReserveInput(size_t n) {
+  input.resize(n);
+  return input.data();
 }
-EXPORT("out") const char* Out() { return out.data(); }
-EXPORT("outSize") size_t OutSize() { return out.size(); }
+EXPORT("output") const char* Output() { return output.data(); }
+EXPORT("outputSize") size_t OutputSize() { return output.size(); }
 
 // Input: the path. Output: an error message, or a description of the writes that recovery found missing from the logs.
 EXPORT("open")
-int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, size_t table_cache, int bloom_bits, int prefix) {
+int Open(size_t path_size, size_t block_cache_bytes, size_t memtable_bytes, size_t table_bytes, int max_open_files,
+         size_t table_cache_bytes, int bloom_bits, int prefix_bytes) {
   Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
-  options.survives_damage = true;
+  options.tolerate_corruption = true;
   options.compression = kNoCompression;
-  options.write_buffer_size = memtable;
-  options.max_file_size = table;
-  // LevelDB assumes that each table which lacks the key costs a disk seek, and compacts such tables early. With filters
-  // the cost is about a microsecond, so only one read in 256 is counted.
+  options.write_buffer_size = memtable_bytes;
+  options.max_file_size = table_bytes;
+  // Seek compactions assume that searching a table which lacks the key costs a disk seek. With Bloom filters, the cost
+  // is about a microsecond, so only one read in 256 is counted.
   options.gets_per_seek = 256;
   options.wide_filters = true;
-  options.max_open_files = files;
-  options.table_cache_bytes = table_cache;
-  options.prefix_bytes = prefix;
-  options.block_cache = NewLRUCache(cache);
+  options.max_open_files = max_open_files;
+  options.table_cache_bytes = table_cache_bytes;
+  options.prefix_bytes = prefix_bytes;
+  options.block_cache = NewLRUCache(block_cache_bytes);
   options.filter_policy = NewBloomFilterPolicy(bloom_bits);
   DB* opened = nullptr;
-  const Status status = DB::Open(options, std::string(room.data(), path), &opened);
+  const Status status = DB::Open(options, std::string(input.data(), path_size), &opened);
   db = static_cast<DBImpl*>(opened);
-  if (status.ok()) out = db->LostAtOpen();
-  return CodeOf(status);
+  if (status.ok()) output = db->LostWrites();
+  return ToResultCode(status);
 }
 
 EXPORT("close") void Close() {
@@ -97,21 +99,23 @@ EXPORT("close") void Close() {
   db = nullptr;
 }
 
-EXPORT("scheduled") int Scheduled() { return IsScheduled(); }
+EXPORT("hasBackgroundWork") int HasBackgroundWork() { return IsScheduled(); }
 // Runs one scheduled background task. Fails if this or an earlier task has failed, after which all writes fail too.
-EXPORT("background") int Background() {
+EXPORT("runBackgroundWork") int RunBackgroundWork() {
   RunScheduled();
-  return CodeOf(db->BackgroundError());
+  return ToResultCode(db->BackgroundError());
 }
 
-// Runs one step of reclaiming disk space (see reclaim.h). Output: the Reclaimer::Step. Fails like background().
+// Runs one step of reclaiming disk space (see reclaim.h), and fails like runBackgroundWork().
+// Output: the Reclaimer::Step.
 EXPORT("reclaim") int Reclaim(double free_bytes) {
   const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes)).Run();
-  out.clear();
-  Add(step);
-  return CodeOf(db->BackgroundError());
+  output.clear();
+  AppendOutput(step);
+  return ToResultCode(db->BackgroundError());
 }
 
+// See db_impl.h for the functions that only forward to DBImpl.
 EXPORT("writeWouldWait") int WriteWouldWait(int rotate) { return db->WriteWouldWait(rotate); }
 
 // Allocates a write batch of `n` bytes, and returns the address at which the host fills it in LevelDB's own format.
@@ -120,17 +124,19 @@ EXPORT("newBatch") char* NewBatch(size_t n) {
   return WriteBatchInternal::ResizeContents(batch.get(), n);
 }
 
-// Writes and frees the write batch of newBatch().
+// Writes and frees the write batch of newBatch(). See WriteOptions::as_table.
 EXPORT("write") int Write(int as_table) {
   const std::unique_ptr<WriteBatch> updates = std::move(batch);
   WriteOptions options;
   options.sync = !as_table;
   options.as_table = as_table;
-  return CodeOf(db->Write(options, updates.get()));
+  return ToResultCode(db->Write(options, updates.get()));
 }
 
-EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t first_level) { db->SetCompactionPolicy(tables, tables_max, first_level); }
-EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
+EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t level1_bytes) {
+  db->SetCompactionPolicy(tables, tables_max, level1_bytes);
+}
+EXPORT("rotate") int Rotate() { return ToResultCode(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }
 
@@ -139,42 +145,45 @@ EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLo
 // Output: the length of each value, then the values, then the location of the first corruption, if any.
 EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   static std::string value;
-  reading = true;
-  Damages damages;
-  out.assign(4 * count, 0);
-  const ReadOptions options = Reading(nullptr, true);
-  const char* at = room.data();
-  for (uint32_t next = 0; next < count; ++next) {
+  in_read = true;
+  CorruptionCollector corruptions;
+  output.assign(4 * count, 0);
+  const ReadOptions options = MakeReadOptions(nullptr, true);
+  const char* at = input.data();
+  for (uint32_t i = 0; i < count; ++i) {
     uint32_t length = kNotRead;
-    if (next == 0 || out.size() - 4 * count < bytes_max) {
-      const uint32_t n = Number(at);
+    if (i == 0 || output.size() - 4 * count < bytes_max) {
+      const uint32_t n = ReadUint32(at);
       const Status status = db->Get(options, Slice(at + 4, n), &value);
       at += 4 + n;
       if (!status.ok() && !status.IsNotFound() && !status.IsCorruption()) {
-        reading = false;
-        return CodeOf(status);
+        in_read = false;
+        return ToResultCode(status);
       }
-      if (status.ok()) out += value;
+      if (status.ok()) output += value;
       length = status.ok() ? value.size() : status.IsNotFound() ? kAbsent : kUnreadable;
     }
-    std::memcpy(&out[4 * next], &length, 4);
+    std::memcpy(&output[4 * i], &length, 4);
   }
-  reading = false;
-  if (!damages.list.empty()) out += damages.list[0].where;
+  in_read = false;
+  if (!corruptions.found.empty()) output += corruptions.found[0].where;
   return kOk;
 }
 
 // Reads the rows in [from, to), until it reaches `rows_max` or `bytes_max`.
 // Input: both keys.
-// Output: the number of rows, whether more rows follow, the length of a corruption's location (0 if there is none),
-// then {key length, value length, key, value} for each row, then that location.
+// Output, in this order:
+// - the number of rows, whether more rows follow, and the length of the location below
+// - {key length, value length, key, value} for each row
+// - the location of a corruption in the range, which is empty if there is none
 EXPORT("range")
-int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes_max, int values, const Snapshot* snapshot) {
-  reading = true;
-  Damages damages;
-  out.assign(12, 0);
-  const std::string from(room, 0, from_size), to(room, from_size, to_size);
-  Iterator* rows = db->NewIterator(Reading(snapshot, false));
+int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes_max, int with_values,
+             const Snapshot* snapshot) {
+  in_read = true;
+  CorruptionCollector corruptions;
+  output.assign(12, 0);
+  const std::string from(input, 0, from_size), to(input, from_size, to_size);
+  Iterator* rows = db->NewIterator(MakeReadOptions(snapshot, false));
   uint32_t count = 0, bytes = 0;
   bool more = false;
   for (rows->Seek(from); rows->Valid() && rows->key().compare(to) < 0; rows->Next()) {
@@ -182,62 +191,62 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
       more = true;
       break;
     }
-    const Slice key = rows->key(), value = values ? rows->value() : Slice();
-    Add(key.size());
-    Add(value.size());
-    out.append(key.data(), key.size());
-    out.append(value.data(), value.size());
+    const Slice key = rows->key(), value = with_values ? rows->value() : Slice();
+    AppendOutput(key.size());
+    AppendOutput(value.size());
+    output.append(key.data(), key.size());
+    output.append(value.data(), value.size());
     ++count;
     bytes += key.size() + value.size();
   }
   const Status status = rows->status();
   delete rows;
-  reading = false;
-  if (!status.ok() && damages.list.empty()) return CodeOf(status);
+  in_read = false;
+  if (!status.ok() && corruptions.found.empty()) return ToResultCode(status);
   // The iterator may have read corrupt blocks outside the range. Only a corruption that overlaps it is reported.
-  db->FindKeys(&damages.list);
+  db->FillKeyRanges(&corruptions.found);
   std::string where;
-  for (const Damage& damage : damages.list)
-    if (damage.from < to && from < damage.to) where = damage.where;
-  out += where;
-  Set(0, count);
-  Set(4, more);
-  Set(8, where.size());
+  for (const Corruption& corruption : corruptions.found)
+    if (corruption.from < to && from < corruption.to) where = corruption.where;
+  output += where;
+  SetOutput(0, count);
+  SetOutput(4, more);
+  SetOutput(8, where.size());
   return kOk;
 }
 
 // Input: {length, first key, length, end key} for each range. Output: the estimated bytes of each range, as doubles.
 EXPORT("rangeSizes") void RangeSizes(uint32_t count) {
-  reading = true;
-  Damages damages;
-  out.clear();
-  const char* at = room.data();
-  for (uint32_t next = 0; next < count; ++next) {
-    const Slice from(at + 4, Number(at));
+  in_read = true;
+  CorruptionCollector corruptions;
+  output.clear();
+  const char* at = input.data();
+  for (uint32_t i = 0; i < count; ++i) {
+    const Slice from(at + 4, ReadUint32(at));
     at += 4 + from.size();
-    const Slice to(at + 4, Number(at));
+    const Slice to(at + 4, ReadUint32(at));
     at += 4 + to.size();
     const double bytes = SizeEstimator::BytesIn(db, Range(from, to));
-    out.append(reinterpret_cast<const char*>(&bytes), sizeof bytes);
+    output.append(reinterpret_cast<const char*>(&bytes), sizeof bytes);
   }
-  reading = false;
+  in_read = false;
 }
 
 EXPORT("snapshot") const Snapshot* GetSnapshot() { return db->GetSnapshot(); }
-EXPORT("release") void Release(const Snapshot* snapshot) { db->ReleaseSnapshot(snapshot); }
+EXPORT("releaseSnapshot") void ReleaseSnapshot(const Snapshot* snapshot) { db->ReleaseSnapshot(snapshot); }
 
-// Returns the number of corruptions that have paused compactions until resume().
+// Returns the number of corruptions that have paused compactions. They stay paused until resumeCompactions().
 // Output: {from, to, location} for each, with a length before each field.
-EXPORT("unreadable") int Unreadable() {
-  std::vector<Damage> damages = db->Unreadable();
-  db->FindKeys(&damages);
-  out.clear();
-  for (const Damage& damage : damages) {
-    Add(damage.from);
-    Add(damage.to);
-    Add(damage.where);
+EXPORT("pendingCorruptions") int PendingCorruptions() {
+  std::vector<Corruption> corruptions = db->PendingCorruptions();
+  db->FillKeyRanges(&corruptions);
+  output.clear();
+  for (const Corruption& corruption : corruptions) {
+    AppendOutput(corruption.from);
+    AppendOutput(corruption.to);
+    AppendOutput(corruption.where);
   }
-  return damages.size();
+  return corruptions.size();
 }
-EXPORT("resume") void Resume() { db->Resume(); }
+EXPORT("resumeCompactions") void ResumeCompactions() { db->ResumeCompactions(); }
 }

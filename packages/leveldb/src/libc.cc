@@ -41,8 +41,9 @@ static uint64_t heap_end = 0;
 
 extern "C" {
 
-// The library's sbrk() grows the memory on each call. That is slow, because the host must then replace its buffer. This one grows it
-// by an eighth more than it needs. Pages that malloc() has not taken are never touched, so they cost no physical memory.
+// libc's sbrk() grows the memory on each call. That is slow, because the host must then replace its buffer. This one
+// grows the memory to an eighth more than is needed. Pages that malloc() has not taken are never touched, so they cost
+// no physical memory.
 void* sbrk(intptr_t increment) {
   constexpr uint64_t kPage = 1 << 16;
   const uint64_t pages = __builtin_wasm_memory_size(0);

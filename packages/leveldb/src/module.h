@@ -4,11 +4,12 @@
 #include <string>
 
 // The input buffer, to which the host writes keys, paths and file names.
-extern std::string room;
+extern std::string input;
 
 // True during a read. Reads are atomic, so the module does not yield to the host while this is set.
-extern bool reading;
+extern bool in_read;
 
 // Runs one scheduled background task. Returns false if there was none.
 bool RunScheduled();
+// Returns whether a background task is scheduled.
 bool IsScheduled();

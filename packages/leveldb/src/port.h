@@ -13,7 +13,7 @@
 namespace leveldb {
 namespace port {
 
-extern int held;       // The number of locked mutexes.
+extern int locked_mutexes;
 void Yield();          // Lets the host make nested calls, unless a mutex is held or a read is running.
 void RunBackground();  // Runs one background task for a caller that is waiting for it.
 
@@ -22,12 +22,12 @@ class LOCKABLE Mutex {
   void Lock() EXCLUSIVE_LOCK_FUNCTION() {
     if (locked_) __builtin_trap();
     locked_ = true;
-    ++held;
+    ++locked_mutexes;
   }
   void Unlock() UNLOCK_FUNCTION() {
     if (!locked_) __builtin_trap();
     locked_ = false;
-    --held;
+    --locked_mutexes;
   }
   void AssertHeld() ASSERT_EXCLUSIVE_LOCK() {
     if (!locked_) __builtin_trap();

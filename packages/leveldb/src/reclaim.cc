@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "damage.h"
+#include "corruption.h"
 #include "db/filename.h"
 #include "db/memtable.h"
 #include "db/table_cache.h"
@@ -17,7 +17,7 @@ namespace leveldb {
 namespace {
 
 // A table is rewritten once this fraction of it is garbage, so at most about three bytes are written per byte freed.
-constexpr double kGarbageShareMin = 0.25;
+constexpr double kGarbageFractionMin = 0.25;
 // At that fraction, this many samples give a standard deviation of at most 5% of the table's size.
 constexpr int kSamples = 64;
 // A corrupt table is sampled again after this many entries have been written.
@@ -37,7 +37,7 @@ class SortedRun {
   SortedRun(TableCache* cache, std::vector<FileMetaData*> files) : cache_(cache), files_(std::move(files)) {}
 
   // Sets `status` if a table cannot be read. The result is meaningless in that case.
-  bool Has(const LookupKey& lookup, Status* status) {
+  bool Contains(const LookupKey& lookup, Status* status) {
     const Slice key = lookup.user_key();
     for (; at_ < files_.size() && files_[at_]->largest.user_key().compare(key) < 0; ++at_) entries_.reset();
     if (at_ == files_.size() || key.compare(files_[at_]->smallest.user_key()) < 0) return false;
@@ -65,12 +65,12 @@ class SortedRun {
 }  // namespace
 
 // The tables that may hold newer versions of a table's keys, or those that may hold older ones.
-class Reclaimer::Overlapping {
+class Reclaimer::OverlappingTables {
  public:
   void Add(SortedRun run) { runs_.push_back(std::move(run)); }
 
-  bool Has(const LookupKey& key, Status* status) {
-    return std::any_of(runs_.begin(), runs_.end(), [&](SortedRun& run) { return run.Has(key, status); });
+  bool Contains(const LookupKey& key, Status* status) {
+    return std::any_of(runs_.begin(), runs_.end(), [&](SortedRun& run) { return run.Contains(key, status); });
   }
 
  private:
@@ -81,64 +81,67 @@ Reclaimer::Step Reclaimer::Run() {
   MutexLock lock(&db_->mutex_);
   // An open snapshot may need old versions. A snapshot that is opened during the step needs only the newest version of
   // each key in the tables, which is kept.
-  const bool may_run = db_->bg_error_.ok() && db_->unreadable_.empty() && db_->snapshots_.empty();
+  const bool may_run = db_->bg_error_.ok() && db_->pending_corruptions_.empty() && db_->snapshots_.empty();
   version_ = db_->versions_->current();
   sequence_ = db_->versions_->LastSequence();
   if (!may_run || !PickTable()) return kIdle;
   version_->Ref();
-  const Step step = Handle();
+  const Step step = ReclaimTable();
   version_->Unref();
   // Removes the rewritten table, or an abandoned output.
-  if (has_rewritten_) db_->RemoveObsoleteFiles();
+  if (rewrite_started_) db_->RemoveObsoleteFiles();
   db_->MaybeScheduleCompaction();
   return step;
 }
 
-// Picks the oldest table that is due for sampling, because tombstones become garbage only after the older tables have
-// been rewritten.
+// Picks the oldest table that is due for sampling, starting at the deepest LSM level. Old tables come first, because a
+// tombstone becomes garbage only after the older versions of its key have been removed.
 bool Reclaimer::PickTable() {
   for (level_ = config::kNumLevels - 1; level_ >= 0; --level_) {
     for (FileMetaData* file : version_->files_[level_]) {
-      if (file->sample_at <= sequence_ && (table_ == nullptr || file->number < table_->number)) table_ = file;
+      if (file->next_sample_sequence <= sequence_ && (table_ == nullptr || file->number < table_->number))
+        table_ = file;
     }
     if (table_ != nullptr) return true;
   }
   return false;
 }
 
-Reclaimer::Step Reclaimer::Handle() {
+// Samples the picked table, and rewrites it if it has enough garbage.
+Reclaimer::Step Reclaimer::ReclaimTable() {
   // Collects the corruptions that this step encounters, and skips those that compactions have been told to skip.
-  Damages damages(&db_->given_up_);
+  CorruptionCollector corruptions(&db_->skipped_corruptions_);
   Estimate estimate;
   Status status = EstimateGarbage(&estimate);
-  const double garbage = estimate.garbage + estimate.hidden_by_memtable;
-  if (status.ok() && garbage < kGarbageShareMin) {
+  const double garbage = estimate.garbage + estimate.shadowed_by_memtable;
+  if (status.ok() && garbage < kGarbageFractionMin) {
     // Each new write turns at most one entry of this table into garbage, which bounds how soon it can reach the
     // threshold.
-    const double missing_bytes = (kGarbageShareMin - garbage) * table_->file_size;
-    Postpone(missing_bytes / estimate.largest_entry_bytes, garbage + estimate.needed_tombstones >= kGarbageShareMin);
+    const double missing_bytes = (kGarbageFractionMin - garbage) * table_->file_size;
+    ScheduleNextSample(missing_bytes / estimate.largest_entry_bytes,
+                       garbage + estimate.needed_tombstones >= kGarbageFractionMin);
     return kSampled;
   }
   if (status.ok()) {
-    const bool needs_flush = estimate.hidden_by_memtable > 0;
-    if (needs_flush && db_->mem_->ApproximateMemoryUsage() <= free_bytes_) return kNeedsFlush;
-    bool fits = estimate.garbage >= kGarbageShareMin && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
+    const bool needs_memtable_write = estimate.shadowed_by_memtable > 0;
+    if (needs_memtable_write && db_->mem_->ApproximateMemoryUsage() <= free_bytes_) return kNeedsMemtableWrite;
+    bool fits = estimate.garbage >= kGarbageFractionMin && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
     if (fits) status = Rewrite(&fits);
     if (status.ok() && fits) return kRewritten;
-    if (status.ok()) Postpone(1, true);
+    if (status.ok()) ScheduleNextSample(1, true);
   }
-  if (status.IsCorruption()) Postpone(kWritesAfterCorruption, false);
+  if (status.IsCorruption()) ScheduleNextSample(kWritesAfterCorruption, false);
   else if (!status.ok()) db_->RecordBackgroundError(status);
   return kSampled;
 }
 
-void Reclaimer::Postpone(uint64_t writes, bool blocked) {
-  table_->sample_at = sequence_ + std::max<uint64_t>(writes, 1);
-  table_->blocked = blocked;
+void Reclaimer::ScheduleNextSample(uint64_t writes, bool resample_after_rewrite) {
+  table_->next_sample_sequence = sequence_ + std::max<uint64_t>(writes, 1);
+  table_->resample_after_rewrite = resample_after_rewrite;
 }
 
-Reclaimer::Overlapping Reclaimer::FindOverlapping(bool newer) const {
-  Overlapping overlapping;
+Reclaimer::OverlappingTables Reclaimer::FindOverlapping(bool newer) const {
+  OverlappingTables overlapping;
   for (int level = newer ? 0 : level_; level <= (newer ? level_ : config::kNumLevels - 1); ++level) {
     std::vector<FileMetaData*> run;
     for (FileMetaData* file : version_->files_[level]) {
@@ -166,18 +169,19 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
   db_->mutex_.Unlock();
   std::vector<Sample> samples;
   Table* table = nullptr;
-  const std::unique_ptr<Iterator> keeps_open = OpenTable(db_->table_cache_, *table_, &table);
-  Status status = table == nullptr ? keeps_open->status() : SampleTable(*table, kSamples, table_->number, &samples);
-  Overlapping newer = FindOverlapping(true), older = FindOverlapping(false);
+  const std::unique_ptr<Iterator> table_pin = OpenTable(db_->table_cache_, *table_, &table);
+  Status status = table == nullptr ? table_pin->status() : SampleTable(*table, kSamples, table_->number, &samples);
+  OverlappingTables newer = FindOverlapping(true), older = FindOverlapping(false);
   std::string value;
   for (const Sample& sample : samples) {
     const LookupKey key(sample.user_key, kMaxSequenceNumber);
     Status deleted;
-    double* share = nullptr;
-    if (sample.superseded || newer.Has(key, &status)) share = &estimate->garbage;
-    else if (sample.tombstone) share = older.Has(key, &status) ? &estimate->needed_tombstones : &estimate->garbage;
-    else if (memtable->Get(key, &value, &deleted)) share = &estimate->hidden_by_memtable;
-    if (share != nullptr) *share += 1.0 / kSamples;
+    double* fraction = nullptr;
+    if (sample.superseded || newer.Contains(key, &status)) fraction = &estimate->garbage;
+    else if (sample.tombstone)
+      fraction = older.Contains(key, &status) ? &estimate->needed_tombstones : &estimate->garbage;
+    else if (memtable->Get(key, &value, &deleted)) fraction = &estimate->shadowed_by_memtable;
+    if (fraction != nullptr) *fraction += 1.0 / kSamples;
     estimate->largest_entry_bytes = std::max(estimate->largest_entry_bytes, sample.bytes);
   }
   db_->mutex_.Lock();
@@ -185,11 +189,14 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
   return status;
 }
 
+// Replaces the table with a copy that has no garbage. If the copy would exceed `free_bytes_`, it clears `*fits` and
+// leaves the table unchanged.
+//
 // In level 0, reads prefer the table with the higher file number. The output may get a higher number than all existing
 // tables, because it shares no key with those that are newer than its input. The number is allocated first, so that
 // tables which are written from memtables in the meantime still count as newer.
 Status Reclaimer::Rewrite(bool* fits) {
-  has_rewritten_ = true;
+  rewrite_started_ = true;
   FileMetaData output;
   output.number = db_->versions_->NewFileNumber();
   db_->pending_outputs_.insert(output.number);
@@ -207,7 +214,7 @@ Status Reclaimer::Rewrite(bool* fits) {
     if (!status.ok()) db_->RecordBackgroundError(status);
     for (const std::vector<FileMetaData*>& files : version_->files_) {
       for (FileMetaData* file : files) {
-        if (file->blocked) file->sample_at = 0;
+        if (file->resample_after_rewrite) file->next_sample_sequence = 0;
       }
     }
   }
@@ -215,9 +222,9 @@ Status Reclaimer::Rewrite(bool* fits) {
   return status;
 }
 
-// Leaves `output->file_size` at 0 if no entry is live.
+// Writes the entries that are not garbage to a new table. Leaves `output->file_size` at 0 if there are none.
 Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
-  Overlapping newer = FindOverlapping(true), older = FindOverlapping(false);
+  OverlappingTables newer = FindOverlapping(true), older = FindOverlapping(false);
   const std::unique_ptr<Iterator> entries = OpenTable(db_->table_cache_, *table_);
   std::unique_ptr<WritableFile> file;
   std::unique_ptr<TableBuilder> builder;
@@ -225,7 +232,7 @@ Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
   bool is_first = true;
   Status status;
   for (entries->SeekToFirst(); entries->Valid() && entries->status().ok(); entries->Next()) {
-    FlushIfWaiting();
+    WriteImmutableMemtable();
     ParsedInternalKey entry;
     if (!ParseInternalKey(entries->key(), &entry)) status = Status::Corruption("a table holds a malformed key");
     if (!status.ok()) break;
@@ -233,7 +240,7 @@ Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
     is_first = false;
     previous.assign(entry.user_key.data(), entry.user_key.size());
     const LookupKey key(entry.user_key, kMaxSequenceNumber);
-    if (newer.Has(key, &status) || (entry.type == kTypeDeletion && !older.Has(key, &status))) continue;
+    if (newer.Contains(key, &status) || (entry.type == kTypeDeletion && !older.Contains(key, &status))) continue;
     *fits = (builder == nullptr ? 0 : builder->FileSize()) + entries->key().size() + entries->value().size() <= free_bytes_;
     if (!status.ok() || !*fits) break;
     if (builder == nullptr) {
@@ -260,13 +267,13 @@ Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
   if (status.ok()) status = file->Close();
   if (!status.ok()) return status;
   // As in a compaction, a new table that cannot be opened counts as a failed write, not as corruption.
-  Damages of_output;
+  CorruptionCollector output_corruptions;
   status = OpenTable(db_->table_cache_, *output)->status();
   return status.IsCorruption() ? Status::IOError("a new table cannot be read", status.ToString()) : status;
 }
 
 // A write that arrived during the rewrite may be waiting for the immutable memtable to be written to a table.
-void Reclaimer::FlushIfWaiting() {
+void Reclaimer::WriteImmutableMemtable() {
   if (!db_->has_imm_.load(std::memory_order_relaxed)) return;
   MutexLock lock(&db_->mutex_);
   if (db_->imm_ != nullptr && db_->bg_error_.ok()) db_->CompactMemTable();

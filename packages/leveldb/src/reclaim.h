@@ -1,8 +1,9 @@
 // Frees the disk space of deleted and overwritten entries, one table at a time.
 //
-// LevelDB compacts when a level has grown, so deleting frees nothing until more is written. Reclaimer estimates from samples
-// how much of a table is garbage: entries with a newer version, and tombstones with no older version left. It rewrites a table
-// with enough garbage within its level. The estimate needs no record of past deletions, so a restart loses nothing.
+// LevelDB compacts when an LSM level has grown, so a deletion frees no space until more is written. Reclaimer
+// estimates from samples how much of a table is garbage: entries with a newer version, and tombstones with no older
+// version left. If there is enough garbage, it rewrites the table within its LSM level. The estimate needs no record of
+// past deletions, so a restart loses nothing.
 #pragma once
 #include <cstdint>
 
@@ -14,10 +15,15 @@ namespace leveldb {
 class Reclaimer {
  public:
   enum Step {
-    kIdle = 0,        // There is no work until the next write, compaction or snapshot release.
-    kSampled = 1,     // A table was sampled and left unchanged.
-    kRewritten = 2,   // A table was rewritten or removed.
-    kNeedsFlush = 3,  // The memtable hides entries of a table, and must be written first: its log could be lost.
+    // There is no work until the next write, compaction or snapshot release.
+    kIdle = 0,
+    // A table was sampled and left unchanged.
+    kSampled = 1,
+    // A table was rewritten or removed.
+    kRewritten = 2,
+    // The memtable shadows entries of the table, and the host must have it written to a table first. Until then, the
+    // newer versions are only in the log, which could be lost.
+    kNeedsMemtableWrite = 3,
   };
 
   // `free_bytes` is the most that the step may write to the disk.
@@ -29,25 +35,26 @@ class Reclaimer {
   Step Run();
 
  private:
-  class Overlapping;
+  class OverlappingTables;
 
   // The first three fields are fractions of the table's bytes.
   struct Estimate {
     double garbage = 0;
-    double hidden_by_memtable = 0;
-    double needed_tombstones = 0;
+    double shadowed_by_memtable = 0;  // Entries that become garbage once the memtable has been written to a table.
+    double needed_tombstones = 0;     // Tombstones whose key still has an older version in another table.
     uint64_t largest_entry_bytes = 1;
   };
 
   bool PickTable();
-  Step Handle();
-  Overlapping FindOverlapping(bool newer) const;
+  Step ReclaimTable();
+  OverlappingTables FindOverlapping(bool newer) const;
   Status EstimateGarbage(Estimate* estimate);
   Status Rewrite(bool* fits);
   Status CopyLiveEntries(FileMetaData* output, bool* fits);
-  void FlushIfWaiting();
-  // Samples the table again after `writes` more entries or, if `blocked`, as soon as another table has been rewritten.
-  void Postpone(uint64_t writes, bool blocked);
+  void WriteImmutableMemtable();
+  // Makes the table due for sampling after `writes` more entries. With `resample_after_rewrite`, it is also due as soon
+  // as another table has been rewritten.
+  void ScheduleNextSample(uint64_t writes, bool resample_after_rewrite);
 
   DBImpl* const db_;
   const uint64_t free_bytes_;
@@ -55,7 +62,7 @@ class Reclaimer {
   SequenceNumber sequence_ = 0;  // The last sequence number when the step began.
   FileMetaData* table_ = nullptr;
   int level_ = 0;
-  bool has_rewritten_ = false;  // Also true if the rewrite was abandoned.
+  bool rewrite_started_ = false;
 };
 
 }  // namespace leveldb

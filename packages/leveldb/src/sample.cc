@@ -13,7 +13,7 @@ namespace {
 
 // A block ends with the entry that takes it past 4 KiB. This many bytes therefore hold all of its keys, unless the last
 // key is very long.
-constexpr uint64_t kBlockHeadBytes = 8 << 10;
+constexpr uint64_t kBlockStartBytes = 8 << 10;
 
 BlockHandle HandleAt(const Iterator& index) {
   BlockHandle handle;
@@ -25,16 +25,16 @@ BlockHandle HandleAt(const Iterator& index) {
   return handle;
 }
 
-// Finds the entry that contains byte `offset` of a block. `head` holds the first bytes of the block. `previous` is the
-// index key of the preceding block. Its user key equals this block's first one only if the versions of that key span
-// both blocks.
-bool FindEntry(const Slice& head, uint64_t offset, std::string previous, Sample* sample) {
-  const char* const limit = head.data() + head.size();
+// Finds the entry that contains byte `offset` of a block. `block_start` holds the first bytes of the block.
+// `previous` is the index key of the preceding block. Its user key equals this block's first one only if the versions
+// of that key span both blocks.
+bool FindEntry(const Slice& block_start, uint64_t offset, std::string previous, Sample* sample) {
+  const char* const limit = block_start.data() + block_start.size();
   std::string key;
   bool found = false;
-  for (uint64_t at = 0; at <= offset && at < head.size();) {
+  for (uint64_t at = 0; at <= offset && at < block_start.size();) {
     uint32_t shared, unshared, value_bytes;
-    const char* next = GetVarint32Ptr(head.data() + at, limit, &shared);
+    const char* next = GetVarint32Ptr(block_start.data() + at, limit, &shared);
     if (next != nullptr) next = GetVarint32Ptr(next, limit, &unshared);
     if (next != nullptr) next = GetVarint32Ptr(next, limit, &value_bytes);
     if (next == nullptr || shared > key.size() || unshared > static_cast<size_t>(limit - next)) return false;
@@ -44,7 +44,7 @@ bool FindEntry(const Slice& head, uint64_t offset, std::string previous, Sample*
     // The restart array after the last entry starts with four zero bytes, which parse as an empty key. An offset in
     // that array selects the last entry.
     if (!ParseInternalKey(key, &parsed)) break;
-    const uint64_t end = static_cast<uint64_t>(next - head.data()) + unshared + value_bytes;
+    const uint64_t end = static_cast<uint64_t>(next - block_start.data()) + unshared + value_bytes;
     const bool superseded = previous.size() >= 8 && ExtractUserKey(previous) == parsed.user_key;
     *sample = {parsed.user_key.ToString(), end - at, parsed.type == kTypeDeletion, superseded};
     found = true;
@@ -56,13 +56,13 @@ bool FindEntry(const Slice& head, uint64_t offset, std::string previous, Sample*
 
 Status SampleBlock(const Table& table, const BlockHandle& block, uint64_t offset, const std::string& previous,
                    std::vector<Sample>* samples) {
-  for (uint64_t bytes = std::min(block.size(), kBlockHeadBytes);; bytes = block.size()) {
+  for (uint64_t bytes = std::min(block.size(), kBlockStartBytes);; bytes = block.size()) {
     const std::unique_ptr<char[]> scratch(new char[bytes]);
-    Slice head;
-    const Status status = table.file()->Read(block.offset(), bytes, &head, scratch.get());
+    Slice block_start;
+    const Status status = table.file()->Read(block.offset(), bytes, &block_start, scratch.get());
     if (!status.ok()) return status;
     Sample sample;
-    const bool found = FindEntry(head, offset, previous, &sample);
+    const bool found = FindEntry(block_start, offset, previous, &sample);
     if (found) samples->push_back(std::move(sample));
     if (found || bytes == block.size()) return Status::OK();
   }

@@ -9,8 +9,8 @@ namespace leveldb {
 
 class SizeEstimator {
  public:
-  // Includes the memtables, and the old versions and tombstones that no compaction has dropped yet. Each bound is exact to
-  // one block per table.
+  // Includes the memtables, and the old versions and tombstones that no compaction has dropped yet. At each end of the
+  // range, the error is at most one block per table.
   static uint64_t BytesIn(DBImpl* db, const Range& range) {
     uint64_t bytes = 0;
     db->GetApproximateSizes(&range, 1, &bytes);

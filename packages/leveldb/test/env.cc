@@ -55,12 +55,12 @@ leveldb::Env* __wrap__ZN7leveldb3Env7DefaultEv() {
   return env;
 }
 
-// Enables the options that the patches add if SURVIVES_DAMAGE is set.
+// Enables the options that the patches add if TOLERATE_CORRUPTION is set.
 leveldb::Options* __wrap__ZN7leveldb7OptionsC1Ev(leveldb::Options* options) {
   __real__ZN7leveldb7OptionsC1Ev(options);
-  options->survives_damage = std::getenv("SURVIVES_DAMAGE") != nullptr;
-  options->prefix_bytes = options->survives_damage ? 4 : 0;
-  options->wide_filters = options->survives_damage;
+  options->tolerate_corruption = std::getenv("TOLERATE_CORRUPTION") != nullptr;
+  options->prefix_bytes = options->tolerate_corruption ? 4 : 0;
+  options->wide_filters = options->tolerate_corruption;
   return options;
 }
 }

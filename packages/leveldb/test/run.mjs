@@ -4,9 +4,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { normalize } from "node:path/posix";
 import { WASI } from "node:wasi";
 
-/** What env.cc calls `kMissing`, and what it takes for any other refusal. */
+/** The error results of a file operation (`HostError` in src/env.cc). */
 const MISSING = -1;
-const REFUSED = -3;
+const FAILED = -3;
 
 /** A file that is removed or replaced while it is open can still be read, as on a disk. */
 class MemoryFile {
@@ -33,7 +33,7 @@ const files = new Map();
 const directories = new Set(["/", "/test", "/tmp"]);
 const opened = [];
 
-// A database that LevelDB 1.20 has written, for damage_test.cc.
+// A database that LevelDB 1.20 has written, for tolerate_corruption_test.cc.
 const old = "leveldb-1.20";
 directories.add(`/${old}`);
 for (const name of readdirSync(new URL(old, import.meta.url))) {
@@ -90,7 +90,7 @@ const host = {
   },
   removeDirectory(at, length) {
     const name = path(at, length);
-    if (childrenOf(name).length > 0) return REFUSED;
+    if (childrenOf(name).length > 0) return FAILED;
     return directories.delete(name) ? 0 : MISSING;
   },
   list(at, length) {
@@ -101,7 +101,7 @@ const host = {
         .map((child) => `${child.slice(child.lastIndexOf("/") + 1)}\0`)
         .join(""),
     );
-    bytes(exports.reserve(names.length), names.length).set(names);
+    bytes(exports.reserveInput(names.length), names.length).set(names);
     return names.length;
   },
   micros: () => performance.now() * 1000,
@@ -109,12 +109,12 @@ const host = {
 };
 
 const [program, ...programArguments] = process.argv.slice(2);
-const { SURVIVES_DAMAGE } = process.env;
+const { TOLERATE_CORRUPTION } = process.env;
 const wasi = new WASI({
   version: "preview1",
   args: [program, ...programArguments],
   // See env.cc.
-  env: SURVIVES_DAMAGE === undefined ? {} : { SURVIVES_DAMAGE },
+  env: TOLERATE_CORRUPTION === undefined ? {} : { TOLERATE_CORRUPTION },
 });
 const instance = await WebAssembly.instantiate(new WebAssembly.Module(readFileSync(program)), {
   ...wasi.getImportObject(),

@@ -87,7 +87,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
       rows.settle();
     };
     more();
-    const corruptions = rows.database.unreadable();
+    const corruptions = rows.database.pendingCorruptions();
     expect(corruptions.length).toBeGreaterThan(0);
     for (const { from, to, where } of corruptions) {
       expect(where).toContain(table);
@@ -96,9 +96,9 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
       expect(Buffer.from(to).toString() < "cccc9999").toBe(true);
     }
     more();
-    rows.database.resume();
+    rows.database.resumeCompactions();
     more();
-    expect(rows.database.unreadable()).toEqual([]);
+    expect(rows.database.pendingCorruptions()).toEqual([]);
     expect(files.contents.has(table)).toBe(false);
     expect(survey(rows, "newer")).toEqual(
       Object.fromEntries(PREFIXES.map((prefix) => [prefix, "300 whole, 0 unreadable"])),
@@ -242,7 +242,7 @@ test("if a compaction of the maximum backlog meets corruption, the flushes that 
   const rows = new Rows(files);
   rows.database.setCompactionPolicy(LAZY);
   rows.work();
-  expect(rows.database.unreadable()).toHaveLength(1);
+  expect(rows.database.pendingCorruptions()).toHaveLength(1);
   addTables(rows, 6);
   expect(rows.get("bbbb1").values).toEqual([new TextEncoder().encode(valueOf("5"))]);
 });

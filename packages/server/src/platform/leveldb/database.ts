@@ -10,22 +10,22 @@ interface Exports {
   malloc(bytes: number): number;
   free(at: number): void;
   usedBytes(): number;
-  reserve(bytes: number): number;
-  out(): number;
-  outSize(): number;
+  reserveInput(bytes: number): number;
+  output(): number;
+  outputSize(): number;
   open(
-    path: number,
-    cache: number,
-    memtable: number,
-    table: number,
-    files: number,
-    tableCache: number,
-    bloomBits: number,
-    prefix: number,
+    pathLength: number,
+    cacheBytes: number,
+    memtableBytes: number,
+    tableBytes: number,
+    openTablesMax: number,
+    tableCacheBytes: number,
+    filterBits: number,
+    prefixBytes: number,
   ): number;
   close(): void;
-  scheduled(): number;
-  background(): number;
+  hasBackgroundWork(): number;
+  runBackgroundWork(): number;
   reclaim(freeBytes: number): number;
   writeWouldWait(rotate: number): number;
   newBatch(bytes: number): number;
@@ -38,9 +38,9 @@ interface Exports {
   range(from: number, to: number, rowsMax: number, bytesMax: number, values: number, snapshot: number): number;
   rangeSizes(count: number): void;
   snapshot(): number;
-  release(snapshot: number): void;
-  unreadable(): number;
-  resume(): void;
+  releaseSnapshot(snapshot: number): void;
+  pendingCorruptions(): number;
+  resumeCompactions(): void;
 }
 
 export interface DatabaseOptions {
@@ -68,16 +68,16 @@ export interface CopiedPiece {
 }
 
 /** What a step of reclamation did, by the numbers of `Reclaimer::Step` in `packages/leveldb/src/reclaim.h`. */
-const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsFlush"] as const;
+const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsMemtableWrite"] as const;
 export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 
 const OK = 0;
 const CORRUPT = 1;
 
-/** The error results that a file operation can return to LevelDB (`Refusal` in env.cc). */
+/** The error results that a file operation can return to LevelDB (`HostError` in env.cc). */
 const MISSING = -1;
 const UNREADABLE = -2;
-const REFUSED = -3;
+const FAILED = -3;
 
 /** System error codes which mean that stored bytes have become unreadable. */
 const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLEAN"]);
@@ -132,12 +132,12 @@ export class Database {
   }
 
   get hasWork(): boolean {
-    return this.#exports.scheduled() !== 0;
+    return this.#exports.hasBackgroundWork() !== 0;
   }
 
   /** Writes the memtable to an SSTable, or runs one compaction. After one failure, all writes fail. */
   work(): void {
-    this.#check(this.#exports.background());
+    this.#check(this.#exports.runBackgroundWork());
   }
 
   /**
@@ -146,7 +146,7 @@ export class Database {
    */
   reclaim(freeBytes: number): ReclaimStep {
     this.#check(this.#exports.reclaim(freeBytes));
-    return RECLAIM_STEPS[this.#out()[0] as number] as ReclaimStep;
+    return RECLAIM_STEPS[this.#output()[0] as number] as ReclaimStep;
   }
 
   /**
@@ -214,7 +214,7 @@ export class Database {
   getMany(count: number, keys: Uint8Array, bytesMax: number): Uint8Array {
     this.#copyIn(keys);
     this.#check(this.#exports.getMany(count, Math.min(bytesMax, REPLY_BYTES_MAX)));
-    return this.#out();
+    return this.#output();
   }
 
   range(
@@ -223,18 +223,18 @@ export class Database {
     limits: { readonly rowsMax: number; readonly bytesMax: number; readonly values: boolean },
     snapshot: number,
   ): Uint8Array {
-    const at = this.#exports.reserve(from.length + to.length) >>> 0;
+    const at = this.#exports.reserveInput(from.length + to.length) >>> 0;
     this.#bytes().set(from, at);
     this.#bytes().set(to, at + from.length);
     const { rowsMax, bytesMax, values } = limits;
     this.#check(this.#exports.range(from.length, to.length, rowsMax, bytesMax, values ? 1 : 0, snapshot));
-    return this.#out();
+    return this.#output();
   }
 
   rangeSizes(count: number, keys: Uint8Array): Uint8Array {
     this.#copyIn(keys);
     this.#exports.rangeSizes(count);
-    return this.#out();
+    return this.#output();
   }
 
   snapshot(): number {
@@ -242,14 +242,14 @@ export class Database {
   }
 
   release(snapshot: number): void {
-    this.#exports.release(snapshot);
+    this.#exports.releaseSnapshot(snapshot);
   }
 
-  /** The ranges that compactions could not read. Compactions are paused until `resume`. */
-  unreadable(): Corruption[] {
-    const count = this.#exports.unreadable();
+  /** The ranges that compactions could not read. Compactions are paused until `resumeCompactions`. */
+  pendingCorruptions(): Corruption[] {
+    const count = this.#exports.pendingCorruptions();
     if (count === 0) return [];
-    const out = this.#out();
+    const out = this.#output();
     const view = new DataView(out.buffer);
     let at = 0;
     const next = (): Uint8Array => {
@@ -264,24 +264,24 @@ export class Database {
     }));
   }
 
-  resume(): void {
-    this.#exports.resume();
+  resumeCompactions(): void {
+    this.#exports.resumeCompactions();
   }
 
   /** Copies the bytes into the module's input buffer, and returns their length. */
   #copyIn(bytes: Uint8Array): number {
-    const at = this.#exports.reserve(bytes.length) >>> 0;
+    const at = this.#exports.reserveInput(bytes.length) >>> 0;
     this.#bytes().set(bytes, at);
     return bytes.length;
   }
 
-  #out(): Uint8Array {
-    const from = this.#exports.out() >>> 0;
-    return this.#bytes().slice(from, from + (this.#exports.outSize() >>> 0));
+  #output(): Uint8Array {
+    const from = this.#exports.output() >>> 0;
+    return this.#bytes().slice(from, from + (this.#exports.outputSize() >>> 0));
   }
 
   #text(): string {
-    return Buffer.from(this.#out()).toString();
+    return Buffer.from(this.#output()).toString();
   }
 
   #check(code: number): void {
@@ -303,7 +303,7 @@ export class Database {
       try {
         return work() ?? 0;
       } catch (error) {
-        return this.#refused(error as NodeJS.ErrnoException, reading);
+        return this.#hostError(error as NodeJS.ErrnoException, reading);
       }
     };
     return {
@@ -314,7 +314,7 @@ export class Database {
         try {
           return files.read(file, this.#bytes(), to >>> 0, bytes >>> 0, offset);
         } catch (error) {
-          return this.#refused(error as NodeJS.ErrnoException, true);
+          return this.#hostError(error as NodeJS.ErrnoException, true);
         }
       },
       write: (file: number, from: number, bytes: number) =>
@@ -337,13 +337,13 @@ export class Database {
     };
   }
 
-  #refused(error: NodeJS.ErrnoException, reading = false): number {
+  #hostError(error: NodeJS.ErrnoException, reading = false): number {
     // This is a bug, not a system error. Neither the database nor its caller can continue.
     if (error.code === undefined) throw error;
     // LevelDB often expects a file to be missing.
     if (error.code === "ENOENT") return MISSING;
     this.#systemError = error;
-    return reading && UNREADABLE_CODES.has(error.code) ? UNREADABLE : REFUSED;
+    return reading && UNREADABLE_CODES.has(error.code) ? UNREADABLE : FAILED;
   }
 }
 

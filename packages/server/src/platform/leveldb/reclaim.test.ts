@@ -103,7 +103,7 @@ test("rows stay as long as only the engine's log says that they are deleted", ()
   const { files, rows, keys } = filled(4 * KIB);
   rows.write(all(keys, null));
   const { tables } = files;
-  for (let step = 0; step < 3; step += 1) expect(rows.database.reclaim(2 ** 40)).toBe("needsFlush");
+  for (let step = 0; step < 3; step += 1) expect(rows.database.reclaim(2 ** 40)).toBe("needsMemtableWrite");
   expect(files.tables).toEqual(tables);
 });
 
@@ -163,7 +163,7 @@ test.each([
   expect(files.tables).toEqual(tables.slice(0, 2));
   expect(before.values).toContain(null);
   expect(rows.get(...keys).values).toEqual(before.values);
-  expect(rows.database.unreadable()).toEqual([]);
+  expect(rows.database.pendingCorruptions()).toEqual([]);
 });
 
 const KEYS = keysOf(12);

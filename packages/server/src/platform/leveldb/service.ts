@@ -116,7 +116,7 @@ export class Service {
     this.#mayHaveGarbage = false;
     this.#attempt(0, () => {
       step = this.#database.reclaim(freeBytes);
-      if (step === "needsFlush") this.#rotateForReclaim();
+      if (step === "needsMemtableWrite") this.#rotateForReclaim();
       if (step !== "idle") this.#mayHaveGarbage = true;
     });
     this.#reportProgress();
@@ -174,7 +174,7 @@ export class Service {
       case "resume":
         this.#isCorruptionReported = false;
         this.#mayHaveGarbage = true;
-        database.resume();
+        database.resumeCompactions();
     }
   }
 
@@ -219,7 +219,7 @@ export class Service {
       this.#reply({ kind: "done", id });
     }
     if (this.#isCorruptionReported) return;
-    const corruptions = this.#database.unreadable();
+    const corruptions = this.#database.pendingCorruptions();
     if (corruptions.length === 0) return;
     this.#isCorruptionReported = true;
     this.#reply({ kind: "corruptions", corruptions });

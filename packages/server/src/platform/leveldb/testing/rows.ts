@@ -53,7 +53,7 @@ export class Rows {
       this.work();
       const step = this.database.reclaim(freeBytes);
       if (step === "idle") return steps;
-      if (step === "needsFlush") this.settle();
+      if (step === "needsMemtableWrite") this.settle();
       steps.push(step);
     }
   }

@@ -1,4 +1,4 @@
-// Tests how the patches handle corrupt databases (Options::survives_damage, Options::prefix_bytes).
+// Tests how the patches handle corrupt databases (Options::tolerate_corruption, Options::prefix_bytes).
 #include <algorithm>
 #include <functional>
 
@@ -15,30 +15,30 @@ namespace {
 const char kAbsent[] = "(absent)";
 const char kUnreadable[] = "(unreadable)";
 
-std::string Key(const std::string& space, int n) {
+std::string Key(const std::string& prefix, int n) {
   char number[8];
   std::snprintf(number, sizeof(number), "%04d", n);
-  return space + number;
+  return prefix + number;
 }
 
-void Flip(std::string* content, size_t at) { (*content)[at] ^= 4; }
+void FlipBit(std::string* content, size_t at) { (*content)[at] ^= 4; }
 
 }  // namespace
 
-class DamageTest : public testing::Test {
+class TolerateCorruptionTest : public testing::Test {
  protected:
   static constexpr int kRows = 100;
-  const std::vector<std::string> spaces_{"aaaa", "bbbb", "cccc"};
+  const std::vector<std::string> prefixes_{"aaaa", "bbbb", "cccc"};
 
-  DamageTest() : env_(Env::Default()), name_("/test/damage") {
+  TolerateCorruptionTest() : env_(Env::Default()), name_("/test/corruption") {
     options_.create_if_missing = true;
     options_.paranoid_checks = true;
-    options_.survives_damage = true;
+    options_.tolerate_corruption = true;
     options_.prefix_bytes = 4;
     DestroyDB(name_, options_);
     Open();
   }
-  ~DamageTest() override { Close(); }
+  ~TolerateCorruptionTest() override { Close(); }
 
   Status TryOpen() {
     Close();
@@ -69,10 +69,10 @@ class DamageTest : public testing::Test {
     EXPECT_LEVELDB_OK(status);
     return value;
   }
-  void Work() { env_->SleepForMicroseconds(0); }
+  void RunBackgroundWork() { env_->SleepForMicroseconds(0); }
   void MakeTable() {
     ASSERT_LEVELDB_OK(db_->Rotate());
-    Work();
+    RunBackgroundWork();
   }
 
   // Numbers of the files of this type, the oldest first.
@@ -98,14 +98,14 @@ class DamageTest : public testing::Test {
     return content;
   }
   void Write(const std::string& file, const std::string& content) { ASSERT_LEVELDB_OK(WriteStringToFile(env_, content, file)); }
-  void Harm(const std::string& file, const std::function<void(std::string*)>& harm) {
+  void Corrupt(const std::string& file, const std::function<void(std::string*)>& corrupt) {
     std::string content = Read(file);
-    harm(&content);
+    corrupt(&content);
     Write(file, content);
   }
 
   // Writes tables that span the whole key range, so that a compaction has to include all other tables.
-  void MakeTablesAround(int count) {
+  void MakeOverlappingTables(int count) {
     for (int i = 0; i < count; ++i) {
       ASSERT_FALSE(db_->WriteWouldWait(false));
       Put("a", std::to_string(i));
@@ -119,13 +119,14 @@ class DamageTest : public testing::Test {
     EXPECT_TRUE(db_->GetProperty("leveldb.num-files-at-level0", &count));
     return std::stoi(count);
   }
-  std::vector<Damage> Unreadable() {
-    std::vector<Damage> damages = db_->Unreadable();
-    db_->FindKeys(&damages);
-    return damages;
+  std::vector<Corruption> PendingCorruptions() {
+    std::vector<Corruption> corruptions = db_->PendingCorruptions();
+    db_->FillKeyRanges(&corruptions);
+    return corruptions;
   }
-  static bool IsNamed(const std::vector<Damage>& damages, const std::string& key) {
-    return std::any_of(damages.begin(), damages.end(), [&](const Damage& damage) { return damage.from <= key && key < damage.to; });
+  static bool IsReported(const std::vector<Corruption>& corruptions, const std::string& key) {
+    return std::any_of(corruptions.begin(), corruptions.end(),
+                       [&](const Corruption& corruption) { return corruption.from <= key && key < corruption.to; });
   }
 
   // Leaves two logs, as if the process had stopped before the older log's rows were written to a table.
@@ -137,10 +138,10 @@ class DamageTest : public testing::Test {
     Close();
     ASSERT_EQ(2, Files(kLogFile).size());
   }
-  void ExpectWritesLast() {
+  void ExpectNewWritesSurviveReopening() {
     Put("later", "1");
     Open();
-    EXPECT_EQ("", db_->LostAtOpen());
+    EXPECT_EQ("", db_->LostWrites());
     EXPECT_EQ("1", Get("later"));
   }
 
@@ -155,9 +156,9 @@ class DamageTest : public testing::Test {
     return content;
   }
 
-  // Applies `harm` to the newest table, which has rows of all key prefixes, and checks that compactions pause. `whole`
-  // says that all of the table's keys become unreadable.
-  void TestMerge(bool whole, const std::function<void(const std::string&)>& harm);
+  // Applies `corrupt` to the newest table, which has rows of all key prefixes, and checks that compactions pause.
+  // `whole_table` says that all of the table's keys become unreadable.
+  void TestCompaction(bool whole_table, const std::function<void(const std::string&)>& corrupt);
 
   Env* const env_;
   const std::string name_;
@@ -165,136 +166,136 @@ class DamageTest : public testing::Test {
   DBImpl* db_ = nullptr;
 };
 
-TEST_F(DamageTest, WholeLogs) {
+TEST_F(TolerateCorruptionTest, IntactLogs) {
   MakeTwoLogs();
   Open();
-  EXPECT_EQ("", db_->LostAtOpen());
+  EXPECT_EQ("", db_->LostWrites());
   EXPECT_EQ("new", Get("a"));
   EXPECT_EQ("new", Get("b"));
 }
 
-TEST_F(DamageTest, LogDamagedInTheMiddle) {
+TEST_F(TolerateCorruptionTest, LogCorruptInTheMiddle) {
   const std::string value(10000, 'v');
   for (int i = 0; i < 20; ++i) Put(Key("", i), value);
   Close();
   const std::string log = NewestLog();
-  Harm(log, [](std::string* content) { Flip(content, content->size() / 2); });
+  Corrupt(log, [](std::string* content) { FlipBit(content, content->size() / 2); });
   Open();
-  EXPECT_NE(std::string::npos, db_->LostAtOpen().find(log)) << db_->LostAtOpen();
+  EXPECT_NE(std::string::npos, db_->LostWrites().find(log)) << db_->LostWrites();
   // The writes before the corruption are recovered, and the later ones are not.
   int kept = 0;
   while (Get(Key("", kept)) == value) ++kept;
   EXPECT_GE(kept, 6);
   EXPECT_LE(kept, 10);
   for (int i = kept; i < 20; ++i) EXPECT_EQ(kAbsent, Get(Key("", i)));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, LogCutShortByThePower) {
+TEST_F(TolerateCorruptionTest, LogEndsInTornWrite) {
   Put("a", "1");
   Put("b", "1");
   Close();
-  Harm(NewestLog(), [](std::string* content) { content->resize(content->size() - 3); });
+  Corrupt(NewestLog(), [](std::string* content) { content->resize(content->size() - 3); });
   Open();
-  EXPECT_EQ("", db_->LostAtOpen());
+  EXPECT_EQ("", db_->LostWrites());
   EXPECT_EQ("1", Get("a"));
   EXPECT_EQ(kAbsent, Get("b"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, OlderLogEmptied) {
+TEST_F(TolerateCorruptionTest, OlderLogEmptied) {
   MakeTwoLogs();
   Write(OldestLog(), "");
   Open();
-  EXPECT_NE("", db_->LostAtOpen());
+  EXPECT_NE("", db_->LostWrites());
   EXPECT_EQ(kAbsent, Get("a"));
   EXPECT_EQ(kAbsent, Get("b"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, EndOfOlderLogLost) {
+TEST_F(TolerateCorruptionTest, EndOfOlderLogLost) {
   Put("first", "1");
   MakeTwoLogs();
   // The row a is the last one of the older log.
-  Harm(OldestLog(), [](std::string* content) { content->resize(content->size() - 3); });
+  Corrupt(OldestLog(), [](std::string* content) { content->resize(content->size() - 3); });
   Open();
-  EXPECT_NE("", db_->LostAtOpen());
+  EXPECT_NE("", db_->LostWrites());
   EXPECT_EQ("1", Get("first"));
   EXPECT_EQ(kAbsent, Get("a"));
   EXPECT_EQ(kAbsent, Get("b"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, OlderLogMissing) {
+TEST_F(TolerateCorruptionTest, OlderLogMissing) {
   MakeTwoLogs();
   const std::string log = OldestLog();
   ASSERT_LEVELDB_OK(env_->RemoveFile(log));
   Open();
-  EXPECT_EQ(log + ": file is missing", db_->LostAtOpen());
+  EXPECT_EQ(log + ": file is missing", db_->LostWrites());
   EXPECT_EQ(kAbsent, Get("a"));
   EXPECT_EQ(kAbsent, Get("b"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, OnlyLogMissing) {
+TEST_F(TolerateCorruptionTest, OnlyLogMissing) {
   Put("a", "1");
   Close();
   const std::string log = NewestLog();
   ASSERT_LEVELDB_OK(env_->RemoveFile(log));
   Open();
-  EXPECT_EQ(log + ": file is missing", db_->LostAtOpen());
+  EXPECT_EQ(log + ": file is missing", db_->LostWrites());
   EXPECT_EQ(kAbsent, Get("a"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, ManifestEndsInTheWriteThatThePowerCutShort) {
-  for (const bool torn : {true, false}) {
+TEST_F(TolerateCorruptionTest, ManifestEndsInTornWrite) {
+  for (const bool truncated : {true, false}) {
     std::string log;
     const std::string content = MakeTableAndKeepLog(&log);
-    Harm(Manifest(), [&](std::string* manifest) {
-      if (torn) manifest->resize(manifest->size() - 3);
-      else Flip(manifest, manifest->size() - 3);
+    Corrupt(Manifest(), [&](std::string* manifest) {
+      if (truncated) manifest->resize(manifest->size() - 3);
+      else FlipBit(manifest, manifest->size() - 3);
     });
     Write(log, content);
     Open();
     EXPECT_EQ("1", Get("a"));
-    ExpectWritesLast();
+    ExpectNewWritesSurviveReopening();
   }
 }
 
-TEST_F(DamageTest, ManifestHasLostMoreThanATornWrite) {
-  for (const bool torn : {true, false}) {
+TEST_F(TolerateCorruptionTest, ManifestHasLostMoreThanATornWrite) {
+  for (const bool truncated : {true, false}) {
     std::string log;
     MakeTableAndKeepLog(&log);
-    const std::string manifest = Manifest(), whole = Read(manifest);
-    Harm(manifest, [&](std::string* content) {
-      if (torn) content->resize(content->size() - 3);
-      else Flip(content, content->size() - 3);
+    const std::string manifest = Manifest(), intact = Read(manifest);
+    Corrupt(manifest, [&](std::string* content) {
+      if (truncated) content->resize(content->size() - 3);
+      else FlipBit(content, content->size() - 3);
     });
     // The log is gone, so the record was durable once.
     const Status status = TryOpen();
     EXPECT_TRUE(status.IsCorruption()) << status.ToString();
     EXPECT_NE(std::string::npos, status.ToString().find(manifest)) << status.ToString();
     // The failed attempt changed nothing.
-    Write(manifest, whole);
+    Write(manifest, intact);
     Open();
     EXPECT_EQ("1", Get("a"));
   }
 }
 
-TEST_F(DamageTest, ManifestDamagedBeforeItsEnd) {
+TEST_F(TolerateCorruptionTest, ManifestCorruptBeforeItsEnd) {
   std::string log;
   MakeTableAndKeepLog(&log);
-  const std::string manifest = Manifest(), whole = Read(manifest);
-  Harm(manifest, [](std::string* content) { Flip(content, 10); });
+  const std::string manifest = Manifest(), intact = Read(manifest);
+  Corrupt(manifest, [](std::string* content) { FlipBit(content, 10); });
   const Status status = TryOpen();
   EXPECT_TRUE(status.IsCorruption()) << status.ToString();
-  Write(manifest, whole);
+  Write(manifest, intact);
   Open();
   EXPECT_EQ("1", Get("a"));
 }
 
-TEST_F(DamageTest, CurrentMissing) {
+TEST_F(TolerateCorruptionTest, CurrentMissing) {
   Put("a", "1");
   Close();
   const std::string current = CurrentFileName(name_), content = Read(current);
@@ -307,11 +308,11 @@ TEST_F(DamageTest, CurrentMissing) {
   EXPECT_EQ("1", Get("a"));
 }
 
-void DamageTest::TestMerge(bool whole, const std::function<void(const std::string&)>& harm) {
+void TolerateCorruptionTest::TestCompaction(bool whole_table, const std::function<void(const std::string&)>& corrupt) {
   // Several tables hold the same rows, so that dropping a corrupt row too early would expose an older version.
   const auto write = [&](const std::string& value) {
-    for (const std::string& space : spaces_)
-      for (int i = 0; i < kRows; ++i) Put(Key(space, i), value);
+    for (const std::string& prefix : prefixes_)
+      for (int i = 0; i < kRows; ++i) Put(Key(prefix, i), value);
     MakeTable();
   };
   const std::string older = std::string(100, 'o'), newer = std::string(100, 'n');
@@ -321,123 +322,128 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   ASSERT_EQ(1, TablesAtLevel0());
   Close();
   const std::string table = NewestTable();
-  harm(table);
+  corrupt(table);
   Open();
 
   // Reads report which keys are affected.
-  std::vector<std::string> damaged;
-  std::string damaged_spaces;
-  for (const std::string& space : spaces_) {
+  std::vector<std::string> corrupt_keys;
+  for (const std::string& prefix : prefixes_) {
     for (int i = 0; i < kRows; ++i) {
-      const std::string value = Get(Key(space, i));
+      const std::string value = Get(Key(prefix, i));
       if (value != newer) {
         ASSERT_EQ(kUnreadable, value);
-        damaged.push_back(Key(space, i));
+        corrupt_keys.push_back(Key(prefix, i));
       }
     }
   }
-  ASSERT_FALSE(damaged.empty());
-  if (whole) ASSERT_EQ(spaces_.size() * kRows, damaged.size());
-  else ASSERT_LT(damaged.size(), kRows);
+  ASSERT_FALSE(corrupt_keys.empty());
+  if (whole_table) ASSERT_EQ(prefixes_.size() * kRows, corrupt_keys.size());
+  else ASSERT_LT(corrupt_keys.size(), kRows);
 
   // A compaction encounters the corruption and pauses. Writes continue past the usual limit on level-0 tables.
   const int tables = config::kL0_StopWritesTrigger + 3;
-  MakeTablesAround(tables);
+  MakeOverlappingTables(tables);
   EXPECT_EQ(1 + tables, TablesAtLevel0());
   ASSERT_LEVELDB_OK(db_->BackgroundError());
 
   // The compaction reports the keys of the unreadable blocks, and no others.
-  const std::vector<Damage> damages = Unreadable();
-  ASSERT_FALSE(damages.empty());
-  for (const Damage& damage : damages) {
-    EXPECT_EQ(0, damage.where.find(table)) << damage.where;
-    if (!whole) EXPECT_EQ(damage.from.substr(0, 4), damaged[0].substr(0, 4)) << damage.from;
+  const std::vector<Corruption> corruptions = PendingCorruptions();
+  ASSERT_FALSE(corruptions.empty());
+  for (const Corruption& corruption : corruptions) {
+    EXPECT_EQ(0, corruption.where.find(table)) << corruption.where;
+    if (!whole_table) EXPECT_EQ(corruption.from.substr(0, 4), corrupt_keys[0].substr(0, 4)) << corruption.from;
   }
-  size_t named = 0;
-  for (const std::string& space : spaces_)
-    for (int i = 0; i < kRows; ++i) named += IsNamed(damages, Key(space, i));
-  for (const std::string& key : damaged) {
-    EXPECT_TRUE(IsNamed(damages, key)) << key;
+  size_t reported = 0;
+  for (const std::string& prefix : prefixes_)
+    for (int i = 0; i < kRows; ++i) reported += IsReported(corruptions, Key(prefix, i));
+  for (const std::string& key : corrupt_keys) {
+    EXPECT_TRUE(IsReported(corruptions, key)) << key;
     EXPECT_EQ(kUnreadable, Get(key));
   }
   // An index key may be the last key of the block before.
-  EXPECT_LE(named, damaged.size() + damages.size());
+  EXPECT_LE(reported, corrupt_keys.size() + corruptions.size());
 
   // After reopening, it finds the same corruptions.
   Open();
-  Work();
-  EXPECT_EQ(damages.size(), Unreadable().size());
+  RunBackgroundWork();
+  EXPECT_EQ(corruptions.size(), PendingCorruptions().size());
 
   // A manual compaction returns immediately while compactions are paused.
   db_->CompactRange(nullptr, nullptr);
-  EXPECT_EQ(damages.size(), Unreadable().size());
+  EXPECT_EQ(corruptions.size(), PendingCorruptions().size());
 
-  db_->Resume();
-  Work();
-  EXPECT_TRUE(Unreadable().empty());
+  db_->ResumeCompactions();
+  RunBackgroundWork();
+  EXPECT_TRUE(PendingCorruptions().empty());
   EXPECT_LT(TablesAtLevel0(), config::kL0_CompactionTrigger);
   EXPECT_FALSE(env_->FileExists(table));
   ASSERT_LEVELDB_OK(db_->BackgroundError());
   // The caller must not read the affected keys until it has written them again.
-  for (const std::string& key : damaged) Put(key, newer);
-  for (const std::string& space : spaces_)
-    for (int i = 0; i < kRows; ++i) EXPECT_EQ(newer, Get(Key(space, i)));
+  for (const std::string& key : corrupt_keys) Put(key, newer);
+  for (const std::string& prefix : prefixes_)
+    for (int i = 0; i < kRows; ++i) EXPECT_EQ(newer, Get(Key(prefix, i)));
   EXPECT_EQ(std::to_string(tables - 1), Get("a"));
-  ExpectWritesLast();
+  ExpectNewWritesSurviveReopening();
 }
 
-TEST_F(DamageTest, MergeMeetsFlippedBit) {
-  TestMerge(false, [&](const std::string& table) { Harm(table, [](std::string* content) { Flip(content, content->size() / 2); }); });
+TEST_F(TolerateCorruptionTest, CompactionFindsFlippedBit) {
+  TestCompaction(false, [&](const std::string& table) {
+    Corrupt(table, [](std::string* content) { FlipBit(content, content->size() / 2); });
+  });
 }
 
-TEST_F(DamageTest, MergeMeetsZeroedBlock) {
-  TestMerge(false, [&](const std::string& table) { Harm(table, [](std::string* content) { content->replace(4096, 4096, 4096, '\0'); }); });
+TEST_F(TolerateCorruptionTest, CompactionFindsZeroedBlock) {
+  TestCompaction(false, [&](const std::string& table) {
+    Corrupt(table, [](std::string* content) { content->replace(4096, 4096, 4096, '\0'); });
+  });
 }
 
-TEST_F(DamageTest, MergeMeetsCutTable) {
-  TestMerge(true, [&](const std::string& table) { Harm(table, [](std::string* content) { content->resize(content->size() / 2); }); });
+TEST_F(TolerateCorruptionTest, CompactionFindsTruncatedTable) {
+  TestCompaction(true, [&](const std::string& table) {
+    Corrupt(table, [](std::string* content) { content->resize(content->size() / 2); });
+  });
 }
 
-TEST_F(DamageTest, MergeMeetsMissingTable) {
-  TestMerge(true, [&](const std::string& table) { ASSERT_LEVELDB_OK(env_->RemoveFile(table)); });
+TEST_F(TolerateCorruptionTest, CompactionFindsMissingTable) {
+  TestCompaction(true, [&](const std::string& table) { ASSERT_LEVELDB_OK(env_->RemoveFile(table)); });
 }
 
 // The index of this database has no key prefixes, and one of its blocks holds rows of both aaaa and bbbb.
-TEST_F(DamageTest, DatabaseOfLevelDB120) {
+TEST_F(TolerateCorruptionTest, DatabaseOfLevelDB120) {
   const std::string old = "/leveldb-1.20", value(20, 'o');
   std::vector<std::string> keys{"cccc0000"};  // still in the log
-  for (const char* space : {"aaaa", "bbbb"})
-    for (int i = 0; i < 25; ++i) keys.push_back(Key(space, i));
+  for (const char* prefix : {"aaaa", "bbbb"})
+    for (int i = 0; i < 25; ++i) keys.push_back(Key(prefix, i));
 
-  for (const bool harmed : {false, true}) {
+  for (const bool is_corrupted : {false, true}) {
     Close();
     ASSERT_LEVELDB_OK(DestroyDB(name_, options_));
     ASSERT_LEVELDB_OK(env_->CreateDir(name_));
     std::vector<std::string> names;
     ASSERT_LEVELDB_OK(env_->GetChildren(old, &names));
     for (const std::string& name : names) Write(name_ + "/" + name, Read(old + "/" + name));
-    if (harmed) Harm(NewestTable(), [](std::string* content) { Flip(content, 100); });
+    if (is_corrupted) Corrupt(NewestTable(), [](std::string* content) { FlipBit(content, 100); });
     Open();
-    EXPECT_EQ("", db_->LostAtOpen());
+    EXPECT_EQ("", db_->LostWrites());
 
-    std::vector<std::string> damaged;
+    std::vector<std::string> corrupt_keys;
     for (const std::string& key : keys)
-      if (Get(key) != value) damaged.push_back(key);
-    EXPECT_EQ(harmed, !damaged.empty());
-    MakeTablesAround(config::kL0_CompactionTrigger);
-    const std::vector<Damage> damages = Unreadable();
-    EXPECT_EQ(harmed, damages.size() == 1);
+      if (Get(key) != value) corrupt_keys.push_back(key);
+    EXPECT_EQ(is_corrupted, !corrupt_keys.empty());
+    MakeOverlappingTables(config::kL0_CompactionTrigger);
+    const std::vector<Corruption> corruptions = PendingCorruptions();
+    EXPECT_EQ(is_corrupted, corruptions.size() == 1);
     for (const std::string& key : keys)
-      EXPECT_EQ(std::count(damaged.begin(), damaged.end(), key) > 0, IsNamed(damages, key)) << key;
-    if (harmed) {
-      EXPECT_TRUE(IsNamed(damages, "aaaa0000"));
-      EXPECT_TRUE(IsNamed(damages, "bbbb0000"));
-      db_->Resume();
-      Work();
+      EXPECT_EQ(std::count(corrupt_keys.begin(), corrupt_keys.end(), key) > 0, IsReported(corruptions, key)) << key;
+    if (is_corrupted) {
+      EXPECT_TRUE(IsReported(corruptions, "aaaa0000"));
+      EXPECT_TRUE(IsReported(corruptions, "bbbb0000"));
+      db_->ResumeCompactions();
+      RunBackgroundWork();
     }
-    EXPECT_TRUE(Unreadable().empty());
+    EXPECT_TRUE(PendingCorruptions().empty());
     EXPECT_LT(TablesAtLevel0(), config::kL0_CompactionTrigger);
-    for (const std::string& key : damaged) Put(key, value);
+    for (const std::string& key : corrupt_keys) Put(key, value);
     for (const std::string& key : keys) EXPECT_EQ(value, Get(key));
   }
 }
