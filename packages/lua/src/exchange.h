@@ -15,11 +15,12 @@ extern Buffer request;
 /* The script's reply. */
 extern Buffer output;
 
-void buffer_room(Buffer *buffer, size_t bytes);
+/* Grows the buffer so that `bytes` more bytes fit. */
+void buffer_reserve(Buffer *buffer, size_t bytes);
 void buffer_put(Buffer *buffer, const void *bytes, size_t length);
 void buffer_put32(Buffer *buffer, uint32_t value);
 
-/* Grows the input buffer, `io.in`, to at least `bytes` bytes and returns its address. The host writes its data
+/* Grows the input buffer, `io.input`, to at least `bytes` bytes and returns its address. The host writes its data
    there. */
 int reserve(int bytes);
 

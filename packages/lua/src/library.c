@@ -10,7 +10,8 @@ static int is_loading;
 /* Bit N of a function's flags is the flag at index N. The host has the same list. */
 static const char *const FLAGS[] = { "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", 0 };
 
-static int flags_on_top(lua_State *L) {
+/* Converts the array of flag names on top of the stack to a bit mask. */
+static int parse_flags(lua_State *L) {
   if (!lua_istable(L, -1))
     raise_error(L, "flags argument to server.register_function must be a table representing function flags");
   int flags = 0;
@@ -28,18 +29,18 @@ static int flags_on_top(lua_State *L) {
 }
 
 /* These two move the value on top of the stack into the table at the index `function`. */
-static void take_text(lua_State *L, int function, int field, const char *problem) {
-  if (!lua_tostring(L, -1)) raise_error(L, problem);
+static void take_text(lua_State *L, int function, int field, const char *error_message) {
+  if (!lua_tostring(L, -1)) raise_error(L, error_message);
   lua_rawseti(L, function, field);
 }
-static void take_callback(lua_State *L, int function, const char *problem) {
-  if (!lua_isfunction(L, -1)) raise_error(L, problem);
+static void take_callback(lua_State *L, int function, const char *error_message) {
+  if (!lua_isfunction(L, -1)) raise_error(L, error_message);
   lua_rawseti(L, function, FUNCTION_CALLBACK);
 }
 
-static void require_field(lua_State *L, int function, int field, const char *problem) {
+static void require_field(lua_State *L, int function, int field, const char *error_message) {
   lua_rawgeti(L, function, field);
-  if (lua_isnil(L, -1)) raise_error(L, problem);
+  if (lua_isnil(L, -1)) raise_error(L, error_message);
   lua_pop(L, 1);
 }
 
@@ -59,7 +60,7 @@ static void take_named_arguments(lua_State *L, int function) {
     else if (!strcasecmp(key, "callback"))
       take_callback(L, function, "callback argument given to server.register_function must be a function");
     else if (!strcasecmp(key, "flags")) {
-      lua_pushinteger(L, flags_on_top(L));
+      lua_pushinteger(L, parse_flags(L));
       lua_rawseti(L, function, FUNCTION_FLAGS);
       lua_pop(L, 1);
     } else raise_error(L, "unknown argument given to server.register_function");

@@ -17,10 +17,10 @@ int raise_error(lua_State *L, const char *text) { push_error(L, text, strlen(tex
 
 /* Encodes the arguments into `request` and returns 1. If they are invalid, it pushes an error and returns 0. */
 static int put_arguments(lua_State *L) {
-  static const char none[] = "Please specify at least one argument for this redis lib call";
-  static const char wrong[] = "Lua redis lib command arguments must be strings or integers";
+  static const char no_arguments[] = "Please specify at least one argument for this redis lib call";
+  static const char wrong_type[] = "Lua redis lib command arguments must be strings or integers";
   int count = lua_gettop(L);
-  if (!count) { push_error(L, none, sizeof none - 1); return 0; }
+  if (!count) { push_error(L, no_arguments, sizeof no_arguments - 1); return 0; }
   request.length = 0;
   buffer_put32(&request, (uint32_t)count);
   for (int i = 1; i <= count; i++) {
@@ -32,7 +32,7 @@ static int put_arguments(lua_State *L) {
       int plain = n != n || n == (double)(int32_t)n;
       length = (size_t)(plain ? number_to_text(number, n) : sprintf(number, "%.17g", n));
     } else if (!(text = lua_tolstring(L, i, &length))) {
-      push_error(L, wrong, sizeof wrong - 1);
+      push_error(L, wrong_type, sizeof wrong_type - 1);
       return 0;
     }
     buffer_put32(&request, (uint32_t)length);
@@ -43,16 +43,16 @@ static int put_arguments(lua_State *L) {
   return 1;
 }
 
-static int command(lua_State *L, int raising) {
-  if (!put_arguments(L)) return raising ? lua_error(L) : 1;
+static int call_command(lua_State *L, int raise_on_error) {
+  if (!put_arguments(L)) return raise_on_error ? lua_error(L) : 1;
   int length = host_call(request.at, (int)request.length, script_resp);
   CHARGE(length >> 4);
-  const char *answer = (const char *)io.in;
-  push_value(L, answer);
-  return raising && *answer == '-' ? lua_error(L) : 1;
+  const char *reply = (const char *)io.input;
+  push_value(L, reply);
+  return raise_on_error && *reply == '-' ? lua_error(L) : 1;
 }
-static int redis_call(lua_State *L) { return command(L, 1); }
-static int redis_pcall(lua_State *L) { return command(L, 0); }
+static int redis_call(lua_State *L) { return call_command(L, 1); }
+static int redis_pcall(lua_State *L) { return call_command(L, 0); }
 
 static int redis_acl_check_cmd(lua_State *L) {
   if (!put_arguments(L)) return lua_error(L);
@@ -72,19 +72,20 @@ static int redis_sha1hex(lua_State *L) {
   return 1;
 }
 
-static int is_text(lua_State *L) {
+/* Returns 1 if the only argument is a string. Otherwise it pushes an error and returns 0. */
+static int check_string_argument(lua_State *L) {
   if (lua_gettop(L) == 1 && lua_type(L, 1) == LUA_TSTRING) return 1;
   push_error(L, "wrong number or type of arguments", 33);
   return 0;
 }
 static int redis_error_reply(lua_State *L) {
-  if (!is_text(L)) return 1;
+  if (!check_string_argument(L)) return 1;
   if (lua_tostring(L, 1)[0] != '-') { lua_pushliteral(L, "-"); lua_insert(L, 1); lua_concat(L, 2); }
   const char *text = lua_tostring(L, 1);
   return push_error(L, text, strlen(text));
 }
 static int redis_status_reply(lua_State *L) {
-  if (!is_text(L)) return 1;
+  if (!check_string_argument(L)) return 1;
   lua_createtable(L, 0, 1);
   lua_pushvalue(L, 1);
   lua_setfield(L, -2, "ok");
@@ -122,9 +123,9 @@ static int redis_log(lua_State *L) {
   return 0;
 }
 
-static int answers_true(lua_State *L) { lua_pushboolean(L, 1); return 1; }
-static int answers_false(lua_State *L) { lua_pushboolean(L, 0); return 1; }
-static int answers_nothing(lua_State *L) { (void)L; return 0; }
+static int return_true(lua_State *L) { lua_pushboolean(L, 1); return 1; }
+static int return_false(lua_State *L) { lua_pushboolean(L, 0); return 1; }
+static int return_nothing(lua_State *L) { (void)L; return 0; }
 
 /* The drand48 generator, which Redis also uses. */
 static uint64_t random_state;
@@ -166,7 +167,7 @@ void open_redis(lua_State *L) {
   static const luaL_Reg functions[] = { { "call", redis_call }, { "pcall", redis_pcall }, { "sha1hex", redis_sha1hex },
     { "error_reply", redis_error_reply }, { "status_reply", redis_status_reply }, { "setresp", redis_setresp },
     { "log", redis_log }, { "acl_check_cmd", redis_acl_check_cmd }, { "set_repl", redis_set_repl },
-    { "replicate_commands", answers_true }, { "breakpoint", answers_false }, { "debug", answers_nothing }, { 0, 0 } };
+    { "replicate_commands", return_true }, { "breakpoint", return_false }, { "debug", return_nothing }, { 0, 0 } };
   static const struct { const char *name; int value; } numbers[] = { { "LOG_DEBUG", 0 }, { "LOG_VERBOSE", 1 },
     { "LOG_NOTICE", 2 }, { "LOG_WARNING", 3 }, { "REPL_NONE", 0 }, { "REPL_AOF", 1 }, { "REPL_SLAVE", 2 },
     { "REPL_REPLICA", 2 }, { "REPL_ALL", 3 }, { "REDIS_VERSION_NUM", 0x070200 }, { "VALKEY_VERSION_NUM", 0x090000 } };

@@ -8,7 +8,7 @@
 Buffer request, output;
 int script_resp = 2;
 
-void buffer_room(Buffer *buffer, size_t bytes) {
+void buffer_reserve(Buffer *buffer, size_t bytes) {
   if (buffer->length + bytes <= buffer->capacity) return;
   /* Large buffers grow by an eighth, because doubling would waste much of the heap. */
   size_t needed = buffer->length + bytes, capacity = needed + (needed > 1 << 20 ? needed / 8 : needed) + 64;
@@ -16,18 +16,18 @@ void buffer_room(Buffer *buffer, size_t bytes) {
   buffer->capacity = capacity;
 }
 void buffer_put(Buffer *buffer, const void *bytes, size_t length) {
-  buffer_room(buffer, length);
+  buffer_reserve(buffer, length);
   memcpy(buffer->at + buffer->length, bytes, length);
   buffer->length += length;
 }
 void buffer_put32(Buffer *buffer, uint32_t value) { buffer_put(buffer, &value, 4); }
 
 EXPORT(reserve) int reserve(int bytes) {
-  if (bytes > io.in_capacity) {
-    io.in = (int32_t)lua_alloc(0, (void *)io.in, (size_t)io.in_capacity, (size_t)bytes + 64);
-    io.in_capacity = bytes + 64;
+  if (bytes > io.input_capacity) {
+    io.input = (int32_t)lua_alloc(0, (void *)io.input, (size_t)io.input_capacity, (size_t)bytes + 64);
+    io.input_capacity = bytes + 64;
   }
-  return io.in;
+  return io.input;
 }
 
 /* ---- RESP -> Lua */
@@ -115,12 +115,12 @@ const char *push_value(lua_State *L, const char *at) {
 
 /* ---- Lua -> RESP */
 
-static void put_head(char type, long long n) {
+static void put_header(char type, long long n) {
   char text[32];
   buffer_put(&output, text, (size_t)sprintf(text, "%c%lld\r\n", type, n));
 }
 static void put_bulk(const char *bytes, size_t length) {
-  put_head('$', (long long)length);
+  put_header('$', (long long)length);
   buffer_put(&output, bytes, length);
   buffer_put(&output, "\r\n", 2);
 }
@@ -134,7 +134,8 @@ void put_line(char type, const char *text, size_t length) { /* Replaces CR and L
 }
 static void put_nil(void) { buffer_put(&output, "_\r\n", 3); }
 
-static int raw_field(lua_State *L, const char *name, int type) {
+/* Pushes a field of the table on top of the stack and returns 1, if the field has this type. Otherwise returns 0. */
+static int push_raw_field(lua_State *L, const char *name, int type) {
   lua_pushstring(L, name);
   lua_rawget(L, -2);
   if (lua_type(L, -1) == type) return 1;
@@ -143,17 +144,17 @@ static int raw_field(lua_State *L, const char *name, int type) {
 }
 
 static void put_number(double n) { /* An out-of-range cast is undefined in C. Redis on x86-64 gets INT64_MIN. */
-  put_head(':', n >= -9223372036854775808.0 && n < 9223372036854775808.0 ? (long long)n : INT64_MIN);
+  put_header(':', n >= -9223372036854775808.0 && n < 9223372036854775808.0 ? (long long)n : INT64_MIN);
 }
 
 static void put_verbatim(lua_State *L) {
   size_t length;
   lua_getfield(L, -1, "format"); lua_getfield(L, -2, "string");
   const char *text = lua_tolstring(L, -1, &length), *format = lua_tostring(L, -2);
-  if (!text || !format) { put_head('*', 0); return; }
-  char head[8];
-  put_head('=', (long long)length + 4);
-  buffer_put(&output, head, (size_t)sprintf(head, "%-3.3s:", format));
+  if (!text || !format) { put_header('*', 0); return; }
+  char prefix[8];
+  put_header('=', (long long)length + 4);
+  buffer_put(&output, prefix, (size_t)sprintf(prefix, "%-3.3s:", format));
   buffer_put(&output, text, length);
   buffer_put(&output, "\r\n", 2);
 }
@@ -161,7 +162,7 @@ static void put_verbatim(lua_State *L) {
 static void put_members(lua_State *L, char type) {
   int length = 0;
   for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) length++;
-  put_head(type, length);
+  put_header(type, length);
   for (lua_pushnil(L); lua_next(L, -2);) {
     lua_pushvalue(L, -2);
     put_value(L);
@@ -173,23 +174,26 @@ static void put_array(lua_State *L) { /* The array ends at the first nil. */
   int length = 0;
   while (lua_rawgeti(L, -1, length + 1), !lua_isnil(L, -1)) { length++; lua_pop(L, 1); }
   lua_pop(L, 1);
-  put_head('*', length);
+  put_header('*', length);
   for (int i = 1; i <= length; i++) { lua_rawgeti(L, -1, i); put_value(L); }
 }
 
 static void put_table(lua_State *L) {
   size_t length;
   const char *text;
-  if (raw_field(L, "err", LUA_TSTRING)) { text = lua_tostring(L, -1); put_line('-', text, strlen(text)); }
-  else if (raw_field(L, "ok", LUA_TSTRING)) { text = lua_tostring(L, -1); put_line('+', text, strlen(text)); }
-  else if (raw_field(L, "double", LUA_TNUMBER)) {
+  if (push_raw_field(L, "err", LUA_TSTRING)) { text = lua_tostring(L, -1); put_line('-', text, strlen(text)); }
+  else if (push_raw_field(L, "ok", LUA_TSTRING)) { text = lua_tostring(L, -1); put_line('+', text, strlen(text)); }
+  else if (push_raw_field(L, "double", LUA_TNUMBER)) {
     char number[40];
     put_line(',', number, (size_t)sprintf(number, "%.17g", lua_tonumber(L, -1)));
   }
-  else if (raw_field(L, "big_number", LUA_TSTRING)) { text = lua_tolstring(L, -1, &length); put_line('(', text, length); }
-  else if (raw_field(L, "verbatim_string", LUA_TTABLE)) put_verbatim(L);
-  else if (raw_field(L, "map", LUA_TTABLE)) put_members(L, '%');
-  else if (raw_field(L, "set", LUA_TTABLE)) put_members(L, '~');
+  else if (push_raw_field(L, "big_number", LUA_TSTRING)) {
+    text = lua_tolstring(L, -1, &length);
+    put_line('(', text, length);
+  }
+  else if (push_raw_field(L, "verbatim_string", LUA_TTABLE)) put_verbatim(L);
+  else if (push_raw_field(L, "map", LUA_TTABLE)) put_members(L, '%');
+  else if (push_raw_field(L, "set", LUA_TTABLE)) put_members(L, '~');
   else put_array(L);
 }
 
@@ -212,7 +216,7 @@ void put_value(lua_State *L) {
     case LUA_TNUMBER: put_number(lua_tonumber(L, -1)); break;
     case LUA_TBOOLEAN:
       if (script_resp == 3) put_line('#', lua_toboolean(L, -1) ? "t" : "f", 1);
-      else if (lua_toboolean(L, -1)) put_head(':', 1);
+      else if (lua_toboolean(L, -1)) put_header(':', 1);
       else put_nil();
       break;
     case LUA_TTABLE: put_table(L); break;

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-Io io = { .limit = 32 << 20, .budget = INT32_MAX, .checkpoint = INT32_MAX };
+Io io = { .heap_limit = 32 << 20, .budget = INT32_MAX, .checkpoint = INT32_MAX };
 extern unsigned char __heap_base;
 
-_Noreturn void stop(int why) { io.stopped = why; __builtin_trap(); } /* WebAssembly code cannot catch a trap. */
+_Noreturn void stop(int reason) { io.stop_reason = reason; __builtin_trap(); }
 _Noreturn void abort(void) { __builtin_trap(); }
 _Noreturn void exit(int c) { (void)c; __builtin_trap(); }
 
@@ -24,7 +24,7 @@ void checkpoint(void) {
 
 /* clang's -fsanitize-coverage=trace-pc inserts a call to this function into every basic block of Lua's C libraries.
    Work in C, such as a backtracking pattern or a huge concat, therefore counts toward the budget too. */
-void __sanitizer_cov_trace_pc(void) { NOTE_STACK(); CHARGE(1); }
+void __sanitizer_cov_trace_pc(void) { RECORD_STACK_DEPTH(); CHARGE(1); }
 
 /* libc is not instrumented, so these wrappers charge for its string functions: one instruction per 16 bytes. */
 #define COUNTED(type, name, params, args, bytes) \
@@ -47,6 +47,7 @@ int __wrap_strcoll(const char *a, const char *b) { /* Compares bytes, whereas re
 /* ---- The allocator: a free list per size class, on top of a bump pointer. It is deterministic, and its state is
    part of the memory image that is restored before each run. */
 static void *free_list[128];
+/* Returns the size class for `n` bytes, and stores the size of its blocks in `*size`. */
 static unsigned size_class(size_t n, size_t *size) {
   if (n <= 512) { *size = (n + 15) & ~15u; return (unsigned)(*size >> 4); }       /* 1..32 */
   unsigned b = 31 - (unsigned)__builtin_clz((unsigned)n - 1);                    /* 4 classes per doubling */
@@ -54,20 +55,20 @@ static unsigned size_class(size_t n, size_t *size) {
   *size = (size_t)(5 + q) << (b - 2);
   return 33 + (b - 9) * 4 + q;
 }
-static void *get(size_t n) {
+static void *allocate(size_t n) {
   size_t size;
-  if (n > (size_t)io.limit) stop(STOPPED_MEMORY);
+  if (n > (size_t)io.heap_limit) stop(STOPPED_MEMORY);
   unsigned c = size_class(n, &size);
   CHARGE(1 + (size >> 6));
   void *p = free_list[c];
   if (p) { free_list[c] = *(void **)p; return p; }
-  if (!io.top) io.top = (int32_t)(((uintptr_t)&__heap_base + 15) & ~15u);
-  if (size > (size_t)(io.limit - io.top)) stop(STOPPED_MEMORY);
-  p = (void *)io.top;
-  io.top += size;
+  if (!io.heap_top) io.heap_top = (int32_t)(((uintptr_t)&__heap_base + 15) & ~15u);
+  if (size > (size_t)(io.heap_limit - io.heap_top)) stop(STOPPED_MEMORY);
+  p = (void *)io.heap_top;
+  io.heap_top += size;
   return p;
 }
-static void put(void *p, size_t n) {
+static void deallocate(void *p, size_t n) {
   size_t size;
   unsigned c = size_class(n, &size);
   *(void **)p = free_list[c];
@@ -75,23 +76,23 @@ static void put(void *p, size_t n) {
 }
 void *lua_alloc(void *ud, void *p, size_t old_size, size_t size) {
   (void)ud;
-  if (!size) { if (p && old_size) put(p, old_size); return NULL; }
-  if (!p || !old_size) return get(size);
+  if (!size) { if (p && old_size) deallocate(p, old_size); return NULL; }
+  if (!p || !old_size) return allocate(size);
   size_t a, b;
   if (size_class(old_size, &a) == size_class(size, &b)) return p;
-  if (b > a && (intptr_t)p + (intptr_t)a == io.top && b <= (size_t)(io.limit - (intptr_t)p)) {
+  if (b > a && (intptr_t)p + (intptr_t)a == io.heap_top && b <= (size_t)(io.heap_limit - (intptr_t)p)) {
     CHARGE((b - a) >> 6);
-    io.top += b - a; /* the last block grows in place */
+    io.heap_top += b - a; /* the last block grows in place */
     return p;
   }
-  void *q = get(size);
+  void *q = allocate(size);
   memcpy(q, p, old_size < size ? old_size : size);
-  put(p, old_size);
+  deallocate(p, old_size);
   return q;
 }
-/* cjson's strbuf and the setjmp tables use malloc. It uses the same allocator, and stores the size in a header. */
-void *malloc(size_t n) { size_t *p = get(n + 16); p[0] = n + 16; return p + 4; }
-void free(void *p) { if (p) put((size_t *)p - 4, ((size_t *)p)[-4]); }
+/* cjson's strbuf and the setjmp tables call malloc, which uses the same allocator and stores the size in a header. */
+void *malloc(size_t n) { size_t *p = allocate(n + 16); p[0] = n + 16; return p + 4; }
+void free(void *p) { if (p) deallocate((size_t *)p - 4, ((size_t *)p)[-4]); }
 void *calloc(size_t a, size_t b) { return memset(malloc(a * b), 0, a * b); }
 void *realloc(void *p, size_t n) {
   if (!p) return malloc(n);
@@ -100,23 +101,24 @@ void *realloc(void *p, size_t n) {
   return q + 4;
 }
 
-/* ---- setjmp/longjmp as clang 16 lowers them (the interface is LLVM's WebAssemblyLowerEmscriptenEHSjLj) */
-typedef struct { uintptr_t id; uint32_t label; } Slot;
-static uintptr_t lastId;
+/* ---- The helpers to which clang 16 lowers setjmp and longjmp. LLVM's pass WebAssemblyLowerEmscriptenEHSjLj
+   defines their names and behaviour. */
+typedef struct { uintptr_t id; uint32_t label; } SetjmpEntry;
+static uintptr_t last_setjmp_id;
 static uint32_t tempRet0;
 void setTempRet0(uint32_t v) { tempRet0 = v; }
 uint32_t getTempRet0(void) { return tempRet0; }
-Slot *saveSetjmp(uintptr_t *env, uint32_t label, Slot *table, uint32_t size) {
+SetjmpEntry *saveSetjmp(uintptr_t *env, uint32_t label, SetjmpEntry *table, uint32_t size) {
   uint32_t i = 0;
-  *env = ++lastId;
+  *env = ++last_setjmp_id;
   while (i < size && table[i].id) i++;
-  if (i + 1 >= size) { size *= 2; table = realloc(table, sizeof(Slot) * (size + 1)); }
-  table[i] = (Slot){ *env, label };
+  if (i + 1 >= size) { size *= 2; table = realloc(table, sizeof(SetjmpEntry) * (size + 1)); }
+  table[i] = (SetjmpEntry){ *env, label };
   table[i + 1].id = 0;
   tempRet0 = size;
   return table;
 }
-uint32_t testSetjmp(uintptr_t id, Slot *table, uint32_t size) {
+uint32_t testSetjmp(uintptr_t id, SetjmpEntry *table, uint32_t size) {
   for (uint32_t i = 0; i < size && table[i].id; i++) if (table[i].id == id) return table[i].label;
   return 0;
 }

@@ -1,5 +1,7 @@
+/* SHA-1 (FIPS 180-4), which identifies scripts and implements redis.sha1hex(). */
 #include "exchange.h"
 
+/* Returns the big-endian word at offset `at` of the padded text. */
 static uint32_t word(const unsigned char *text, size_t length, size_t at) {
   uint32_t word = 0;
   for (size_t end = at + 4; at < end; at++) word = word << 8 | (at < length ? text[at] : at == length ? 0x80u : 0u);

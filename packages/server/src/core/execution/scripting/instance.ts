@@ -16,11 +16,21 @@ interface Exports {
 }
 
 /** The offsets of the fields of `Io` (packages/lua/src/runtime.h), in 32-bit words. */
-const Io = { out: 2, outLength: 3, top: 4, limit: 5, stopped: 6, budget: 7, low: 8, words: 9 } as const;
+const Io = {
+  output: 2,
+  outputLength: 3,
+  heapTop: 4,
+  heapLimit: 5,
+  stopReason: 6,
+  budget: 7,
+  stackLow: 8,
+  words: 9,
+} as const;
 
 /**
- * The module records how deep the C stack has grown (`Io.low`), so that only the used part has to be zeroed. Functions
- * without loops do not update that record, and can go this much deeper. The deepest of them, in printf, uses 9 KiB.
+ * The module records how deep the C stack has grown (`Io.stackLow`), so that only the used part has to be zeroed.
+ * Functions without loops do not update that record, and can go this much deeper. The deepest of them, in printf, uses
+ * 9 KiB.
  */
 const STACK_MARGIN_BYTES = 16 * 1024;
 
@@ -77,9 +87,9 @@ export class LuaInstance {
     this.#io = new Int32Array(buffer, this.#exports.io.value, Io.words);
     this.#stackTop = this.#exports.__stack_pointer.value;
     this.#exports.init();
-    this.#io[Io.limit] = memoryBytesMax;
+    this.#io[Io.heapLimit] = memoryBytesMax;
     this.#bytes.fill(0, 0, this.#stackTop);
-    this.#io[Io.low] = this.#stackTop;
+    this.#io[Io.stackLow] = this.#stackTop;
     this.#initialImage = this.#captureImage();
   }
 
@@ -94,7 +104,7 @@ export class LuaInstance {
 
   /** The size of the memory that the last run used. */
   get touchedBytes(): number {
-    return this.#io[Io.top] as number;
+    return this.#io[Io.heapTop] as number;
   }
 
   /** A copy of all memory that the last run used, except for the C stack. */
@@ -168,8 +178,8 @@ export class LuaInstance {
   }
 
   #output(): Uint8Array {
-    const at = this.#io[Io.out] as number;
-    return this.#bytes.subarray(at, at + (this.#io[Io.outLength] as number));
+    const at = this.#io[Io.output] as number;
+    return this.#bytes.subarray(at, at + (this.#io[Io.outputLength] as number));
   }
 
   /**
@@ -178,30 +188,31 @@ export class LuaInstance {
    * the default stack size are unaffected, because the deepest possible script needs a third of it.
    */
   #catchTrap(step: () => void): StopReason | undefined {
-    this.#io[Io.stopped] = 0;
+    this.#io[Io.stopReason] = 0;
     try {
       step();
       return undefined;
     } catch (cause) {
-      if (cause instanceof WebAssembly.RuntimeError) return STOP_REASONS[this.#io[Io.stopped] as number] as StopReason;
+      if (cause instanceof WebAssembly.RuntimeError)
+        return STOP_REASONS[this.#io[Io.stopReason] as number] as StopReason;
       if (!(cause instanceof RangeError)) throw cause;
       throw new SherdError("SHERD_STACK_TOO_SMALL", "A script came to the end of the process' stack.", { cause });
     }
   }
 
   #captureImage(): Image {
-    return this.#bytes.slice(this.#stackTop, this.#io[Io.top]);
+    return this.#bytes.slice(this.#stackTop, this.#io[Io.heapTop]);
   }
 
   /** Copies the image into the memory, and zeroes whatever else the previous run has written. */
   #restore(image: Image): void {
     const bytes = this.#bytes;
     const end = this.#stackTop + image.length;
-    const touched = this.#io[Io.top] as number;
-    const low = this.#io[Io.low] as number;
+    const touched = this.#io[Io.heapTop] as number;
+    const low = this.#io[Io.stackLow] as number;
     bytes.fill(0, Math.max(0, low - STACK_MARGIN_BYTES), this.#stackTop);
     bytes.set(image, this.#stackTop);
-    this.#io[Io.low] = this.#stackTop;
+    this.#io[Io.stackLow] = this.#stackTop;
     if (touched > end) bytes.fill(0, end, touched);
     // The stack pointer is a global outside the memory image, and an aborted run does not unwind it.
     this.#exports.__stack_pointer.value = this.#stackTop;
