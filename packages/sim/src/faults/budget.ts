@@ -2,7 +2,7 @@ import type { GroupId, NodeId } from "sherd/core/base";
 import type { ClusterMap } from "sherd/core/replication/cluster";
 
 /** What the checkers need to know about the disk corruption in a run. */
-export interface DataLosses {
+interface DataLosses {
   /**
    * The nodes whose disk may have lost or corrupted acknowledged data. Such a node may refuse to start, exit with a
    * corruption error, or stop a replica, at any time and permanently. It must never serve or replicate a wrong value.

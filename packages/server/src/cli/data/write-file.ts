@@ -13,7 +13,7 @@ import { writeLines } from "./write-lines.ts";
 export const INCOMPLETE = ".incomplete";
 
 /** Writes keep their order. Each resolves when its bytes have been passed on. */
-export type WriteBytes = (bytes: string | Uint8Array) => Promise<void>;
+type WriteBytes = (bytes: string | Uint8Array) => Promise<void>;
 export type Fill = (sink: Sink) => Promise<void>;
 
 export interface WrittenExport {

@@ -3,7 +3,7 @@ import type { Reports, Topic } from "../../core/service/console/index.ts";
 import type { ClusterStatus } from "../status-summary.ts";
 
 export type { LoadSample, MemberAction, Reports, Sample, Topic } from "../../core/service/console/index.ts";
-export type { GroupSummary, NodeSummary, ReplicaSummary } from "../status-summary.ts";
+export type { GroupSummary, NodeSummary } from "../status-summary.ts";
 
 /** The route `session`. */
 export interface Session {

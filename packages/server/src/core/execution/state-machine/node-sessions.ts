@@ -26,7 +26,7 @@ export const SESSION_ERROR = {
   /** The session keeps too many replies. The sender must acknowledge some first. */
   full: "SESSIONFULL",
 } as const;
-export type SessionErrorKind = (typeof SESSION_ERROR)[keyof typeof SESSION_ERROR];
+type SessionErrorKind = (typeof SESSION_ERROR)[keyof typeof SESSION_ERROR];
 
 /**
  * These limits decide how entries are applied, so they must be the same on all replicas and can never change. The

@@ -17,7 +17,7 @@ export function metaReplicaCount(nodes: number): number {
 /**
  * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
  */
-export interface ConfigurationVersion {
+interface ConfigurationVersion {
   readonly term: Term;
   readonly changes: number;
 }
@@ -46,7 +46,7 @@ export interface Observations {
 }
 
 /** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
-export interface Reconfiguration {
+interface Reconfiguration {
   readonly addLearner?: ReplicaId;
   readonly promote?: ReplicaId;
   readonly remove?: ReplicaId;

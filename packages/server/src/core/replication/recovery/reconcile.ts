@@ -53,7 +53,7 @@ interface Copy extends OwnedRange {
 }
 
 /** The owner of a range after the repair. */
-export interface Claim extends OwnedRange {
+interface Claim extends OwnedRange {
   readonly group: GroupId;
   /** No shard has all rows of these slots. */
   readonly isEmptied: boolean;

@@ -30,7 +30,7 @@ export interface SlowRow {
   readonly address: string;
 }
 
-export interface ClientRow {
+interface ClientRow {
   readonly id: number;
   readonly address: string;
   readonly name: string;

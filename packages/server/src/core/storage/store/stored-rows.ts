@@ -15,7 +15,7 @@ export interface StoredDatabase {
 }
 
 /** A key with its row, or the name of a page. */
-export interface StoredRow {
+interface StoredRow {
   readonly slot: Slot;
   readonly name: Uint8Array;
   /** Undefined if the row's checksum is wrong. It is also undefined for a page, which `StoredRows.pages` reads. */

@@ -36,7 +36,7 @@ export function parseIntegerAtLeast(text: Uint8Array, min: number, failure: Repl
 const NOT_POSITIVE = err("value is out of range, must be positive");
 
 /** Parses the count argument of a pop command. */
-export const parseCount = (text: Uint8Array): number => parseIntegerAtLeast(text, 0, NOT_POSITIVE);
+const parseCount = (text: Uint8Array): number => parseIntegerAtLeast(text, 0, NOT_POSITIVE);
 
 /** Parses the optional count of LPOP, SPOP, ZPOPMIN and similar commands, whose only other argument is the key. */
 export function popCount(args: readonly Uint8Array[]): number | undefined {

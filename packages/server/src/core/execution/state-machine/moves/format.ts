@@ -112,7 +112,7 @@ export const TRANSFER_STEP_CODEC: Codec<TransferStep> = codec<TransferStep>(
 );
 
 /** Names an item in the garbage collection queue of a physical database. */
-export type GcItemId = readonly [database: number, number: number];
+type GcItemId = readonly [database: number, number: number];
 
 /** The source's part of a handover, which is the cross-shard batch that changes the owner of a range. */
 export interface Release {
