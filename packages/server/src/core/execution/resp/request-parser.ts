@@ -447,8 +447,8 @@ export class RequestParser {
   #capacityFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
     const parsedBytes = this.#at - this.#start;
-    // Growth stops at the end of the current argument if that is the last one, or makes up most of the command.
-    // Stopping at the end of every argument would copy the buffer once per argument.
+    // If the current argument is the last one, or is longer than all earlier ones together, the capacity is capped at
+    // that argument's end. Capping it at the end of every argument would copy the buffer once per argument.
     const isSizedForArg = this.#bulkBytes >= 0 && (this.#argsLeft === 1 || this.#bulkBytes > parsedBytes);
     // Leave room after a very large argument, so that it is not copied again when options or the next command follow.
     const spare = this.#bulkBytes > UNSPLIT_COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_EXEMPT : 0;

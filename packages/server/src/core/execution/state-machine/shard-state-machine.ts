@@ -240,10 +240,11 @@ export class ShardStateMachine implements StateMachine {
 
   /**
    * Identifies the client that has sent the next command, for CLIENT TRACKING NOLOOP: that client gets no invalidation
-   * for its own write. If the command has seen an expired key, however, the client must get the invalidation.
+   * for its own write. The exception is a command that has seen an expired key. Its write may replace the expired
+   * value, and the client must learn of that expiry.
    *
    * A suspended transaction forgets whether it has seen an expired key. To be safe, this method then returns NO_WRITER,
-   * so that no client is left out.
+   * so that every client gets the invalidations.
    */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;

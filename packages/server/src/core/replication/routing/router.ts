@@ -167,7 +167,7 @@ export class Router {
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
       // A leader that steps down puts its requests back into this queue, and they may already be older than their
-      // timeout. So that they can reach the next leader, none times out for LEADER_CHANGE_MS.
+      // timeout. Timeouts are therefore suspended for LEADER_CHANGE_MS, so that the requests can reach the next leader.
       const replica = replicas.get(group);
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];

@@ -249,7 +249,7 @@ export class CommandIntake {
     // A subcommand such as OBJECT ENCODING runs on a shard, although OBJECT itself has no opcode.
     if (spec?.opcode === NO_OPCODE) spec = shardCommandOf(spec, args);
     const isInMulti = this.#transactions?.isInMulti === true;
-    // `tracker` exists if CLIENT TRACKING is on. It counts a transaction as one command, for CLIENT CACHING.
+    // `tracker` exists if CLIENT TRACKING is on. CLIENT CACHING applies to the next command or whole transaction.
     if (!isInMulti) this.#client.tracker?.beginCommand(spec);
     const tooLarge = parser.exceedsLevel2Limits
       ? this.#largeCommands.checkAndReserve(spec, args, isInMulti)

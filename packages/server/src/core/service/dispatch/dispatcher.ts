@@ -62,8 +62,10 @@ export interface CostedRequest extends Request {
 }
 
 /**
- * Whether a command may use keys that its arguments do not name. A script may (`hasUndeclaredKeys`), and so may SORT
- * through its patterns (`derivedKeysIn`) and internal commands, such as the one with which a node runs KEYS.
+ * Whether a command may use keys that its arguments do not name. Three kinds of commands do:
+ * - scripts (`hasUndeclaredKeys`)
+ * - SORT, which derives keys from its patterns (`derivedKeysIn`)
+ * - internal commands, such as the one with which a node runs KEYS
  */
 const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
   hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";

@@ -73,7 +73,7 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
  * A few entries of one group can keep an old segment in use. To free the segment, the WAL first requests a flush of the
  * store, after which it can drop the group's applied entries. It then *rewrites* the remaining entries: it copies them
- * into an image record at the end of the WAL. This constant limits the size of that copy, and fits in one frame.
+ * into an image record at the end of the WAL. This constant limits that copy to a size that fits in one frame.
  *
  * Uncommitted entries always remain after the flush, so the limit is the most that a leader may have uncommitted, plus
  * a margin. The margin covers the entries' headers, and one large uncommitted entry of an earlier leader. A group that

@@ -311,7 +311,8 @@ export class ReplyQueue {
     // A read's large reply is kept only if streaming it can begin at once. The node's memory limit for large replies
     // (`ReplyMemory`) counts a reply that is being streamed, but not one that waits in this queue.
     if (bytes > this.#largeFromBytes && !(isOldest && this.streamed.isEmpty)) return true;
-    // The waiting replies do not count against the oldest reply, because their memory is freed only after it is sent.
+    // For the oldest reply, `waitingBytes` is left out of the sum. The replies that wait behind it are freed only after
+    // it has been sent, so they must not cause it to be dropped.
     const bufferedBytes = this.out.length + this.#pendingBytes + (isOldest ? 0 : this.waitingBytes);
     // In two cases a reply is kept even if it exceeds CONNECTION_OUTPUT_BYTES_MAX:
     // - It is the oldest reply, and the client has little unread output. Dropping it would gain nothing, because the

@@ -468,7 +468,7 @@ export class MemoryRows {
     return { blocks: this.arena.freeze(), staleExpiries };
   }
 
-  /** Returns the offset of the first row to flush from word `from` on, or the block's end (`top`) if there is none. */
+  /** Finds the next row to flush, starting at offset `from`. Returns its offset, or the block's end (`top`). */
   nextFrozen(block: Block, from: number): number {
     const { words, flushNumber } = block;
     let at = from;
