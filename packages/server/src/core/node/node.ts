@@ -68,7 +68,7 @@ export class Node implements NodeApi {
     this.requestLimits = this.#currentRequestLimits(options);
     this.onTick(() => {
       this.requestLimits = this.#currentRequestLimits(options);
-      // A listener may return the time by which it must be called again. This one lets an idle node skip ticks.
+      // A tick listener may return a deadline for its next call. Returning none lets an idle node skip ticks.
       return undefined;
     });
   }

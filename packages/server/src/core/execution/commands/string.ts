@@ -184,7 +184,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
     events: SET,
-    // Tells admission control whose values SET reads: that of its key, or none.
+    // For admission control, `values` gives the keys whose values the command reads. A plain SET reads no value.
     cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
     check: (args) => checkSet(args, STRING_BYTES_MAX, true),
     checkBelowLevel3: (args) => checkSet(args, LEVEL_2_VALUE_BYTES_MAX, false),

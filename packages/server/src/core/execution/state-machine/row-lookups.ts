@@ -269,9 +269,9 @@ export class RowLookups extends CommandBudget implements PageBudget {
   // --- What a later `put` or `delete` of the key needs
 
   /**
-   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. They
-   * need nothing more to replace a string without pages. For any other value they need the old row, to clean up its
-   * pages and field TTLs. If that row is not in memory, this method records a cache miss and returns false.
+   * `put` and `delete` cannot abort, so the lookup before them must make sure that all they need is in memory. If the
+   * old value is a string without pages, its metadata is enough. For any other value they need the whole old row, to
+   * clean up its pages and field TTLs. If that row is not in memory, this method records a miss and returns false.
    *
    * Callers skip this check for a key without an expiry time, so that SET usually needs no disk read. That is safe
    * because a value with pages or field TTLs is always stored with an expiry time. If its key has no TTL, that time is

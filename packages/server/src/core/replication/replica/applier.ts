@@ -83,8 +83,8 @@ export class Applier {
    * the snapshot's configuration at once. A queued configuration change is older, and must not be applied on top of it.
    */
   discardForSnapshot(): void {
-    // No configuration change can be pending here. A change is queued between two calls of `RaftCore.exec`. The second
-    // call reports the change's result, which clears `#confChange`, before it delivers the Ready with the snapshot.
+    // `#confChange` cannot be set here. `#applyEntry` sets it outside `RaftCore.exec`, and the next `exec` reports the
+    // new configuration, which clears it. That report comes before any Ready with a snapshot.
     assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
@@ -182,7 +182,7 @@ export class Applier {
       const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
       // `missing` is undefined if the whole entry has been applied. Otherwise it lists the rows that the next command
       // needs. An empty list means that the time slice has ended, or that the command needs a list of keys (see below).
-      // If not even one command has finished by then, the command counts as suspended.
+      // If the list is empty and this call of `apply` has finished no command, the current command is suspended.
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;

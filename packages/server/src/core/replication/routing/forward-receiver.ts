@@ -128,9 +128,11 @@ const unknownCommand = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
 /**
- * Sends a response to the node that forwarded a command. If the link is congested and no more replies can be buffered,
- * the reply is dropped. For a `repeatable` command, that node is then told to send the command again. `group` is given
- * if the response contains a reply.
+ * Sends a response to the node that forwarded a command. The *response* is the message between the two nodes. It
+ * usually contains the command's *reply*, which is the result for the client, and `group` is given only in that case.
+ *
+ * If the link is congested and no more replies can be buffered, the reply is dropped. For a `repeatable` command, the
+ * forwarding node is then told to send the command again.
  */
 export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean, group?: GroupId) => void;
 

@@ -126,7 +126,10 @@ export class InPlaceCollection implements Pages {
     return this.#pages?.page(this.#slot as Slot, this.#valueId, pageNumber) ?? abortCommand();
   }
 
-  /** Reads ahead for a command that is about to abort, so that its next run misses fewer pages (`PagePrefetcher`). */
+  /**
+   * Returns a page, or queues it for fetching. After a cache miss, a command calls this for the further pages that it
+   * will need, so that they are fetched together before it runs again (`PagePrefetcher`).
+   */
   peek(pageNumber: number, bytes: number): Uint8Array | undefined {
     return this.#pages?.peekPage(this.#slot as Slot, this.#valueId, pageNumber, bytes);
   }

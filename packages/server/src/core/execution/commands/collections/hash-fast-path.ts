@@ -14,7 +14,7 @@ type Args = readonly Uint8Array[];
 
 /**
  * The fast path for hashes: the common reads, such as HGET and HGETALL, and writes that change one field in place.
- * `Hash` is the slow path. One instance serves all commands, and refers to the hash that was opened last.
+ * All commands share one instance, `fastPath`, which refers to the hash that was opened last. `Hash` is the slow path.
  *
  * `tree` is the hash's B+tree. It is also a cursor, which `seek` moves to a field.
  *
