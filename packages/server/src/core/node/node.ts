@@ -144,8 +144,9 @@ export class Node implements NodeApi {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group !== undefined) return this.components.routing.route(group, request, request.args);
-    // There is no coordinator yet. A shard also escalates an EVALSHA whose script it does not have. NOSCRIPT makes the
-    // client send the script's text, which the shard may then be able to run without the coordinator.
+    // There is no coordinator yet, so the request fails. An EVALSHA may have been escalated only because its shard does
+    // not have the script. It gets NOSCRIPT, so that the client sends the script's text. The shard may then be able to
+    // run the script without the coordinator.
     request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 

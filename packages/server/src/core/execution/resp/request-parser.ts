@@ -199,8 +199,9 @@ export class RequestParser {
     }
     if (!this.#isOwnBuffer || this.#end + chunk.length > this.#bytes.length) {
       let capacity = this.#capacityFor(chunk);
-      // If the budget is exhausted, reject the incomplete command. If `#argsLeft` is 0, no command is being parsed, and
-      // the buffer grows anyway. It stays small, because the connection pushes no input while commands wait to start.
+      // If the budget is exhausted, reject the incomplete command. Between commands (`#argsLeft` is 0) there is none to
+      // reject, so the buffer grows without a reservation. It stays small, because the connection pushes no input while
+      // commands wait to start.
       if (!this.#reserve(capacity) && this.#argsLeft > 0) {
         this.#rejectAndSkip(INPUT_MEMORY_FULL_TEXT);
         this.#pendingError = this.#errorText;

@@ -240,11 +240,11 @@ export class ShardStateMachine implements StateMachine {
 
   /**
    * Identifies the client that has sent the next command, for CLIENT TRACKING NOLOOP: that client gets no invalidation
-   * for its own write. The exception is a command that has seen an expired key. Its write may replace the expired
-   * value, and the client must learn of that expiry.
+   * for its own write. NO_WRITER means that every client gets the invalidations.
    *
-   * A suspended transaction forgets whether it has seen an expired key. To be safe, this method then returns NO_WRITER,
-   * so that every client gets the invalidations.
+   * A write may replace an expired value, and even its own client must learn of that expiry. `RowContext` therefore
+   * ignores the writer if the command has seen an expired key (`hasSeenExpiry`). That flag is lost when a transaction
+   * is suspended, so to be safe, this method returns NO_WRITER for a transaction that resumes.
    */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;

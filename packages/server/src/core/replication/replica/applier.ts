@@ -122,7 +122,7 @@ export class Applier {
   #applyEntries(): boolean {
     while (this.#confChange === undefined) {
       // The memtable is checked before every entry, because even a small entry can fill it: a short APPEND rewrites a
-      // whole value. A full memtable triggers a flush. The end of that flush or a tick wakes this replica again.
+      // whole value. A full memtable triggers a flush. This replica is woken when that flush ends, and on every tick.
       if (this.#node.store.full && this.#queue.length > 0) {
         coverageProbe("replica: applying waits for a flush");
         return false;
