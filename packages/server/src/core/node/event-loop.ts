@@ -65,6 +65,7 @@ interface EventLoopDependencies {
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
   readonly recovery: Pick<RecoveryAgent, "isHalted">;
+  /** In a new data directory, delays the replicas' start until peers confirm that the node is new and not wiped. */
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly membership: MembershipController;

@@ -60,7 +60,7 @@ export class CommandRunner {
     // A reply is sent later, and may point into the bytes of the rows that the command has read. Later writes must then
     // not edit those rows in place. A self-contained reply, such as an integer, does not point into any row.
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
-    // The argument is `isRead`.
+    // Reset the script state. `false` says that this command comes from the log, and is not a read outside the log.
     scripts.begin(false);
     context.notifier.beginWrite(context);
     const { args } = command;

@@ -181,8 +181,8 @@ export class Applier {
     try {
       const missing = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
       // `missing` is undefined if the whole entry has been applied. Otherwise it lists the rows that the next command
-      // needs. An empty list means that the time slice has ended, or that the command needs a list of keys (see below).
-      // If the list is empty and this call of `apply` has finished no command, the current command is suspended.
+      // needs. It is empty if the time slice has ended, or if the command waits for all keys of a database (see below).
+      // If `missing` is empty and this call of `apply` has finished no command, the current command is suspended.
       const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
       this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;

@@ -74,7 +74,8 @@ export function validateForward(
   shardOf: ShardOf,
 ): CommandSpec | ErrorReply {
   const { group, opcode, args } = forward;
-  // The meta group takes only changes of the cluster map, and the query for its version.
+  // The meta group takes only changes of the cluster map, and the query for its version. One such change is an
+  // *announcement*, in which a node reports its addresses.
   if (group === META_GROUP) {
     const [argument, ...rest] = args;
     const hasOneArgument = argument !== undefined && rest.length === 0;
@@ -129,7 +130,8 @@ const unknownCommand = (opcode: number): ErrorReply =>
 
 /**
  * Sends a response to the node that forwarded a command. The *response* is the message between the two nodes. It
- * usually contains the command's *reply*, which is the result for the client, and `group` is given only in that case.
+ * usually contains the command's *reply*, which is the result for the client. `group` is the command's Raft group, and
+ * is omitted for a response without a reply.
  *
  * If the link is congested and no more replies can be buffered, the reply is dropped. For a `repeatable` command, the
  * forwarding node is then told to send the command again.
@@ -148,6 +150,7 @@ export class ForwardedRequest implements Request {
   readonly allowStale = false;
   readonly sessionHeader?: SessionHeader;
   readonly pipelineId: number | undefined;
+  /** Identifies a client with CLIENT TRACKING NOLOOP, which gets no invalidations for its own writes. */
   readonly writer: WriterId | undefined;
   readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;

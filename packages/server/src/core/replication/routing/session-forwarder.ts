@@ -271,6 +271,7 @@ export class SessionForwarder {
     session.activeMs = write.sentMs;
     const sessionHeader: SessionHeader = { session: session.id, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
+    // `writer` identifies a client with CLIENT TRACKING NOLOOP, which gets no invalidations for its own writes.
     const { slot, traced, pipelineId, writer } = write.request;
     this.#deliver(target, {
       id,
@@ -421,8 +422,8 @@ export class SessionForwarder {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
-    // A write may have used up its timeout behind other writes before the leader was lost. It still gets
-    // LEADER_CHANGE_MS, so that an ordinary election does not make it fail.
+    // After the leader is lost, timeouts are suspended for LEADER_CHANGE_MS. Otherwise an ordinary election would fail
+    // a write that had already waited a long time behind other writes.
     if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADER_WAIT_MS : REQUEST_MS_MAX);
     if (oldest.arrivedMs > deadlineMs) return;

@@ -336,8 +336,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Like `#schedule`, but also requests an event-loop iteration. Use this outside an iteration or at its end. The
-   * scheduled call then needs another iteration, and iterations run only on request.
+   * Like `#schedule`, but also requests an event-loop iteration. Use this when no iteration is running, or when the
+   * current one is already ending. In both cases only a later iteration can make the call, and none runs unrequested.
    */
   #scheduleIteration(): void {
     this.#schedule();

@@ -26,7 +26,7 @@ export interface FlushDependencies {
  * 3. `written` turns the frozen rows into cached rows, and tells each replica which applied index is durable.
  *
  * The flush also updates two indexes in the engine, which are sorted by time so that expiry needs no scan:
- * - The *key expiry index* has a row for each key with a TTL.
+ * - The *key expiry index* has a row for each key with an expiry time, even if that is the placeholder NEVER_MS.
  * - The *field expiry index* has a row for each hash with field TTLs, under the earliest expiry time of its fields.
  *
  * Everything that was frozen is written, even if its keyspace is dropped meanwhile. The drop becomes durable only after
@@ -85,8 +85,8 @@ export class FlushJob implements WriteJob {
   /** Writes the frozen keys and pages. Like the other `#fill` methods, it returns false if it has to pause. */
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozenRows;
-    // A stale expiry is the row in the key expiry index for a key's previous expiry time. These rows are deleted first,
-    // because the key may have that same time again by now, and the next loop then writes the row again.
+    // A stale expiry is the row in the key expiry index for a key's previous expiry time. The key's expiry time may
+    // have changed back since, and the next loop then puts that same row. The deletes must therefore come first.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
@@ -109,7 +109,7 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  /** Writes one row. For a key with a TTL, it also writes the row in the key expiry index. */
+  /** Writes one row. For a key with an expiry time, it also writes the row in the key expiry index. */
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
     const { words } = block;
@@ -121,7 +121,7 @@ export class FlushJob implements WriteJob {
     if (kindIn(words[at + Word.flags] as number) === DELETED) return batch.delete(codec.key);
     batch.put(codec.key, codec.value);
     const expiresAtMs = expiryAt(words, at);
-    // The key expiry index needs no new row if the key has no TTL, or if an earlier flush has written that row.
+    // The key expiry index needs no new row if the key has no expiry time, or if an earlier flush wrote that row.
     if (expiresAtMs === 0 || ((words[at + Word.flags] as number) & Flag.expiryIndexed) !== 0) return;
     codec.buildExpiry(keyIndex.prefix, slotIn(words[at + Word.flags] as number) as Slot, keyAt(block, at), expiresAtMs);
     batch.put(codec.key, codec.value);

@@ -53,9 +53,9 @@ export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * A vote-only replica appends entries but writes no rows for them, so the WAL can never drop them. To keep them, the
- * WAL may exceed LOG_RETAINED_BYTES_MAX by this much. Beyond that the replica stops, so that the node's other replicas
- * keep their disk space.
+ * The WAL drops an entry only when the entry's rows are in SSTables. A vote-only replica writes no rows, so all its new
+ * entries must stay. To keep them, the WAL may exceed LOG_RETAINED_BYTES_MAX by this much. Beyond that the replica
+ * stops, so that the node's other replicas keep their disk space.
  */
 const LOG_VOTE_ONLY_BYTES_MAX = 1024 * MIB;
 /**
