@@ -68,7 +68,7 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
   // Keys and values are bytes as Latin-1. `ends` is the reply to PEXPIRETIME.
   const keys = directory.json<{ key: string; value: string; ends: number }[]>("keys.json");
   const redis = await directory.start();
-  const expectWhole = async (): Promise<void> => {
+  const expectDataIntact = async (): Promise<void> => {
     const found = keys.map(async ({ key }) => {
       const name = Buffer.from(key, "latin1");
       const value = (await redis.getBuffer(name))?.toString("latin1") ?? "(none)";
@@ -78,9 +78,9 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
     expect(await redis.dbsize()).toBe(keys.length);
     expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
   };
-  await expectWhole();
+  await expectDataIntact();
   await directory.finishUpgrade();
-  await expectWhole();
+  await expectDataIntact();
 });
 
 test("a data directory of level 2 opens whole, and its duplicate value id does no harm after the upgrade", async () => {
@@ -92,16 +92,16 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
     output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*upgrade --finish/),
   });
   const redis = await directory.start();
-  const expectWhole = async (): Promise<void> => {
+  const expectDataIntact = async (): Promise<void> => {
     for (const { database, command, reply } of answers) {
       await redis.select(database);
       expect(await redis.call(...command), command.join(" ")).toEqual(reply);
     }
     expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
   };
-  await expectWhole();
+  await expectDataIntact();
   await directory.finishUpgrade();
-  await expectWhole();
+  await expectDataIntact();
 
   await redis.select(0);
   const before = await redis.lrange("{t}c", 0, -1);

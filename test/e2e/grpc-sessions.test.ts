@@ -10,7 +10,11 @@ const INCREMENTS = 200;
 /** The number of concurrent writes. */
 const WIDTH = 16;
 /** These statuses leave the outcome of a write unknown, so it is retried with the same sequence number. */
-const UNSETTLED: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.UNKNOWN, status.DEADLINE_EXCEEDED]);
+const OUTCOME_UNKNOWN_CODES: ReadonlySet<status> = new Set([
+  status.UNAVAILABLE,
+  status.UNKNOWN,
+  status.DEADLINE_EXCEEDED,
+]);
 
 /** Numbers its writes, and sends each to one node after the other until it is answered. */
 class Counting {
@@ -39,7 +43,7 @@ class Counting {
         this.#open.delete(number);
         return reply;
       } catch (error) {
-        if (!UNSETTLED.has((error as { code: status }).code)) throw error;
+        if (!OUTCOME_UNKNOWN_CODES.has((error as { code: status }).code)) throw error;
         if (attempt === 0) this.repeated += 1;
       }
     }

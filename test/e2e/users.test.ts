@@ -26,7 +26,9 @@ test("a password that was set while a node was down is required there too, even 
 
   // node-3 starts alone, with its state from before the password was set.
   cluster.spawn("node-3");
-  const stranger = await eventually("node-3 to listen", 60_000, () => dial(cluster, "node-3").catch(() => undefined));
+  const unauthenticated = await eventually("node-3 to listen", 60_000, () =>
+    dial(cluster, "node-3").catch(() => undefined),
+  );
   for (const command of [
     ["GET", "a"],
     ["SET", "a", "y"],
@@ -34,9 +36,9 @@ test("a password that was set while a node was down is required there too, even 
     ["ACL", "LIST"],
     ["CLUSTER", "SLOTS"],
   ]) {
-    expect(await ask(stranger, ...command), command.join(" ")).toMatch(/^-LOADING /);
+    expect(await ask(unauthenticated, ...command), command.join(" ")).toMatch(/^-LOADING /);
   }
-  expect(await ask(stranger, "AUTH", "default", "")).toMatch(/^-LOADING /);
+  expect(await ask(unauthenticated, "AUTH", "default", "")).toMatch(/^-LOADING /);
   const { host, grpcPort } = cluster.node("node-3");
   const client = new Client(`${host}:${grpcPort}`, credentials.createInsecure());
   onTestFinished(() => client.close());
@@ -50,11 +52,11 @@ test("a password that was set while a node was down is required there too, even 
   // Once it reaches the other nodes, it learns of the password.
   await Promise.all(["node-1", "node-2"].map((name) => cluster.start(name)));
   await eventually("node-3 to want the password", 60_000, async () => {
-    expect(await ask(stranger, "GET", "a")).toBe("-NOAUTH Authentication required.");
+    expect(await ask(unauthenticated, "GET", "a")).toBe("-NOAUTH Authentication required.");
     return true;
   });
-  expect(await ask(stranger, "AUTH", "secret")).toBe('"OK"');
-  expect(await ask(stranger, "GET", "a")).toBe("x");
+  expect(await ask(unauthenticated, "AUTH", "secret")).toBe('"OK"');
+  expect(await ask(unauthenticated, "GET", "a")).toBe("x");
 });
 
 test("ioredis, node-redis and HTTP work with a user, and a user that is deleted is disconnected on all nodes", async () => {

@@ -119,7 +119,7 @@ export class Load {
       this.#keys.map(async (history) => {
         const value = await connections.call(new TextEncoder().encode(history.key), ["GET", history.key]);
         if (value instanceof RespError) this.violations.push(`GET ${history.key}: ${value.message}`);
-        else this.#judge(history, history.acknowledged, value);
+        else this.#checkRead(history, history.acknowledged, value);
       }),
     );
   }
@@ -172,7 +172,7 @@ export class Load {
     try {
       const value = await (forwarded ? this.#forwarders.call(["GET", key]) : this.#connections.call(key, ["GET", key]));
       if (value instanceof RespError) this.#count(value.kind);
-      else this.#judge(history, acknowledged, value);
+      else this.#checkRead(history, acknowledged, value);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       // A forwarded read is expected to fail if its node is down. Only the errors of the routing client are counted.
@@ -180,7 +180,7 @@ export class Load {
     }
   }
 
-  #judge(history: KeyHistory, acknowledged: number, value: unknown): void {
+  #checkRead(history: KeyHistory, acknowledged: number, value: unknown): void {
     const text = value instanceof Uint8Array ? new TextDecoder().decode(value) : undefined;
     const sequence = text === undefined ? 0 : Number(text.split(":")[0]);
     if (sequence === acknowledged || history.unknown.has(sequence)) return;

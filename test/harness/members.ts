@@ -9,7 +9,7 @@ export const REPLICAS = 3;
 /**
  * The timeout for a cluster to accept a membership change or to move replicas. Either can take minutes on a busy host.
  */
-export const SETTLE_MS = 300_000;
+export const CONVERGENCE_TIMEOUT_MS = 300_000;
 /** A `sherd cluster` command that takes longer than this is stopped and retried. */
 const ATTEMPT_MS_MAX = 60_000;
 
@@ -35,7 +35,7 @@ function isHealthy(status: ClusterStatus, names: readonly string[]): boolean {
 
 /** Waits until the cluster is healthy and consists of exactly the named nodes. */
 export async function waitUntilHealthy(cluster: TestCluster, names: readonly string[] = cluster.names): Promise<void> {
-  await eventually(`${names.join(", ")} to be a whole cluster`, SETTLE_MS, async () =>
+  await eventually(`${names.join(", ")} to be a whole cluster`, CONVERGENCE_TIMEOUT_MS, async () =>
     isHealthy(await cluster.status(), names) ? true : undefined,
   );
 }
@@ -43,7 +43,7 @@ export async function waitUntilHealthy(cluster: TestCluster, names: readonly str
 /** Runs `sherd cluster` with the given arguments, and retries until the command succeeds. Resolves with its output. */
 export async function runClusterCommand(cluster: TestCluster, ...argv: readonly string[]): Promise<string> {
   let before = "";
-  return await eventually(`"${argv.join(" ")}" to be taken`, SETTLE_MS, async () => {
+  return await eventually(`"${argv.join(" ")}" to be taken`, CONVERGENCE_TIMEOUT_MS, async () => {
     // The command goes to the last running node, because the tests remove nodes from the start of the list.
     const name = cluster.names.findLast((candidate) => cluster.isRunning(candidate)) as string;
     const args = [SHERD_CLI, "cluster", ...argv, "--http-port", `${cluster.node(name).httpPort}`];

@@ -40,16 +40,16 @@ test("a node whose cluster file gives a different placement is rejected; bootstr
   const cluster = await TestCluster.create();
   const other = join(cluster.directory, "other.json");
   writeFileSync(other, JSON.stringify({ ...cluster.file, shards: cluster.file.shards + 1 }));
-  const stranger = async (): Promise<void> => {
+  const startWithWrongFile = async (): Promise<void> => {
     cluster.spawn("node-3", "--cluster", other);
     const heard = (): true | undefined =>
       cluster.log("node-3").includes("SHERD_PEER_OTHER_CLUSTER") ? true : undefined;
-    await eventually("the stranger to hear why", 60_000, heard);
+    await eventually("the node with the wrong cluster file to log why it is refused", 60_000, heard);
     await cluster.kill("node-3");
     rmSync(cluster.dataOf("node-3"), { recursive: true });
   };
   const begun = ["node-1", "node-2"].map((name) => cluster.spawn(name));
-  await stranger();
+  await startWithWrongFile();
   for (const name of ["node-1", "node-2"]) {
     await eventually(`${name} to listen`, 60_000, () => cluster.log(name).includes(`${name} listens`) || undefined);
   }
@@ -60,7 +60,7 @@ test("a node whose cluster file gives a different placement is rejected; bootstr
 
   await cluster.kill("node-3");
   rmSync(cluster.dataOf("node-3"), { recursive: true });
-  await stranger();
+  await startWithWrongFile();
   const { host, respPort } = cluster.node("node-2");
   expect(await sherd("put", "a", "1", "--host", host, "--port", `${respPort}`)).toMatchObject({ code: 0 });
 });

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ClusterPortClients } from "../harness/cluster-port-clients.ts";
 import { Load } from "../harness/load.ts";
-import { REPLICAS, runClusterCommand, SETTLE_MS, waitUntilHealthy } from "../harness/members.ts";
+import { CONVERGENCE_TIMEOUT_MS, REPLICAS, runClusterCommand, waitUntilHealthy } from "../harness/members.ts";
 import { MetaLeaderKiller } from "../harness/meta-leader-killer.ts";
 import { eventually } from "../harness/wait.ts";
 
@@ -58,8 +58,8 @@ test(
     load.start();
     await load.acknowledge(200);
     /** Waits until all replicas run and the node has some replicas, or none. */
-    const settled = (name: string, has: "some" | "none"): Promise<true> =>
-      eventually(`${name} to have ${has}`, SETTLE_MS, async () => {
+    const waitForReplicas = (name: string, has: "some" | "none"): Promise<true> =>
+      eventually(`${name} to have ${has}`, CONVERGENCE_TIMEOUT_MS, async () => {
         const { groups, nodes } = await cluster.status();
         const sound = groups.every(
           ({ leader, slots, replicas }) =>
@@ -71,17 +71,17 @@ test(
         return sound && replicas > 0 === (has === "some") ? true : undefined;
       });
     await runClusterCommand(cluster, "drain", "node-2");
-    await settled("node-2", "none");
+    await waitForReplicas("node-2", "none");
     await load.acknowledge(200);
     await runClusterCommand(cluster, "drain", "node-2", "--undo");
-    await settled("node-2", "some");
+    await waitForReplicas("node-2", "some");
     expect([...load.errors.keys()]).toEqual([]);
     await runClusterCommand(cluster, "heal", "--replace-after", "10s");
     await cluster.kill("node-1");
-    await settled("node-1", "none");
+    await waitForReplicas("node-1", "none");
     await load.acknowledge(200);
     await cluster.start("node-1");
-    await settled("node-1", "some");
+    await waitForReplicas("node-1", "some");
     await load.stop();
     await load.verify(cluster.connect());
     expect(load.violations).toEqual([]);

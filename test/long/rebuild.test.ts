@@ -6,7 +6,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
 import { eventually } from "../harness/wait.ts";
 
-const SETTLE_MS = 240_000;
+const REBUILD_TIMEOUT_MS = 240_000;
 const SHARDS = 3;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -43,10 +43,10 @@ test("under load, corrupt rows on one node's disk are rebuilt automatically from
   for (const { key } of keys) expect(await connections.call(bytes(key), ["APPEND", key, "+"])).toBe(value.length + 1);
 
   const said = (words: string): number => cluster.log("node-2").split(`"${words}"`).length - 1;
-  await eventually("damage to be noticed", SETTLE_MS, () =>
+  await eventually("damage to be noticed", REBUILD_TIMEOUT_MS, () =>
     said("a replica is corrupt: it votes, but does not serve") > 0 ? true : undefined,
   );
-  await eventually("new replicas in all places", SETTLE_MS, async () => {
+  await eventually("new replicas in all places", REBUILD_TIMEOUT_MS, async () => {
     const { groups, nodes } = await cluster.status();
     const sound = groups.every(
       ({ leader, replicas }) =>

@@ -1,4 +1,4 @@
-// Judges histories with Porcupine, for the test that compares its verdicts with those of the simulator's checkers.
+// Checks histories with Porcupine, for the test that compares its verdicts with those of the simulator's checkers.
 //
 // Reads a history per line as JSON from standard input: {"operations": [...]}, where an operation
 // is what checkers/history.ts calls one. Writes a verdict per line: Ok, Illegal or Unknown.
@@ -173,7 +173,7 @@ func describe(state values) string {
 	return strings.Join(pairs, "\n")
 }
 
-func judge(one history) porcupine.CheckResult {
+func checkHistory(one history) porcupine.CheckResult {
 	operations := make([]porcupine.Operation, 0, len(one.Operations))
 	for _, op := range one.Operations {
 		ended := int64(math.MaxInt64)
@@ -196,7 +196,7 @@ func main() {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
-		fmt.Println(judge(one))
+		fmt.Println(checkHistory(one))
 	}
 	if err := lines.Err(); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -41,7 +41,7 @@ const WORKER = fileURLToPath(new URL("worker.js", import.meta.url));
  * process.
  *
  * `next` supplies jobs until it returns undefined. `done` receives each outcome and may return false to stop the
- * series. The promise rejects if a worker exits unexpectedly. All workers have been killed when it settles.
+ * series. The promise rejects if a worker exits unexpectedly. No worker outlives the promise.
  */
 export async function runJobs(
   next: () => Job | undefined,

@@ -6,7 +6,7 @@ import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
-import { call, judge } from "./workload/index.ts";
+import { call, interpretReply } from "./workload/index.ts";
 
 const LAST_SLOT = slot(16_383);
 
@@ -82,7 +82,7 @@ test.each(seedsFrom(2n, 1))(
     const flush = (): void => {
       const operations = KEYS.map((key) => flushed(histories, key));
       scenario.ask(CLEAR_KEYS, 0, [], (reply) => {
-        const outcome = judge(operations[0] as Operation, reply);
+        const outcome = interpretReply(operations[0] as Operation, reply);
         if (outcome === "done") done += 1;
         for (const operation of operations) histories.end(operation, outcome);
       });
@@ -91,7 +91,9 @@ test.each(seedsFrom(2n, 1))(
       const key = random.pick(KEYS);
       const to = scenario.some();
       const operation = histories.begin("test", key, { kind: random.chance(0.5) ? "set" : "get", keys: [key] });
-      to.process?.run(() => call(to, operation, false, (reply) => histories.end(operation, judge(operation, reply))));
+      to.process?.run(() =>
+        call(to, operation, false, (reply) => histories.end(operation, interpretReply(operation, reply))),
+      );
     };
     for (let round = 0; round < 250; round += 1) {
       for (let left = random.below(6); left > 0; left -= 1) send();
@@ -124,7 +126,7 @@ test.each(seedsFrom(1n, 1))(
     scenario.waitUntil("all are there", () => written.every(({ outcome }) => outcome === "done"));
 
     let walks = 0;
-    let calm = false;
+    let faultsEnded = false;
     let at: { slot: number; cursorId: number } | undefined = { slot: 0, cursorId: 0 };
     const seen = new Set<string>();
     const attempts: number[] = [];
@@ -149,7 +151,7 @@ test.each(seedsFrom(1n, 1))(
           expect(stays.filter((key) => !seen.has(key))).toEqual([]);
           walks += 1;
           seen.clear();
-          if (!calm) at = { slot: 0, cursorId: 0 };
+          if (!faultsEnded) at = { slot: 0, cursorId: 0 };
         }
         scenario.world.after(random.below(20), read);
       });
@@ -167,7 +169,7 @@ test.each(seedsFrom(1n, 1))(
       scenario.runFor(random.below(60));
       if (attempts.length === before && random.chance(0.05)) read();
     }
-    calm = true;
+    faultsEnded = true;
     scenario.over();
     read();
     scenario.waitUntil("the last walk has ended", () => at === undefined);

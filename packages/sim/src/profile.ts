@@ -3,7 +3,7 @@ import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
-import { CALM_REPLY_MS_MAX } from "./checkers/index.ts";
+import { FAULT_FREE_REPLY_MS_MAX } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
@@ -19,7 +19,7 @@ export interface Profile {
   readonly network: NetworkOptions;
   readonly faults: FaultPlan;
   /** No faults are injected, and no limit makes a node evict a session that is in use. */
-  readonly calm: boolean;
+  readonly isFaultFree: boolean;
   /** Nodes join, leave and fail permanently. */
   readonly members: boolean;
   /** Several operators change the membership concurrently. */
@@ -36,7 +36,7 @@ export interface Profile {
   readonly engineMs: readonly [number, number];
   readonly clients: number;
   /** The number of clients that retry their writes. */
-  readonly repeaters: number;
+  readonly retryingClients: number;
   /** The run has the workloads over several shards. */
   readonly transactions: boolean;
   /**
@@ -84,33 +84,33 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const compacting = random.chance(0.3) || kind.compacting === true;
   const members = random.stream("members").chance(kind.members ?? 0);
   const faults = members ? kind.faults.filter((fault) => WITH_MEMBERS.includes(fault)) : kind.faults;
-  const { share = 0, count = 0 } = kind.repeaters ?? {};
-  const repeaters = random.stream("repeaters").chance(share) ? count : 0;
+  const { share = 0, count = 0 } = kind.retryingClients ?? {};
+  const retryingClients = random.stream("repeaters").chance(share) ? count : 0;
   const transactions = random.stream("transactions").chance(kind.transactions ?? 1 / 3);
   const limits = random.stream("limits");
   const parts = random.stream("parts");
   const hasParts = parts.chance(kind.parts ?? 0);
-  const calm = kind.faults.length === 0;
+  const isFaultFree = kind.faults.length === 0;
   const leases = random.stream("leases").chance(kind.leases ?? 0);
   const profile: Profile = {
     network: drawNetwork(random, kind.network),
     faults: { ...drawFaults(random, { ...kind, faults }, compacting), hasGoodClocks: leases },
-    calm,
+    isFaultFree,
     members,
     rivals: kind.rivals === true,
     faultsMsMin: kind.compacting === true ? COMPACTING_MS : 0,
     sizes: {
       ...drawSizes(random, compacting),
-      ...(limits.chance(0.4) ? drawTinyLimits(limits, calm) : { paging: drawPaging(random.stream("paging")) }),
+      ...(limits.chance(0.4) ? drawTinyLimits(limits, isFaultFree) : { paging: drawPaging(random.stream("paging")) }),
       ...(hasParts && { largeRequests: drawLargeRequests(parts) }),
-      ...(repeaters > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
+      ...(retryingClients > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
     engineMs: random.chance(0.3) ? [0.1, 120] : [0.02, 1.5],
     // A profile for the workloads over several shards leaves most of its steps to them.
     clients: 3 + random.below(kind.transactions === 1 || kind.moves === 1 ? 1 : 8),
-    repeaters,
+    retryingClients,
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),
     startsNew: random.stream("starts new").chance(0.7),
@@ -124,7 +124,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
   return {
     ...drawn,
-    ...(calm && promptLatencies(drawn)),
+    ...(isFaultFree && promptLatencies(drawn)),
     sizes: {
       largeRequests: FITS_FRAMES,
       ...drawn.sizes,
@@ -144,7 +144,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
 function promptLatencies({ diskWriteMs, engineMs, sizes }: Profile): Pick<Profile, "diskWriteMs" | "engineMs"> {
   const capped = ([fastestMs, slowestMs]: readonly [number, number]): readonly [number, number] => [
     fastestMs,
-    Math.min(slowestMs, CALM_REPLY_MS_MAX / 2 / 80),
+    Math.min(slowestMs, FAULT_FREE_REPLY_MS_MAX / 2 / 80),
   ];
   const isCacheTiny = sizes.store.cacheBytesMax === TINY_CACHE_BYTES;
   return { diskWriteMs: capped(diskWriteMs), engineMs: isCacheTiny ? capped(engineMs) : engineMs };
@@ -225,18 +225,18 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 /** Draws limits that a few rows or seconds reach, where production needs hundreds of rows or hours. */
 function drawTinyLimits(
   random: Random,
-  calm: boolean,
+  isFaultFree: boolean,
 ): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "snapshotReadRowsMax" | "admission"> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
-      sessionsMax: calm ? 100 : 2 + random.below(4),
+      sessionsMax: isFaultFree ? 100 : 2 + random.below(4),
       // A node uses a session for half of this time. As in production, a request must not outlast the other half.
-      idleMs: random.between(calm ? 2 * CALM_REPLY_MS_MAX : 300, 5_000),
+      idleMs: random.between(isFaultFree ? 2 * FAULT_FREE_REPLY_MS_MAX : 300, 5_000),
       repliesMax: 2 + random.below(20),
     },
     // The reads run one after another on a possibly slow engine while the shard's writes wait.
-    snapshotReadRowsMax: (calm ? 10 : 1) * (3 + random.below(20)),
+    snapshotReadRowsMax: (isFaultFree ? 10 : 1) * (3 + random.below(20)),
     // Admission control queues every read of two or more rows, and every write that inspects a value.
     admission: {
       // With 0, a time slice may end after any command, even within a transaction.
@@ -245,13 +245,13 @@ function drawTinyLimits(
       freeReadBytes: ROW_WORK_BYTES,
       // One command per time slice. Each slice may be followed by a pause, so runs without faults, which must reply
       // quickly, use larger slices.
-      sliceBytes: (calm ? 16 : 1) * ROW_WORK_BYTES,
+      sliceBytes: (isFaultFree ? 16 : 1) * ROW_WORK_BYTES,
       longBytes: random.pick([1, 8]) * ROW_WORK_BYTES,
       expensiveWriteBytes: 1,
       // One write per node at a time. An escalated write keeps its turn for a whole batch, so with some twenty clients
       // this queue alone would outlast the time that a run without faults allows for a reply.
-      writesBytesMax: calm ? 1_000 * KIB : 100,
-      memtableBytesMax: calm ? 1_000 * KIB : KIB,
+      writesBytesMax: isFaultFree ? 1_000 * KIB : 100,
+      memtableBytesMax: isFaultFree ? 1_000 * KIB : KIB,
       cooldownMsMax: 100,
     },
     // These limits still admit the commands that the models check.

@@ -45,7 +45,7 @@ export interface ProfileKind {
   /** The share of runs in which a few requests are enough to attract a leader. */
   readonly eagerLeaders?: number;
   /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
-  readonly repeaters?: { readonly share: number; readonly count: number };
+  readonly retryingClients?: { readonly share: number; readonly count: number };
 }
 
 const CORRUPTION = ["bit flips in the log", "bit flips in rows", "write misdirected"];
@@ -68,7 +68,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     targeted: { "answers lost": 0.7, "restart to lead": 0.7, "at a batch's step": 0.4 },
     transactions: 0.6,
     moves: 0.4,
-    repeaters: { share: 0.7, count: 1 },
+    retryingClients: { share: 0.7, count: 1 },
     parts: 0.2,
     leases: 0.25,
     eagerLeaders: 0.3,
@@ -80,10 +80,10 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
     targeted: { "answers lost": 0.7, "restart to lead": 0.7 },
-    repeaters: { share: 0.7, count: 1 },
+    retryingClients: { share: 0.7, count: 1 },
     parts: 1,
   },
-  calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
+  "fault-free": { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
   swarm: {
     what: "a few random fault kinds, each at its own rate",
     faults: FAULT_KINDS,
@@ -153,7 +153,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     share: 0.6,
     network: "any",
     leveldb: 0.5,
-    repeaters: { share: 1, count: 3 },
+    retryingClients: { share: 1, count: 3 },
   },
   transactions: {
     what: "requests over several shards, with faults at each step of their commit, clock skew and full disks",
@@ -174,7 +174,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [1_000, 6_000],
     targeted: { "at a move's step": 1, "flush during a move": 0.7, "answers lost": 0.3 },
     transactions: 0.5,
-    repeaters: { share: 0.8, count: 2 },
+    retryingClients: { share: 0.8, count: 2 },
     moves: 1,
   },
   members: {

@@ -7,7 +7,7 @@ import type { SimHost } from "./node/index.ts";
 import { shardOf } from "./plan.ts";
 import { compareReplicas } from "./replica-states.ts";
 import { RollingUpgrade } from "./upgrade.ts";
-import { call, judge, KeyspaceScanner, type Recorder, StreamClient, slotOf } from "./workload/index.ts";
+import { call, interpretReply, KeyspaceScanner, type Recorder, StreamClient, slotOf } from "./workload/index.ts";
 import { Violation, type World } from "./world/index.ts";
 
 /**
@@ -188,7 +188,7 @@ export class Recovery {
     if (host.node === undefined) return false;
     const operation = this.#recorder.begin(FINAL, history, { kind, keys: [key] });
     host.process?.run(() => {
-      call(host, operation, false, (reply) => this.#recorder.end(operation, judge(operation, reply)));
+      call(host, operation, false, (reply) => this.#recorder.end(operation, interpretReply(operation, reply)));
     });
     world.run(world.nowMs + LIVENESS_MS, () => operation.outcome !== "open");
     return operation.outcome === "done";

@@ -2,7 +2,7 @@ import { LEVEL_NEWEST, observeCoverage } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import {
   checkAborts,
-  checkCalm,
+  checkFaultFreeLiveness,
   checkKey,
   checkStaleReads,
   checkStream,
@@ -186,7 +186,7 @@ class Run {
       : undefined;
     const isOlder = newDirectoryLevels.directoryLevel < LEVEL_NEWEST;
     this.#upgrade = isOlder
-      ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.calm, newDirectoryLevels.directoryLevel)
+      ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.isFaultFree, newDirectoryLevels.directoryLevel)
       : undefined;
     this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,
@@ -225,9 +225,9 @@ class Run {
   }
 
   #transactionClients(): TransactionClients | undefined {
-    const { sizes, calm } = this.#profile;
+    const { sizes, isFaultFree } = this.#profile;
     if (!this.#hasTransactions) return undefined;
-    const options = { isLimited: sizes.command !== undefined, isCalm: calm };
+    const options = { isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
     return new TransactionClients(this.#world, { ...options, hosts: this.#hosts, recorder: this.#recorder });
   }
 
@@ -359,11 +359,11 @@ class Run {
     checkStream(this.#recorder.stream);
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
-      if (this.#profile.calm) checkCalm(this.#recorder.of(key));
+      if (this.#profile.isFaultFree) checkFaultFreeLiveness(this.#recorder.of(key));
       checkAborts(
         this.#recorder.of(key),
         (watched, ...span) => this.#cluster.handovers.hasMoved(slotOf(watched), ...span),
-        !this.#profile.calm,
+        !this.#profile.isFaultFree,
       );
       checkStaleReads(key, this.#recorder.of(key), this.#recorder.staleReadsOf(key));
       const verdict = checkKey(this.#recorder.of(key));

@@ -19,7 +19,11 @@ const CALL_MS = 120_000;
 const COUNTERS = 32;
 const WORKERS = 4;
 /** After these, a numbered gRPC write is sent again. */
-const UNSETTLED: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.UNKNOWN, status.DEADLINE_EXCEEDED]);
+const OUTCOME_UNKNOWN_CODES: ReadonlySet<status> = new Set([
+  status.UNAVAILABLE,
+  status.UNKNOWN,
+  status.DEADLINE_EXCEEDED,
+]);
 
 const keysOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => `${prefix}:${at}`);
 const sumOf = (values: readonly unknown[]): number => values.reduce((sum: number, value) => sum + Number(value), 0);
@@ -87,7 +91,8 @@ export async function countByGrpc(
         inFlight.delete(number);
         return Number(reply["value"]);
       } catch (error) {
-        if (!retries || !UNSETTLED.has((error as { code: status }).code) || Date.now() > deadline) throw error;
+        if (!retries || !OUTCOME_UNKNOWN_CODES.has((error as { code: status }).code) || Date.now() > deadline)
+          throw error;
       }
     }
   });

@@ -43,9 +43,9 @@ for (const [kind, count] of refused) console.error(`BROKEN: ${count} requests of
 if (values.write) writeFileSync(REPORT, `${readFileSync(REPORT, "utf8").split(BEGIN)[0]}${BEGIN}\n\n${table(result)}`);
 process.exitCode = result.failures.length + refused.length === 0 ? 0 : 1;
 
-function table({ quiet, rows, acknowledged }: HostileResult): string {
+function table({ baseline, rows, acknowledged }: HostileResult): string {
   const line = (cells: readonly (string | number)[]): string => `| ${cells.join(" | ")} |\n`;
-  const body = [quiet, ...rows].map(({ name, what, tried, outcomes, p50Ms, p99Ms, maxMs, peakMib, stealPercent }) =>
+  const body = [baseline, ...rows].map(({ name, what, tried, outcomes, p50Ms, p99Ms, maxMs, peakMib, stealPercent }) =>
     line([
       `**${name}**: ${what}`,
       tried.toLocaleString("en"),

@@ -37,7 +37,7 @@ interface HostileRow {
 }
 
 export interface HostileResult {
-  readonly quiet: HostileRow;
+  readonly baseline: HostileRow;
   readonly rows: readonly HostileRow[];
   /** The checks that failed. */
   readonly failures: readonly string[];
@@ -93,7 +93,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     };
 
     await sleep(WARM_UP_MS * options.scale);
-    const quiet = await measure("nothing", "the baseline, without an attack", () =>
+    const baseline = await measure("nothing", "the baseline, without an attack", () =>
       sleep(QUIET_MS * options.scale, new Tally()),
     );
     const rows: HostileRow[] = [];
@@ -107,7 +107,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     for (const node of cluster.file.nodes) await bystanders.verify(node);
     failures.push(...bystanders.wrong);
     const refused = Object.fromEntries(bystanders.refused);
-    return { quiet, rows, failures, refused, acknowledged: bystanders.acknowledged };
+    return { baseline, rows, failures, refused, acknowledged: bystanders.acknowledged };
   } finally {
     attacker.end();
     await cluster.dispose();

@@ -166,11 +166,11 @@ test("CLUSTER SHARDS calls the port by the name that Redis has for it", async ()
 
 test.each(["require", "optional", "no"] as const)("client certificates: %s", async (clientAuth) => {
   const ports = await Ports.open(clientAuth);
-  const stranger = await TestAuthority.create("stranger");
+  const untrustedAuthority = await TestAuthority.create("untrusted");
   const shown = {
     good: pair(await ports.authority.issue("client", { usage: "client" })),
     expired: pair(await ports.authority.issue("late", { notAfterMs: Date.now() - 1_000 })),
-    foreign: pair(await stranger.issue("foreign")),
+    foreign: pair(await untrustedAuthority.issue("foreign")),
     none: {},
   };
   const [resp, http, grpc] = [await ports.resp(), await ports.http(), await ports.grpc()];

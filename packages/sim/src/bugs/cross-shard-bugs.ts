@@ -118,7 +118,7 @@ export const crossShardBugs: readonly Bug[] = [
     name: "absent-key-unwatched",
     what: "a leader does not notice that a watched key was created, so EXEC commits if the key has been deleted again",
     make: () => patched(ShardKeyHistory, () => ({ stored: () => undefined })),
-    profile: "calm",
+    profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
     foundBySeed: 1n,

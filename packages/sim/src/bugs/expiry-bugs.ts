@@ -4,15 +4,15 @@ import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts"
 /** Keys expire by the local clock of the host that applies the entry, which differs between replicas. */
 export const expiryByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => {
-    const judged: CommandOf = (opcode) => {
+    const patched: CommandOf = (opcode) => {
       const spec = commandOf(opcode);
-      return spec?.run === undefined ? spec : { ...spec, run: judgedBy(wallMs, spec.run) };
+      return spec?.run === undefined ? spec : { ...spec, run: withLocalClock(wallMs, spec.run) };
     };
-    return judged;
+    return patched;
   },
 };
 
-function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): NonNullable<CommandSpec["run"]> {
+function withLocalClock(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): NonNullable<CommandSpec["run"]> {
   return (context, slot, args) => {
     const view: CommandContext = {
       nowMs: context.nowMs,

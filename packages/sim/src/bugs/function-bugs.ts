@@ -56,7 +56,7 @@ export const functionBugs: readonly Bug[] = [
     what: "FCALL does not wait for a prepared change of the libraries, so it misses an acknowledged one",
     make: () => preparedIgnored,
     ...DEPLOYMENTS,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
 ];

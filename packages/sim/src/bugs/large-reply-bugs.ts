@@ -29,7 +29,7 @@ export const largeReplyBugs: readonly Bug[] = [
     name: "reply-piece-reused",
     what: "a large reply contains a piece of an earlier one",
     make: () => pieceReused,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 2n,
   },
 ];

@@ -14,7 +14,7 @@ export const notificationBugs: readonly Bug[] = [
     what: "an invalidation that comes before the reply with the old value is not repeated after it",
     make: () => patched(Tracking, () => ({ mayBeOutdated: () => false })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
   {
@@ -27,7 +27,7 @@ export const notificationBugs: readonly Bug[] = [
         },
       })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
   {
@@ -40,7 +40,7 @@ export const notificationBugs: readonly Bug[] = [
         },
       })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
   {
@@ -48,7 +48,7 @@ export const notificationBugs: readonly Bug[] = [
     what: "keys that the coordinator changes are not invalidated",
     make: () => patched(KeyNotifier, () => ({ prepared() {} })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
   {
@@ -75,7 +75,7 @@ export const notificationBugs: readonly Bug[] = [
         },
       })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
   {
@@ -83,7 +83,7 @@ export const notificationBugs: readonly Bug[] = [
     what: "keys that the coordinator changes get no keyspace events",
     make: () => patched(KeyNotifier, () => ({ committed() {} })),
     ...CACHES,
-    profile: "calm",
+    profile: "fault-free",
     foundBySeed: 1n,
   },
 ];

@@ -63,7 +63,7 @@ export const typeBugs: readonly Bug[] = [
     name: "distances-by-host",
     what: "the distances that GEORADIUS stores depend on the floating-point functions of the replica's host",
     make: () => wrapped("georadius", withOwnRounding),
-    profile: "calm",
+    profile: "fault-free",
     commandNames: ["geoadd", "georadius"],
     startsNew: true,
     foundBySeed: 1n,

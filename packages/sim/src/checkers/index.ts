@@ -16,7 +16,7 @@ export { type Command, describe, isRead, type Operation, type Outcome, type Watc
 export { checkKey } from "./linearizability.ts";
 export { type DatabaseKey, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
-export { CALM_REPLY_MS_MAX, checkCalm } from "./quiescence.ts";
+export { checkFaultFreeLiveness, FAULT_FREE_REPLY_MS_MAX } from "./quiescence.ts";
 export { checkSerializable, type ListStep, type ListTransaction } from "./serializability.ts";
 export { checkStaleReads, type StaleRead } from "./stale.ts";
 export { type Addition, checkStream, type SeenEntry, StreamHistory, type StreamRead } from "./streams.ts";

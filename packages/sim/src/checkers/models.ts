@@ -83,7 +83,7 @@ export const values: Model<Values> = {
   nameOf: (state) => JSON.stringify([...state].sort(([left], [right]) => (left < right ? -1 : 1))),
   overwrites: false,
   step(state, operation) {
-    if (operation.kind === "expiry") throw new RangeError("keys that expire are judged as registers");
+    if (operation.kind === "expiry") throw new RangeError("keys that expire are checked as registers");
     const answered = operation.outcome === "done";
     return operation.kind === "exec" ? stepExec(state, operation, answered) : stepValues(state, operation, answered);
   },

@@ -17,7 +17,7 @@ const SEED = 20_261_122;
 const LENGTH_MAX = 16;
 
 /** The program in ../../porcupine, or why it cannot be built here. */
-function buildJudge(into: string): { readonly path: string } | { readonly missing: string } {
+function buildPorcupine(into: string): { readonly path: string } | { readonly missing: string } {
   const path = join(into, "porcupine");
   const built = spawnSync("go", ["build", "-o", path, "."], { cwd: directory, encoding: "utf8", timeout: 240_000 });
   if (built.error !== undefined) return { missing: `Go does not run here (${built.error.message})` };
@@ -64,19 +64,19 @@ const asCommand = (command: Command): object => ({ kind: command.kind, ...partOf
 test("Porcupine gives the same verdicts", { timeout: scaled(300_000) }, (context) => {
   const into = mkdtempSync(join(tmpdir(), "sherd-porcupine-"));
   try {
-    const judge = buildJudge(into);
-    if ("missing" in judge) {
-      console.warn(`SKIPPED: the checkers are not compared with Porcupine. ${judge.missing}`);
-      return context.skip(judge.missing);
+    const porcupine = buildPorcupine(into);
+    if ("missing" in porcupine) {
+      console.warn(`SKIPPED: the checkers are not compared with Porcupine. ${porcupine.missing}`);
+      return context.skip(porcupine.missing);
     }
     const histories = SUBJECTS.flatMap((subject) => [
       ...fc.sample(explainable(subject, LENGTH_MAX), { numRuns: HISTORIES, seed: SEED }),
       ...fc.sample(mutated(subject, LENGTH_MAX), { numRuns: HISTORIES, seed: SEED }),
     ]);
     const input = `${histories.map(asPorcupine).join("\n")}\n`;
-    const judged = spawnSync(judge.path, [], { input, encoding: "utf8", maxBuffer: 1 << 26, timeout: 240_000 });
-    expect(judged.stderr).toBe("");
-    const verdicts = judged.stdout.trimEnd().split("\n");
+    const checked = spawnSync(porcupine.path, [], { input, encoding: "utf8", maxBuffer: 1 << 26, timeout: 240_000 });
+    expect(checked.stderr).toBe("");
+    const verdicts = checked.stdout.trimEnd().split("\n");
     expect(verdicts).toHaveLength(histories.length);
     histories.forEach((history, at) => {
       const ours = checkKey(history).linearizable ? "Ok" : "Illegal";

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import type { Operation } from "./history.ts";
-import { checkCalm } from "./quiescence.ts";
+import { checkFaultFreeLiveness } from "./quiescence.ts";
 import { never, set } from "./testing/operations.ts";
 
 const check =
   (...operations: readonly Operation[]): (() => void) =>
   (): void =>
-    checkCalm(operations);
+    checkFaultFreeLiveness(operations);
 
 test("every command gets a prompt, definite outcome once the cluster has started", () => {
   expect(check(set(100, 4_900, "a"), set(6_000, 7_000, "b"), set(6_000, 6_010, "c", "refused"))).not.toThrow();

@@ -100,5 +100,5 @@ test("every profile can be drawn, and draws only what it names", () => {
       expect(Object.values(weights).some((weight) => weight > 0)).toBe(faults.length > 0);
     }
   }
-  expect(() => drawProfile(new Random(1n), "nothing")).toThrow(/no profile "nothing".*calm/);
+  expect(() => drawProfile(new Random(1n), "nothing")).toThrow(/no profile "nothing".*fault-free/);
 });

@@ -190,7 +190,7 @@ export class ObservedEngine implements Engine {
   }
 
   writeMemtable(...args: Parameters<Engine["writeMemtable"]>): void {
-    this.#process.request("engine settle");
+    this.#process.request("engine memtable write");
     this.#engine.writeMemtable(...args);
   }
 

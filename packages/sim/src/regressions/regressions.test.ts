@@ -73,7 +73,7 @@ test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate 
 // met it formed a quorum, and neither could know that the first had voted before.
 test("a cluster of three does not bootstrap until every node has been contacted", () => {
   const world = new World(1n);
-  const profile = drawProfile(new Random(1n), "calm");
+  const profile = drawProfile(new Random(1n), "fault-free");
   const cluster = new Cluster(world, { ...profile, nodes: 3, shards: 1, sabotage: undefined });
   const [first, second, third] = cluster.hosts as [SimHost, SimHost, SimHost];
   const leaders = (): SimHost[] =>

@@ -4,7 +4,7 @@ import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
 import type { Sabotage, SimHost, Sizes } from "../node/index.ts";
-import { call, judge } from "../workload/index.ts";
+import { call, interpretReply } from "../workload/index.ts";
 import { World } from "../world/index.ts";
 
 const KIB = 1024;
@@ -97,7 +97,7 @@ export class Scenario {
   send(to: SimHost, kind: Operation["kind"], key: string, redirect = false, valueBytes = 0): Operation {
     const operation = this.cluster.recorder.begin("test", key, { kind, keys: [key], valueBytes });
     to.process?.run(() =>
-      call(to, operation, redirect, (reply) => this.cluster.recorder.end(operation, judge(operation, reply))),
+      call(to, operation, redirect, (reply) => this.cluster.recorder.end(operation, interpretReply(operation, reply))),
     );
     return operation;
   }

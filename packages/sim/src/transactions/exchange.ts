@@ -31,7 +31,7 @@ export interface WorkloadOptions {
   /** The nodes have lowered limits. Matches the errors with which they reject a request for its size. */
   readonly overLimits?: RegExp;
   /** No faults are injected, so every request must be served. */
-  readonly isCalm?: boolean;
+  readonly isFaultFree?: boolean;
 }
 
 /** The commands of one atomic request: a single command, or MULTI to EXEC. The last reply is the result. */
@@ -87,7 +87,7 @@ export function resultOf(options: WorkloadOptions, request: Request, received: r
   if (failure === undefined && !hasFailure(last.reply)) return { outcome: "done", ...last };
   if (failure !== undefined && last.reply instanceof Failure) {
     const { kind, message } = failure;
-    const isUnavailable = UNAVAILABLE.has(kind) && options.isCalm !== true;
+    const isUnavailable = UNAVAILABLE.has(kind) && options.isFaultFree !== true;
     if (isUnavailable && kind === "INDETERMINATE") return { outcome: "unknown", error: kind };
     if (isUnavailable || REJECTED.test(kind) || options.overLimits?.test(message))
       return { outcome: "refused", error: kind };

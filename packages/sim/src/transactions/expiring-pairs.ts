@@ -26,7 +26,10 @@ export function* expiringPair(options: WorkloadOptions, random: Random, name: st
     if (result.outcome !== "done") continue;
     const values = [result.reply].flat();
     if (new Set(values).size > 1) {
-      throw new Violation("a transaction judges expiry by one time", `${show(request)} found only one of its keys`);
+      throw new Violation(
+        "a transaction checks expiry against one time",
+        `${show(request)} found only one of its keys`,
+      );
     }
     for (const key of asked) {
       const earlier = expiredBy.get(key);

@@ -132,7 +132,7 @@ export class Exports {
   *#ask(command: Argv): Program<Seen | undefined> {
     const reply = (yield { commands: [command] })?.[0]?.reply;
     if (!(reply instanceof Failure)) return reply;
-    if (this.#options.isCalm !== true && (UNAVAILABLE.has(reply.kind) || reply.kind === SNAPSHOT_LOST))
+    if (this.#options.isFaultFree !== true && (UNAVAILABLE.has(reply.kind) || reply.kind === SNAPSHOT_LOST))
       return undefined;
     throw new Violation("only expected errors are returned", `${command.slice(0, 4).join(" ")}: ${showReply(reply)}`);
   }

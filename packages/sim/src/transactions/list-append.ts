@@ -28,7 +28,7 @@ export interface Session {
   sequence: number;
 }
 
-/** Transactions that append unique elements to lists and read whole lists. `checkSerializable` judges their history. */
+/** Transactions that append unique elements to lists and read whole lists. `checkSerializable` checks their history. */
 export class ListAppend {
   readonly #options: WorkloadOptions;
   readonly #history: ListTransaction[] = [];

@@ -29,7 +29,7 @@ export class AtomicReadClient extends Caller {
     return [["mset", ...ATOMIC_KEYS.flatMap((key) => [key, `${this.name}-${this.#written}`])]];
   }
 
-  protected judge(reply: Reply, isLast: boolean): void {
+  protected checkReply(reply: Reply, isLast: boolean): void {
     if (this.#role !== "reads" || !isLast || reply.type !== "array") return;
     const values = reply.items.map((item) => (item.type === "bulk" ? latin1(item.bytes) : item.type));
     if (values.length === ATOMIC_KEYS.length && new Set(values).size === 1) return;

@@ -51,7 +51,7 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
 }
 
 /** Derives an operation's outcome from its reply, and stores the result in the operation. */
-export function judge(operation: Operation, reply: Reply): "done" | "refused" | "unknown" {
+export function interpretReply(operation: Operation, reply: Reply): "done" | "refused" | "unknown" {
   if (reply.type === "error") {
     switch (reply.kind) {
       case "MOVED":

@@ -44,7 +44,7 @@ export abstract class Caller {
 
   protected abstract choose(): readonly (readonly [string, ...string[]])[];
   /** Throws a `Violation` if the reply is invalid. */
-  protected abstract judge(reply: Reply, isLast: boolean): void;
+  protected abstract checkReply(reply: Reply, isLast: boolean): void;
 
   start(): void {
     this.#later(this.#thinkMs);
@@ -71,7 +71,7 @@ export abstract class Caller {
     if (this.#connection === undefined) return this.#later(RETRY_MS);
     const commands = this.choose();
     this.#open = commands.length;
-    this.#recorder.addUnjudged(commands.length);
+    this.#recorder.countUnrecorded(commands.length);
     this.#recorder.hasScriptFlush ||= commands.some(([name, word]) => name === "script" && word === "flush");
     this.#connection.send(
       concatBytes(commands.map(([name, ...args]) => encodeCommand([name, ...args.map(latin1Bytes)]))),
@@ -80,7 +80,7 @@ export abstract class Caller {
 
   #onReply(reply: Reply): void {
     if (this.#open === 0) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
-    this.judge(reply, this.#open === 1);
+    this.checkReply(reply, this.#open === 1);
     this.#open -= 1;
     if (this.#open === 0) this.#later(this.#thinkMs);
   }

@@ -16,8 +16,8 @@ import { StreamClient } from "./stream-client.ts";
 /** The number of clients and the size of their data. */
 export interface Load {
   readonly clients: number;
-  readonly repeaters: number;
-  readonly calm: boolean;
+  readonly retryingClients: number;
+  readonly isFaultFree: boolean;
   /** Whether a client may send FLUSHALL, which the workloads over several shards and on moving keys do not expect. */
   readonly mayFlush: boolean;
   readonly hotKeys: number;
@@ -123,8 +123,8 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   if (load.commandNames?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
     clients.push(new SilentChangeWatcher("v1", world, hosts, recorder));
   }
-  for (let at = 1; at <= load.repeaters; at += 1) {
+  for (let at = 1; at <= load.retryingClients; at += 1) {
     clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
   }
-  return hasCaches ? [...clients, ...counterClients(world, hosts, recorder, load.calm)] : clients;
+  return hasCaches ? [...clients, ...counterClients(world, hosts, recorder, load.isFaultFree)] : clients;
 }

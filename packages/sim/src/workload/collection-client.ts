@@ -139,7 +139,7 @@ export class CollectionClient {
     const requests = Array.from({ length }, () => this.#bySha(this.#requests.next(situation)));
     this.drawn += length;
     this.#requester.send(requests, (outcomes) => {
-      for (const [at, request] of requests.entries()) this.#judge(request, outcomes[at] as Outcome);
+      for (const [at, request] of requests.entries()) this.#checkOutcome(request, outcomes[at] as Outcome);
       this.#later(outcomes.includes("refused") && !this.#dependencies.isLimited ? RETRY_MS : THINK_MS);
     });
   }
@@ -151,7 +151,7 @@ export class CollectionClient {
     return sha !== undefined && this.#random.chance(0.9) ? [["evalsha", sha, ...args]] : request;
   }
 
-  #judge(request: Request, outcome: Outcome): void {
+  #checkOutcome(request: Request, outcome: Outcome): void {
     const { coverage } = this.#dependencies.world;
     coverage.count(`model: request ${typeof outcome === "string" ? outcome : "checked"}`);
     if (outcome === "unknown") return this.#states.unknown(request);
@@ -169,7 +169,8 @@ export class CollectionClient {
     const reads = this.#reads.slice(0, 2 * PIPELINE_MAX);
     this.#requester.send(reads, (outcomes) => {
       const again = reads.filter((_, at) => typeof outcomes[at] === "string");
-      for (const [at, read] of reads.entries()) if (!again.includes(read)) this.#judge(read, outcomes[at] as Outcome);
+      for (const [at, read] of reads.entries())
+        if (!again.includes(read)) this.#checkOutcome(read, outcomes[at] as Outcome);
       this.#reads = [...again, ...this.#reads.slice(reads.length)];
       this.#later(again.length > 0 ? RETRY_MS : [0, 1]);
     });

@@ -87,7 +87,7 @@ export class Fuzzer extends Caller {
     return [command, draw.command(random.pick(this.#vocabulary.commands)) as [string, ...string[]]];
   }
 
-  protected judge(reply: Reply): void {
+  protected checkReply(reply: Reply): void {
     if (reply.type === "error" && !ERRORS.has(reply.kind)) {
       throw new Violation("only expected errors are returned", `${this.name}: ${reply.kind} ${reply.text}`);
     }

@@ -11,7 +11,7 @@
  */
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
-export { call, judge, slotOf } from "./call.ts";
+export { call, interpretReply, slotOf } from "./call.ts";
 export { makeClients, OWN_CLIENTS } from "./clients.ts";
 export { COMMANDS, FUZZED_KEYS } from "./command-generator.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";

@@ -4,7 +4,7 @@ import type { Reply } from "sherd/core/execution/commands";
 import type { Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { judge } from "./call.ts";
+import { interpretReply } from "./call.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -103,7 +103,7 @@ export class KeyspaceScanner {
     if (asked === undefined) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
     this.#asked = undefined;
     if (reply.type !== "error") this.heardMs = this.#world.nowMs;
-    if ("flush" in asked) this.#recorder.end(asked.flush, judge(asked.flush, reply));
+    if ("flush" in asked) this.#recorder.end(asked.flush, interpretReply(asked.flush, reply));
     else if (reply.type === "error") this.#world.coverage.count(`${"scan" in asked ? "scan" : "dbsize"} refused`);
     else if ("scan" in asked) this.#scanned(asked.scan, reply);
     else this.#counted(asked.sizeSince, reply);
@@ -111,15 +111,15 @@ export class KeyspaceScanner {
   }
 
   #counted(began: number, reply: Reply): void {
-    if (reply.type !== "integer") throw unfit("DBSIZE", reply);
+    if (reply.type !== "integer") throw unexpectedReply("DBSIZE", reply);
     this.#recorder.addSurvey({ client: this.name, began, ended: this.#world.moment(), seen: Number(reply.value) });
   }
 
   #scanned(walk: Walk, reply: Reply): void {
     const [cursor, keys] = reply.type === "array" ? reply.items : [];
-    if (cursor?.type !== "bulk" || keys?.type !== "array") throw unfit("SCAN", reply);
+    if (cursor?.type !== "bulk" || keys?.type !== "array") throw unexpectedReply("SCAN", reply);
     for (const key of keys.items) {
-      if (key.type !== "bulk") throw unfit("SCAN", reply);
+      if (key.type !== "bulk") throw unexpectedReply("SCAN", reply);
       walk.keys.add(latin1(key.bytes));
     }
     walk.cursor = latin1(cursor.bytes);
@@ -140,5 +140,5 @@ export class KeyspaceScanner {
   }
 }
 
-const unfit = (what: string, reply: Reply): Violation =>
+const unexpectedReply = (what: string, reply: Reply): Violation =>
   new Violation("replies match their commands", `${what}: ${JSON.stringify(reply)}`);

@@ -13,7 +13,7 @@ type Commands = readonly (readonly [string, ...string[]])[];
 abstract class Level3Client extends Caller {
   protected readonly key: string;
   readonly #hosts: readonly SimHost[];
-  #isJudged = false;
+  #isAtLevel3 = false;
 
   constructor(kind: string, name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
     super(kind, name, [20, 300], world, hosts, recorder);
@@ -23,7 +23,7 @@ abstract class Level3Client extends Caller {
 
   /** `sessionIds` are the ids of the sessions in which nodes forward writes to the shard. */
   protected abstract commands(sessionIds: readonly string[]): Commands;
-  protected abstract check(reply: Reply, isLast: boolean): void;
+  protected abstract checkAtLevel3(reply: Reply, isLast: boolean): void;
 
   protected choose(): Commands {
     const keysSlot = slot(keySlot(latin1Bytes(this.key)));
@@ -33,15 +33,15 @@ abstract class Level3Client extends Caller {
       if (replica?.leads !== true || replica.stateMachine.level < LEVEL_3) continue;
       const rows =
         store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(NodeSessions.rowPrefix) ?? [];
-      this.#isJudged = true;
+      this.#isAtLevel3 = true;
       return this.commands(rows.map((name) => name.slice(NodeSessions.rowPrefix.length)));
     }
-    this.#isJudged = false;
+    this.#isAtLevel3 = false;
     return [["ping"]];
   }
 
-  protected judge(reply: Reply, isLast: boolean): void {
-    if (this.#isJudged) this.check(reply, isLast);
+  protected checkReply(reply: Reply, isLast: boolean): void {
+    if (this.#isAtLevel3) this.checkAtLevel3(reply, isLast);
   }
 }
 
@@ -56,7 +56,7 @@ export class SessionIntruder extends Level3Client {
     return [["sherd.once", id, String(1 + this.random.below(200)), "1", "set", this.key, "1"]];
   }
 
-  protected check(reply: Reply): void {
+  protected checkAtLevel3(reply: Reply): void {
     if (reply.type === "error" && (reply.kind === "SESSIONUNKNOWN" || !reply.kind.startsWith("SESSION"))) return;
     const answer = reply.type === "error" ? reply.kind : reply.type;
     throw new Violation("a client cannot use a node's session", `${this.name} was answered with ${answer}`);
@@ -117,7 +117,7 @@ export class SilentChangeWatcher extends Level3Client {
     ];
   }
 
-  protected check(reply: Reply, isLast: boolean): void {
+  protected checkAtLevel3(reply: Reply, isLast: boolean): void {
     this.#replies.push(reply);
     if (!isLast || reply.type !== "array" || this.#replies.some(({ type }) => type === "error")) return;
     const [before, after] = [this.#replies[3], this.#replies[5]].map((read) =>

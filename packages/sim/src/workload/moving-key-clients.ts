@@ -88,7 +88,7 @@ export class MovingKeyClients {
     this.#world.after(runner.random.between(...THINK_MS), () => {
       if (this.#isStopped) return;
       runner.run(() => {
-        this.#recorder.addUnjudged(1);
+        this.#recorder.countUnrecorded(1);
         this.#repeat(runner);
       });
     });

@@ -135,7 +135,7 @@ export class QueueRound {
       const elements = elementsIn(outcome.reply);
       const fits =
         outcome.reply === null ? consumer.hasTimeout : elements.length > 0 && elements.length <= consumer.most;
-      if (!fits) throw unfit([consumer.command], outcome.reply);
+      if (!fits) throw unexpectedReply([consumer.command], outcome.reply);
       this.#dependencies.world.coverage.count(
         `model: blocked client ${outcome.reply === null ? "timed out" : "served"}`,
       );
@@ -165,7 +165,7 @@ export class QueueRound {
     if (isBlocked && this.#acknowledged < this.#demand) this.#push(1 + this.#random.below(3));
     else if (isBlocked) this.#later(RETRY_MS, () => this.#produce());
     else if (this.#quiet === undefined) this.#readRest();
-    else this.#judgeOrder(this.#quiet);
+    else this.#checkOrder(this.#quiet);
   }
 
   /** Pushes elements with one command, a transaction or a script. Returns the commands. */
@@ -183,7 +183,7 @@ export class QueueRound {
     const request = random.chance(0.3) ? [["eval", SCRIPTS.sequence.lua, "1", this.key, ...calls]] : writes;
     this.#producer.send([request], ([outcome = "unknown"]) => {
       if (typeof outcome !== "string" && [outcome.reply].flat().some((reply) => typeof reply !== "number")) {
-        throw unfit(request, outcome.reply);
+        throw unexpectedReply(request, outcome.reply);
       }
       this.#pushes.push({ elements, outcome: typeof outcome === "string" ? outcome : "done" });
       this.#later(this.#quiet === undefined ? BUSY_GAP_MS : [0, POLL_MS], () => this.#produce());
@@ -192,7 +192,7 @@ export class QueueRound {
   }
 
   /** Checks the order, unless a node renewed a wait or the leader changed. The manual guarantees no order then. */
-  #judgeOrder(quiet: Quiet): void {
+  #checkOrder(quiet: Quiet): void {
     const { writes = [], sentMs = 0 } = this.#onlyPush ?? {};
     const served = this.#consumers.flatMap(({ command, outcome }) =>
       typeof outcome === "object" ? [{ command, reply: outcome.reply }] : [],
@@ -215,7 +215,7 @@ export class QueueRound {
     ];
     this.#producer.send([request], ([outcome = "unknown"]) => {
       if (typeof outcome === "string") return this.#later(RETRY_MS, () => this.#readRest());
-      if (outcome.reply instanceof Failure) throw unfit(request, outcome.reply);
+      if (outcome.reply instanceof Failure) throw unexpectedReply(request, outcome.reply);
       const [left, target] = outcome.reply as [string[], string[]];
       checkQueue({ key: this.key, pushes: this.#pushes, takes: this.#consumers, left, target });
       this.#producer.close();
@@ -224,5 +224,5 @@ export class QueueRound {
   }
 }
 
-const unfit = (request: Request, reply: Seen): Violation =>
+const unexpectedReply = (request: Request, reply: Seen): Violation =>
   new Violation("replies match their commands", `${show(request)}: ${showReply(reply)}`);

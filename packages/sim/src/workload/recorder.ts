@@ -22,7 +22,7 @@ export class Recorder {
   /** A client has sent SCRIPT FLUSH. */
   hasScriptFlush = false;
   readonly #keyWaitsMs: Map<Slot, number> = new Map();
-  #unjudged = 0;
+  #unrecorded = 0;
 
   constructor(world: World) {
     this.#world = world;
@@ -33,7 +33,7 @@ export class Recorder {
   }
 
   get operations(): number {
-    return this.#histories.operations + this.#unjudged;
+    return this.#histories.operations + this.#unrecorded;
   }
 
   get open(): ReadonlySet<Operation> {
@@ -69,8 +69,8 @@ export class Recorder {
   }
 
   /** Counts commands that have no model. They are not recorded. */
-  addUnjudged(commands: number): void {
-    this.#unjudged += commands;
+  countUnrecorded(commands: number): void {
+    this.#unrecorded += commands;
     this.#world.coverage.count("commands without a model", commands);
   }
 

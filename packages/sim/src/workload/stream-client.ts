@@ -78,7 +78,7 @@ export class StreamClient {
       onBroken: () => this.#onBroken(),
     });
     if (this.#connection === undefined) return this.#later(RETRY_MS);
-    this.#recorder.addUnjudged(1);
+    this.#recorder.countUnrecorded(1);
     const [name = "", ...args] = this.#choose().split(" ");
     this.#connection.send(encodeCommand([name, ...args.map(latin1Bytes)]));
   }
@@ -127,7 +127,7 @@ export class StreamClient {
   }
 
   #addedAs(addition: Addition, reply: Reply): void {
-    if (reply.type !== "bulk") throw unfit("XADD", reply);
+    if (reply.type !== "bulk") throw unexpectedReply("XADD", reply);
     addition.id = latin1(reply.bytes);
     addition.ended = this.#world.moment();
   }
@@ -164,14 +164,14 @@ const textOf = (reply: Reply | undefined): string => (reply?.type === "bulk" ? l
 function entriesOf(reply: Reply): SeenEntry[] {
   const [stream, ...others] = itemsOf(reply);
   const [key, entries] = itemsOf(stream);
-  if (others.length > 0 || textOf(key) !== STREAM_KEY) throw unfit("XREAD", reply);
+  if (others.length > 0 || textOf(key) !== STREAM_KEY) throw unexpectedReply("XREAD", reply);
   return itemsOf(entries).map((entry) => {
     const [id, fields] = itemsOf(entry);
     const [field, value] = itemsOf(fields);
-    if (textOf(field) !== "value") throw unfit("XREAD", reply);
+    if (textOf(field) !== "value") throw unexpectedReply("XREAD", reply);
     return { id: textOf(id), value: textOf(value) };
   });
 }
 
-const unfit = (what: string, reply: Reply): Violation =>
+const unexpectedReply = (what: string, reply: Reply): Violation =>
   new Violation("replies match their commands", `${what}: ${JSON.stringify(reply)}`);

@@ -10,7 +10,7 @@ export interface TransactionOptions {
   readonly recorder: Recorder;
   /** The run has tiny limits for commands. */
   readonly isLimited: boolean;
-  readonly isCalm: boolean;
+  readonly isFaultFree: boolean;
 }
 
 /** Runs the workloads of `transactions/` on simulated connections, from the moment at which there is a coordinator. */
@@ -35,7 +35,7 @@ export class TransactionClients {
     this.#workloads = new TransactionWorkloads(random, {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
-      isCalm: options.isCalm,
+      isFaultFree: options.isFaultFree,
       ...(options.isLimited && { overLimits: OVER_LIMITS }),
     });
     this.#runners = [...this.#workloads.clients, this.#workloads.exporter].map((client) => this.#runnerOf(client));
@@ -62,7 +62,7 @@ export class TransactionClients {
         }
         // Checking now and then ends a failing run near its violation.
         if (Number.isInteger(Math.sqrt(this.completed / 8))) this.check();
-        this.#options.recorder.addUnjudged(1);
+        this.#options.recorder.countUnrecorded(1);
         this.#repeat(runner);
       });
     });

@@ -3,7 +3,7 @@ import { concatBytes, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import { type Command, describe, type Operation, type Watched } from "../checkers/index.ts";
 import { Violation } from "../world/index.ts";
-import { argsOf, judge } from "./call.ts";
+import { argsOf, interpretReply } from "./call.ts";
 
 /**
  * An operation in flight on a connection. Its preamble (WATCH, or MULTI and the queued commands) gets separate replies,
@@ -29,18 +29,18 @@ export class Transmission {
   }
 
   /** Consumes a reply. Returns the outcome, or undefined if the operation's own reply is still outstanding. */
-  take(reply: Reply): ReturnType<typeof judge> | undefined {
+  take(reply: Reply): ReturnType<typeof interpretReply> | undefined {
     if (this.#before > 0) {
       this.#before -= 1;
       if (reply.type === "error") this.#error ??= reply;
-      else if (reply.type !== "simple") this.#unfit(reply);
+      else if (reply.type !== "simple") this.#unexpectedReply(reply);
       return undefined;
     }
-    if (reply.type !== "error" || reply.kind !== "EXECABORT") return judge(this.operation, reply);
+    if (reply.type !== "error" || reply.kind !== "EXECABORT") return interpretReply(this.operation, reply);
     // The transaction started before the node had loaded its ACL.
-    if (reply.text.includes("LOADING")) return judge(this.operation, { ...reply, kind: "LOADING" });
+    if (reply.text.includes("LOADING")) return interpretReply(this.operation, { ...reply, kind: "LOADING" });
     // Otherwise, EXECABORT is valid only if a command could not be queued.
-    return this.#error === undefined ? this.#unfit(reply) : judge(this.operation, this.#error);
+    return this.#error === undefined ? this.#unexpectedReply(reply) : interpretReply(this.operation, this.#error);
   }
 
   /** Returns the error of the preamble or else of this reply, if there is one. */
@@ -56,7 +56,7 @@ export class Transmission {
     return operation.keys.map((key, at) => ({ key, value: values[at] ?? null, since: operation.began }));
   }
 
-  #unfit(reply: Reply): never {
+  #unexpectedReply(reply: Reply): never {
     throw new Violation("replies match their commands", `${describe(this.operation)}: ${JSON.stringify(reply)}`);
   }
 }

@@ -18,7 +18,7 @@ const transaction = (count: number, command: (n: number) => Command): Command[] 
   ["EXEC"],
 ];
 
-/** Sends commands to the node under attack, and judges the reply to the last of each pipeline. */
+/** Sends commands to the node under attack, and checks the reply to the last of each pipeline. */
 class Probe {
   readonly #context: AttackContext;
   readonly #tally: Tally;

@@ -14,11 +14,11 @@ const answering = (world: World): Engine =>
   ({
     range(options, done) {
       world.engine.range(options, done);
-      world.settle();
+      world.runUntilIdle();
     },
     getMany(keys, done) {
       world.engine.getMany(keys, done);
-      world.settle();
+      world.runUntilIdle();
     },
   }) as Partial<Engine> as Engine;
 

@@ -23,12 +23,12 @@ function busyCluster(seed: number): { cluster: Cluster; messages: Uint8Array[] }
   const leader = cluster.get(1);
   leader.core.campaign(GROUP);
   leader.run();
-  cluster.settle();
+  cluster.runUntilIdle();
   cluster.cut.add("1>3");
   for (const text of ["apple", "banana", "cherry"]) {
     leader.core.propose(GROUP, 1, utf8Bytes(text));
     leader.run();
-    cluster.settle();
+    cluster.runUntilIdle();
   }
   leader.flush();
   leader.truncate(leader.machine.position.index);
@@ -201,7 +201,7 @@ test("a snapshot message is accepted only at the index of the received rows", ()
   cluster.bootstrap([1, 2, 3]);
   cluster.get(1).core.campaign(GROUP);
   cluster.get(1).run();
-  cluster.settle();
+  cluster.runUntilIdle();
   const { core, disk } = cluster.get(3);
   const snapshots: Ready["snapshot"][] = [];
   const refused = (what: () => void): void => {

@@ -102,13 +102,13 @@ class SafetyChecker {
 }
 
 class World extends Cluster {
-  readonly judge = new SafetyChecker();
+  readonly checker = new SafetyChecker();
   #next = 0;
 
   override start(...args: Parameters<Cluster["start"]>): Replica {
     const replica = super.start(...args);
     replica.diskIsFast = false;
-    const { judge: checker } = this;
+    const { checker } = this;
     // The replica's own handlers run first, so that their assertions are checked too.
     const { onRole, onCommitted, onReadReady } = replica;
     replica.onRole = (group, role, leader, term) => {
@@ -198,7 +198,7 @@ class World extends Cluster {
         core.propose(GROUP, proposalId, utf8Bytes(`p${proposalId}`));
         break;
       case "read":
-        this.judge.readBegins(proposalId);
+        this.checker.readBegins(proposalId);
         core.readIndex(GROUP, proposalId);
         break;
       case "campaign":
@@ -229,7 +229,7 @@ class World extends Cluster {
     for (const replica of this.replicas.values()) replica.diskIsFast = true;
     for (let i = 0; i < HEALING_TICKS_MAX && !this.isHealed(); i += 1) {
       for (const replica of this.replicas.values()) replica.core.tick(GROUP);
-      this.settle();
+      this.runUntilIdle();
     }
   }
 
@@ -239,7 +239,7 @@ class World extends Cluster {
     const position = leader?.machine.position.index ?? 0;
     return (
       leader?.last === position &&
-      position >= this.judge.highest &&
+      position >= this.checker.highest &&
       voters.every((voter) => voter.machine.position.index === position)
     );
   }
@@ -258,7 +258,7 @@ test("one leader a term, equal logs, nothing committed is lost, reads see what w
       world.bootstrap([1, 2, 3]);
       world.add(4);
       for (const what of steps) world.step(what);
-      for (const replica of world.replicas.values()) world.judge.check(replica.disk);
+      for (const replica of world.replicas.values()) world.checker.check(replica.disk);
       world.heal();
       expect(world.isHealed(), "a group without faults has a leader and holds all that was committed").toBe(true);
       const { leader } = world;

@@ -9,7 +9,7 @@ const NOW = clusterId(hex("now"));
 
 test("nodes of two clusters refuse each other and log it at a limited rate", () => {
   const { cluster, a, b, all } = three();
-  const wrongCluster = cluster.node("stranger", "hostX:1");
+  const wrongCluster = cluster.node("foreign", "hostX:1");
   wrongCluster.clusterId = clusterId(hex("other"));
   startAll(all);
   wrongCluster.start([{ ...b.planned() }], ["hostA:1"]);

@@ -124,9 +124,9 @@ test("a name that was rebound to the node gets nothing from the console, and the
 
 test("from another host, more than the status needs a password, unless the operator allows it", async () => {
   const { statuses, tunnel, json } = await start(["alice on >pw ~* +@all", "bob on nopass ~* +@all"]);
-  for (const stranger of [{}, as("default:anything"), as("bob:anything")]) {
-    expect(await statuses(["status", "history"], { ...REMOTE, ...stranger })).toEqual([200, 200]);
-    expect(await statuses(DATA_ROUTES, { ...REMOTE, ...stranger })).toEqual(all(DATA_ROUTES, 403));
+  for (const unauthenticated of [{}, as("default:anything"), as("bob:anything")]) {
+    expect(await statuses(["status", "history"], { ...REMOTE, ...unauthenticated })).toEqual([200, 200]);
+    expect(await statuses(DATA_ROUTES, { ...REMOTE, ...unauthenticated })).toEqual(all(DATA_ROUTES, 403));
   }
   expect([(await tunnel(REMOTE)).refusal, (await tunnel(REMOTE, "bob:x")).refusal]).toEqual([403, 403]);
   const { refusals } = await json<Session>("session", REMOTE);

@@ -10,7 +10,7 @@ test("deferred tables are compacted once disk space is scarce, without a further
   rows.database.setCompactionPolicy(LAZY);
   for (let n = 1; n <= 9; n += 1) {
     rows.write({ a: `${n}`, b: `${n}` });
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   // The first two went to deeper levels at once.
   expect(files.tables.length).toBe(9);
@@ -25,7 +25,7 @@ test("when disk space is scarce, a flush waits for the compaction of earlier tab
   rows.database.setCompactionPolicy(LAZY);
   for (let n = 1; n <= 2 + EAGER.tablesMax; n += 1) {
     rows.write({ a: `${n}` });
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   rows.write({ a: "last" });
   expect(rows.database.mustWait(true)).toBe(false);
@@ -41,7 +41,7 @@ test("few tables are compacted when they are as large as the first level", () =>
   rows.database.setCompactionPolicy({ ...LAZY, lsmLevel1Bytes: 2 ** 20 });
   const tables = Array.from({ length: 6 }, () => {
     rows.write({ a: new Uint8Array(300_000) });
-    rows.settle();
+    rows.writeTablesAndCompact();
     return files.tables.length;
   });
   // The first two went to deeper levels at once.
@@ -54,7 +54,7 @@ test("each row is found in a table that has several filters, beside tables that 
   const keys = Array.from({ length: 40 }, (_, at) => `key ${at}`);
   rows.write(Object.fromEntries(keys.map((key, at) => [key, new Uint8Array(2 ** 20).fill(at)])));
   for (let n = 1; n <= 5; n += 1) {
-    rows.settle();
+    rows.writeTablesAndCompact();
     rows.write({ a: `${n}`, z: `${n}` });
   }
   expect(keys.map((key) => rows.get(key).values[0]?.at(-1))).toEqual(keys.map((_, at) => at));
@@ -70,7 +70,7 @@ test("as many tables as may wait are compacted, each with values of the largest 
   const last = 2 + LAZY.tablesMax;
   for (let n = 1; n <= last; n += 1) {
     rows.write({ a: value.fill(n) });
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   expect(files.tables.length).toBe(last);
   rows.database.setCompactionPolicy(LAZY);

@@ -41,10 +41,10 @@ const names = (end: string): string[] => [...files.contents.keys()].filter((name
 function twoVersions(): string[] {
   const rows = new Rows(files, SMALL);
   writeAll(rows, "old");
-  rows.settle();
+  rows.writeTablesAndCompact();
   const before = new Set(names(".ldb"));
   writeAll(rows, "new");
-  rows.settle();
+  rows.writeTablesAndCompact();
   rows.database.close();
   return names(".ldb").filter((name) => !before.has(name));
 }
@@ -84,7 +84,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     const rows = new Rows(files, SMALL);
     const more = (): void => {
       for (let n = 0; n < 12; n += 1) writeAll(rows, "newer");
-      rows.settle();
+      rows.writeTablesAndCompact();
     };
     more();
     const corruptions = rows.database.pendingCorruptions();
@@ -230,7 +230,7 @@ test("if a compaction of the maximum backlog meets corruption, the flushes that 
   const addTables = (rows: Rows, count: number): void => {
     for (let n = 0; n < count; n += 1) {
       rows.write({ aaaa1: valueOf(`${n}`), bbbb1: valueOf(`${n}`) });
-      rows.settle();
+      rows.writeTablesAndCompact();
     }
   };
   const before = new Rows(files);

@@ -30,7 +30,7 @@ test("tables that a dead node left half written are removed, and no new ones in 
   const files = new SlowFiles();
   const first = new Rows(files);
   first.write({ a: "1" });
-  first.settle();
+  first.writeTablesAndCompact();
   first.database.close();
   files.removeAll();
   for (let number = 1; number < 30; number += 1) {
@@ -39,7 +39,7 @@ test("tables that a dead node left half written are removed, and no new ones in 
   }
   const next = new Rows(files);
   next.write({ a: "2" });
-  next.settle();
+  next.writeTablesAndCompact();
   files.removeAll();
   next.database.close();
   expect(files.list(PATH).filter((name) => name.endsWith(".ldb"))).toHaveLength(2);

@@ -30,7 +30,7 @@ function filled(valueBytes: number): { files: MemoryFiles; rows: Rows; keys: str
   const step = keys.length / 16;
   for (let at = 0; at < keys.length; at += step) {
     rows.write(all(keys.slice(at, at + step), new Uint8Array(valueBytes)));
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   expect(files.tableBytes).toBeGreaterThan(DATA_BYTES);
   return { files, rows, keys };
@@ -58,7 +58,7 @@ test("versions of one key within one table are garbage too", () => {
   const files = new MemoryFiles();
   const rows = open(files);
   for (let n = 1; n <= 20; n += 1) rows.write({ key: new Uint8Array(20 * KIB + n) });
-  rows.settle();
+  rows.writeTablesAndCompact();
   rows.reclaim();
   expect(files.tableBytes).toBeLessThan(21 * KIB);
   expect(lengths(rows, ["key"])).toEqual([20 * KIB + 20]);
@@ -72,7 +72,7 @@ test.each([0.02, 0.3, 0.9])("deleting a share of %d writes in proportion to what
       null,
     ),
   );
-  rows.settle();
+  rows.writeTablesAndCompact();
   const [bytes, written] = [files.tableBytes, files.writtenBytes];
   rows.reclaim();
   expect(files.writtenBytes - written).toBeLessThanOrEqual(4 * (bytes - files.tableBytes));
@@ -93,7 +93,7 @@ test("sampling does not read large values", () => {
   const files = new MemoryFiles();
   const rows = open(files);
   rows.write(all(keysOf(8), new Uint8Array(MIB)));
-  rows.settle();
+  rows.writeTablesAndCompact();
   const { readBytes } = files;
   expect(rows.reclaim()).toEqual(["sampled"]);
   expect(files.readBytes - readBytes).toBeLessThan(MIB);
@@ -111,7 +111,7 @@ test("an open snapshot keeps its rows until it is released", () => {
   const { files, rows, keys } = filled(4 * KIB);
   const snapshot = rows.database.snapshot();
   rows.write(all(keys, null));
-  rows.settle();
+  rows.writeTablesAndCompact();
   rows.reclaim();
   expect(files.tableBytes).toBeGreaterThan(DATA_BYTES);
   rows.database.release(snapshot);
@@ -125,10 +125,10 @@ test("on a nearly full disk, tables whose live rows do not fit stay, and those w
   const [halved, gone] = [keysOf(200), keysOf(200).map((key) => `z${key}`)];
   for (const keys of [halved, gone]) {
     rows.write(all(keys, new Uint8Array(4 * KIB)));
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   rows.write(all([...halved.slice(100), ...gone], null));
-  rows.settle();
+  rows.writeTablesAndCompact();
   const [halvedTable, goneTable] = files.tables;
   const { writtenBytes } = files;
   rows.reclaim(100 * KIB);
@@ -153,7 +153,7 @@ test.each([
     all(others, "x".repeat(KIB)),
   ]) {
     rows.write(batch);
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   const { tables } = files;
   files.contents.get(tables[corrupt] as string)?.fill(0xff, 50 * KIB, 50 * KIB + 8);

@@ -29,7 +29,7 @@ function reread(options: { tableCacheBytes: number; openTablesMax: number }): Co
   const keyOf = (table: number, row: number): string => `${1_000 + table}:${row}`;
   for (let table = 0; table < TABLES; table += 1) {
     rows.write(Object.fromEntries(Array.from({ length: 100 }, (_, row) => [keyOf(table, row), "v"])));
-    rows.settle();
+    rows.writeTablesAndCompact();
   }
   const keys = Array.from({ length: TABLES }, (_, table) => keyOf(table, 0));
   rows.get(...keys);

@@ -102,11 +102,17 @@ test("peers find each other over TLS; a node that is gone is noticed at once", a
 
 test("a node with another CA can neither connect nor be connected to, and both sides log why", async () => {
   const [ours, theirs] = [await TestAuthority.create("ours"), await TestAuthority.create("theirs")];
-  const [node, stranger] = [await place(ours, "a"), await place(theirs, "x")];
+  const [node, untrusted] = [await place(ours, "a"), await place(theirs, "x")];
   // The other node trusts this node's certificate, so only this node refuses.
   const lenient = await place(theirs, "y", { ca: theirs.write("both.pem", theirs.text + ours.text) });
-  expect(await refusedDial(stranger, node)).toMatchObject({ dialed: { opened: false, reason: "failed" }, accepted: 0 });
-  expect(await refusedDial(node, stranger)).toMatchObject({ dialed: { opened: false, reason: "failed" }, accepted: 0 });
+  expect(await refusedDial(untrusted, node)).toMatchObject({
+    dialed: { opened: false, reason: "failed" },
+    accepted: 0,
+  });
+  expect(await refusedDial(node, untrusted)).toMatchObject({
+    dialed: { opened: false, reason: "failed" },
+    accepted: 0,
+  });
   const { dialed, accepted } = await refusedDial(lenient, node);
   // With TLS 1.3, the dialer completes its handshake before the other side has verified its certificate.
   expect([dialed.bytes, dialed.reason, accepted]).toEqual([0, "ended", 0]);

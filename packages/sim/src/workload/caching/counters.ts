@@ -72,7 +72,7 @@ export class CounterWriter extends Caller {
     return [["select", DATABASE], ...(isTransaction ? [["multi"] as const, ...writes, ["exec"] as const] : writes)];
   }
 
-  protected judge(reply: Reply, isLast: boolean): void {
+  protected checkReply(reply: Reply, isLast: boolean): void {
     if (!isLast) return;
     const replies = reply.type === "array" ? reply.items : [reply];
     for (const [at, key] of this.#keys.entries()) this.#counters.acknowledge(key, replies[at]);

@@ -19,9 +19,9 @@ export class EventListener extends PushClient {
   /** Since when the client has been subscribed and all nodes have had the setting. */
   #sinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(counters: Counters, isCalm: boolean) {
+  constructor(counters: Counters, isFaultFree: boolean) {
     super("listener", counters);
-    if (isCalm) this.#check();
+    if (isFaultFree) this.#check();
   }
 
   protected setUp(): readonly Command[] {

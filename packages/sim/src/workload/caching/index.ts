@@ -17,7 +17,7 @@ export function counterClients(
   world: World,
   hosts: readonly SimHost[],
   recorder: Recorder,
-  isCalm: boolean,
+  isFaultFree: boolean,
 ): CounterClient[] {
   const counters = new Counters(world, hosts);
   return [
@@ -25,6 +25,6 @@ export function counterClients(
     ...(["default", "bcast"] as const).map((mode) => new CachingClient(mode, true, counters)),
     new CachingClient("optin", false, counters),
     new CachingClient(world.random.stream("caching mode").pick(["default", "bcast"] as const), false, counters),
-    new EventListener(counters, isCalm),
+    new EventListener(counters, isFaultFree),
   ];
 }

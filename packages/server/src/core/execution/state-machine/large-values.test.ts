@@ -81,7 +81,7 @@ class Replica {
   apply(entry: Entry): Reply[] {
     if (this.#forgetful) {
       this.world.done((done) => this.world.store?.flush(done));
-      this.world.settle();
+      this.world.runUntilIdle();
       expect(this.world.store?.stats.cacheBytes).toBe(0);
     }
     const replies: Reply[] = [];
@@ -164,7 +164,7 @@ describe("a command that reads many large values", () => {
     expect(reply).toMatchObject({ type: "array", items: { length: 2 * fewer.length + 1 } });
   });
 
-  test("is judged by the state before its entry, including values that earlier commands of the entry delete", () => {
+  test("is decided by the state before its entry, including values that earlier commands of the entry delete", () => {
     const all = exec(transactions.write, ...firstBytes(KEYS), command("set", "mark", "1"));
     expect(pair.write(command("del", ...KEYS.slice(0, 9)), all)).toEqual([{ type: "integer", value: 9 }, REFUSED]);
     expect(pair.write(all)).toMatchObject([{ type: "array" }]);

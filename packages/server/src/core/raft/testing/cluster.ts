@@ -14,7 +14,7 @@ export interface Envelope {
 }
 
 /** A group that is still active after this many rounds of delivering and syncing is considered livelocked. */
-const SETTLE_ROUNDS_MAX = 1_000;
+const DELIVERY_ROUNDS_MAX = 1_000;
 
 export class Cluster implements Observer {
   readonly replicas: Map<number, Replica> = new Map<number, Replica>();
@@ -114,8 +114,8 @@ export class Cluster implements Observer {
   }
 
   /** Delivers and syncs until nothing is in flight. */
-  settle(): void {
-    for (let round = 0; round < SETTLE_ROUNDS_MAX; round += 1) {
+  runUntilIdle(): void {
+    for (let round = 0; round < DELIVERY_ROUNDS_MAX; round += 1) {
       for (const replica of this.replicas.values()) {
         replica.sync();
         replica.run();
@@ -124,6 +124,6 @@ export class Cluster implements Observer {
       if (envelopes.length === 0) return;
       this.deliver(envelopes);
     }
-    assert(false, "the group comes to rest");
+    assert(false, "the group becomes idle");
   }
 }

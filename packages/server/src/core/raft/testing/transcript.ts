@@ -3,7 +3,7 @@
  * comment.
  *
  * Nothing happens without a command: messages arrive only on `deliver` or `settle`, and writes to a `slow` disk become
- * durable only on `sync` or `settle`.
+ * durable only on `sync` or `settle`. `settle` delivers and syncs until nothing is in flight.
  */
 import { assert, index, latin1, replicaId, utf8Bytes } from "../../base/index.ts";
 import { encodeConfChange, leaveJoint, type MemberChange, type RaftCoreOptions } from "../index.ts";
@@ -146,11 +146,11 @@ class Run {
         this.#print(`${envelope.from}->${envelope.to} ${envelope.type} dropped`);
       }
     },
-    settle: () => this.#cluster.settle(),
+    settle: () => this.#cluster.runUntilIdle(),
     // Runs a command without printing its output, for steps that the transcript is not about.
     quietly: (args) => {
       this.command(args.join(" "));
-      this.#cluster.settle();
+      this.#cluster.runUntilIdle();
       this.#cluster.lines = [];
     },
     cut: ([from, to]) => this.#cluster.cut.add(`${from}>${to}`),

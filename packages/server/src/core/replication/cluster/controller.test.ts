@@ -150,12 +150,12 @@ class Model {
   }
 
   /** Runs until the controller has nothing to do. */
-  settle(taken: () => boolean = () => true): void {
+  converge(taken: () => boolean = () => true): void {
     for (let turns = 0; this.turn(taken); turns += 1) expect(turns).toBeLessThan(2_000);
   }
 
   /** Every group has `copies` voters on different nodes, and the map and the group agree about them. */
-  expectWhole(copies: number): void {
+  expectFullyReplicated(copies: number): void {
     const members = new Set(this.map.nodes.keys());
     for (const { group, replicas } of placementsOf(this.map)) {
       const state = this.groups.get(group);
@@ -185,11 +185,11 @@ test("a replaced node's replicas are rebuilt on its successor, and nothing else 
   const model = new Model(3, 5, 3);
   model.down.add(id(2));
   model.operator((draft) => draft.setLeaving(id(2), { why: "replaced" }));
-  model.settle();
+  model.converge();
   expect(model.made).toBe(0);
   succeed(model, id(2), 4);
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   expect(model.made).toBe(6);
   expect([...model.map.nodes.keys()]).toEqual([id(1), id(3), id(4)]);
   expect(model.map.membership?.former).toEqual([id(2)]);
@@ -201,9 +201,9 @@ test("a working node keeps its replicas when another is lost, even if an operato
   model.down.add(id(3));
   model.operator((draft) => draft.setLeaving(id(3), { why: "replaced" }));
   succeed(model, id(3), 4);
-  model.settle();
+  model.converge();
   expect([...model.map.nodes.keys()]).toEqual([id(1), id(2), id(4)]);
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
 });
 
 test("a node that restarts with its data is no longer lost, unless a successor has replaced it", () => {
@@ -225,19 +225,19 @@ const loadOf = (model: Model, number: number): number =>
 test("a node that is down for too long is replaced automatically, and gets replicas again when it returns", () => {
   const model = new Model(4, 5, 3);
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
-  model.settle();
+  model.converge();
   model.down.add(id(2));
   model.awayMs = 59_000;
   const before = loadOf(model, 2);
-  model.settle();
+  model.converge();
   expect(loadOf(model, 2)).toBe(before);
   model.awayMs = 60_000;
-  model.settle();
+  model.converge();
   expect(loadOf(model, 2)).toBe(0);
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
   model.down.clear();
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   expect(model.map.membership?.leaving).toEqual([]);
   expect(loadOf(model, 2)).toBeGreaterThanOrEqual(before - 1);
 });
@@ -247,25 +247,25 @@ test("if no other node can host its replicas, a dead node keeps them until a nod
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
   model.down.add(id(2));
   model.awayMs = 1e9;
-  model.settle();
+  model.converge();
   expect([loadOf(model, 2), model.made]).toEqual([6, 0]);
   model.operator((draft) => draft.putNode(nodeNamed(4)));
-  model.settle();
+  model.converge();
   expect(loadOf(model, 2)).toBe(0);
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
   // A new directory may join under the node's name, as if an operator had declared the old one lost.
   const problem = (draft: MembershipDraft): string | undefined =>
     admitNode(draft, { ...nodeNamed(5), name: "n2" }, { certified: false, tokenHash: undefined, nowMs: 0 });
   model.operator((draft) => expect(problem(draft)).toBeUndefined());
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   expect([...model.map.nodes.values()].map(({ name }) => name)).toEqual(["n1", "n3", "n4", "n2"]);
 });
 
 test("several dead nodes are replaced one at a time", () => {
   const model = new Model(7, 7, 3);
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
-  model.settle();
+  model.converge();
   model.down.add(id(1));
   model.down.add(id(4));
   model.awayMs = 60_000;
@@ -280,22 +280,22 @@ test("several dead nodes are replaced one at a time", () => {
   }
   expect(most).toBe(1);
   expect([loadOf(model, 1), loadOf(model, 4)]).toEqual([0, 0]);
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
 });
 
 test("three nodes become five, and three others remain", () => {
   const model = new Model(3, 5, 3);
   model.operator((draft) => [4, 5].forEach((number) => draft.putNode(nodeNamed(number))));
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   const loads = [1, 2, 3, 4, 5].map(
     (number) =>
       placementsOf(model.map).filter(({ replicas }) => replicas.some(({ node }) => node === id(number))).length,
   );
   expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2);
   model.operator((draft) => [1, 2].forEach((number) => draft.setLeaving(id(number), { why: "removed" })));
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   expect([...model.map.nodes.keys()]).toEqual([id(3), id(4), id(5)]);
 });
 
@@ -305,8 +305,8 @@ test("the only replica leads until another can", () => {
     draft.putNode(nodeNamed(2));
     draft.setLeaving(id(1), { why: "removed" });
   });
-  model.settle();
-  model.expectWhole(1);
+  model.converge();
+  model.expectFullyReplicated(1);
   expect([...model.map.nodes.keys()]).toEqual([id(2)]);
 });
 
@@ -319,7 +319,7 @@ test("corrupt replicas are rebuilt on their nodes under new ids, one at a time, 
     expect(turns).toBeLessThan(200);
     most = Math.max(most, [...model.groups.values()].filter(({ voters }) => voters.length < 3).length);
   }
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
   expect([model.made, most]).toEqual([6, 1]);
   const nodes = (placements: typeof before) =>
     placements.map(({ replicas }) => replicas.map(({ node }) => node).sort());
@@ -331,7 +331,7 @@ test("if another node can host it, a corrupt replica votes until its replacement
   const group = groupId(1);
   model.damage(group, 1);
   while (model.turn(() => true)) expect(model.groups.get(group)?.voters).toHaveLength(3);
-  model.expectWhole(3);
+  model.expectFullyReplicated(3);
   expect(model.made).toBe(1);
 });
 
@@ -340,12 +340,12 @@ test("a corrupt replica keeps its vote while another is down; then one intact re
   const group = groupId(1);
   model.damage(group, 1);
   model.down.add(id(3));
-  model.settle();
+  model.converge();
   expect(model.groups.get(group)?.voters).toHaveLength(3);
   model.down.clear();
   model.damage(group, 2);
-  model.settle();
-  model.expectWhole(3);
+  model.converge();
+  model.expectFullyReplicated(3);
   expect(model.made).toBe(2);
 });
 
@@ -379,13 +379,13 @@ test("with any joins, removals, failures and lost steps, no group loses its quor
             model.operator((draft) => draft.setLeaving(chosen, { why: "replaced" }));
             model.turn(taken);
             succeed(model, chosen, last);
-            model.settle(taken);
+            model.converge(taken);
             model.down.clear();
           }
           for (let turns = 0; turns < lost % 7; turns += 1) model.turn(taken);
         }
-        model.settle();
-        model.expectWhole(3);
+        model.converge();
+        model.expectFullyReplicated(3);
       },
     ),
     { numRuns: 150 },
@@ -414,8 +414,8 @@ test("every group is spread over the zones as evenly as possible, and so are new
         expect(pairsIn(hosts.map((node) => model.map.nodes.get(node)?.zone))).toBe(fewestPairs(among, hosts.length));
       const expectAllSpread = (among: typeof zones): void => {
         let steps = 0;
-        model.settle(() => (37 * steps++) % 100 >= lost);
-        model.expectWhole(3);
+        model.converge(() => (37 * steps++) % 100 >= lost);
+        model.expectFullyReplicated(3);
         for (const { replicas } of placementsOf(model.map))
           expectSpread(
             replicas.map(({ node }) => node),
@@ -437,7 +437,7 @@ test("the nodes of one zone share its replicas evenly", () => {
     model.map = announceNode(model.map, { ...nodeNamed(at + 1), bootCounter: bootCounter(2), zone }, 0);
   }
   model.operator((draft) => draft.putNode({ ...nodeNamed(4), zone: "a" }));
-  model.settle();
+  model.converge();
   expect([1, 2, 3, 4].map((number) => loadOf(model, number))).toEqual([5, 9, 9, 4]);
 });
 

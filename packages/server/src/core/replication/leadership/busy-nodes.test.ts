@@ -23,7 +23,7 @@ class Nodes {
   constructor() {
     this.raft.bootstrap(IDS);
     this.raft.get(1).core.campaign(GROUP);
-    this.raft.settle();
+    this.raft.runUntilIdle();
     const replicas = IDS.map((id) => ({ replica: id, node: nodeOf(id) }));
     const map = { current: { meta: { replicas }, shards: [{ group: GROUP, replicas }] } } as unknown as CurrentMap;
     for (const id of IDS) {

@@ -260,7 +260,7 @@ class Leader {
   /** Empties the cache, so that nothing is known about a row until it is read again. */
   forget(): void {
     this.world.done((done) => this.world.store?.flush(done));
-    this.world.settle();
+    this.world.runUntilIdle();
   }
 
   /** Applies all waiting writes, and checks that no entry costs more than the leader estimated. */

@@ -70,11 +70,11 @@ test("while the meta group stays unreachable, only a previously known password i
   const guesser = another();
   for (let n = 0; n < AUTH_FAILURES_MAX; n += 1) expect(guesser.ask("AUTH", "alice", `guess ${n}`)).toEqual(LOADING);
   expect([guesser.closed, node.warnings, connections.access.log.entries]).toEqual([true, [], []]);
-  const stranger = another();
-  expect(stranger.ask("PING")).toEqual(LOADING);
+  const unauthenticated = another();
+  expect(unauthenticated.ask("PING")).toEqual(LOADING);
   node.hearOfMap();
-  expect(stranger.ask("PING")).toBe("PONG");
-  expect(stranger.ask("AUTH", "guest", "anything")).toBe("OK");
+  expect(unauthenticated.ask("PING")).toBe("PONG");
+  expect(unauthenticated.ask("AUTH", "guest", "anything")).toBe("OK");
   expect(early.ask("SET", "a", large)).toBe("OK");
 });
 

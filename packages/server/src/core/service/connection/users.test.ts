@@ -85,14 +85,14 @@ test("when connections are scarce, unauthenticated clients are disconnected", ()
   expect(admin.ask("ACL", "SETUSER", "default", ">secret")).toBe("OK");
   const known = new FakeClient(connections);
   expect(known.ask("AUTH", "secret")).toBe("OK");
-  const strangers = [new FakeClient(connections)];
+  const unauthenticated = [new FakeClient(connections)];
   wallMs += UNAUTHENTICATED_MS_MAX;
   node.tick(CLIENTS_CHECK_MS);
   // Connections are not scarce yet.
-  expect(strangers[0]?.destroyed).toBe(false);
-  strangers.push(new FakeClient(connections));
+  expect(unauthenticated[0]?.destroyed).toBe(false);
+  unauthenticated.push(new FakeClient(connections));
   node.tick(2 * CLIENTS_CHECK_MS);
-  expect(strangers.map(({ destroyed }) => destroyed)).toEqual([true, false]);
+  expect(unauthenticated.map(({ destroyed }) => destroyed)).toEqual([true, false]);
   expect([admin.destroyed, known.destroyed]).toEqual([false, false]);
 });
 

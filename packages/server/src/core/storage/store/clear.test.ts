@@ -137,7 +137,7 @@ test("a row that was requested before a clear does not come back", () => {
   });
   again.step();
   clear(keyspace, 2);
-  again.settle();
+  again.runUntilIdle();
   expect([arrived, read(again, keyspace, "k0")]).toEqual([true, [null]]);
   // The result for the old key prefix is not counted either.
   expect(again.store?.stats.cacheBytes).toBe(0);
@@ -155,7 +155,7 @@ test("the memory of cleared rows is freed incrementally, whether they were chang
     }
     if (state === "clean") flush(world);
     clear(keyspace, 2);
-    world.settle();
+    world.runUntilIdle();
     flush(world);
     expect(world.store?.stats, state).toMatchObject({ memtableBytes: 0, cacheBytes: 0 });
   }
@@ -198,7 +198,7 @@ function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] 
   const each = Array.from({ length: ticks }, () => {
     const before = deleted;
     world.store?.tick();
-    world.settle();
+    world.runUntilIdle();
     return deleted - before;
   });
   expect(numbersWithRows(world).length).toBe(deleted < keys ? 1 : 0);
@@ -225,7 +225,7 @@ test("a snapshot keeps its rows if the keyspace is cleared while it is opened or
   // The flush has started, so it does not include what is applied from here on.
   world.step();
   clear(keyspace, 3, { after: "no" });
-  world.settle();
+  world.runUntilIdle();
   expect(reader?.applied).toBe(2);
   world.elapse(500);
   const chunks = restOf(world, reader as SnapshotReader);
@@ -314,7 +314,7 @@ test("concurrent key scans are read a few at a time, each as of its start, and n
     }
     if (goes) world.store?.dropKeyspace(keyspace, () => undefined);
     else put(keyspace, 2, { k1: null, late: "v" });
-    world.settle();
+    world.runUntilIdle();
     const shown = pages.map((page) => page?.keys.map(({ key }) => key).toSorted());
     const first = Array.from({ length: KEY_SCANS_IN_FLIGHT_MAX }, () => ["k0", "k1", "k2"]);
     const later = Array.from({ length: 4 * KEY_SCANS_IN_FLIGHT_MAX }, () => ["k0", "k2", "late"]);
@@ -345,6 +345,6 @@ test("a corrupt row in a key scan stops the replica instead of hiding a key", ()
       throw new Error("a page with a hole was given");
     },
   );
-  again.settle();
+  again.runUntilIdle();
   expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
 });

@@ -42,7 +42,7 @@ describe("corruption", () => {
     again.fetch([{ slot: slotOf("victim"), key: "victim" }], () => {
       answered = true;
     });
-    after.settle();
+    after.runUntilIdle();
     expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
     expect(owner.damaged[0]?.detail).toContain(`Group 7, slot ${slotOf("victim")}, key "victim"`);
     expect(answered).toBe(false);
@@ -66,7 +66,7 @@ describe("corruption", () => {
     const again = keyspaceOf(after);
     again.setOwner(owner);
     again.fetch([{ slot: slotOf("aaa"), key: "aaa" }], () => undefined);
-    after.settle();
+    after.runUntilIdle();
     expect(owner.damaged).toHaveLength(1);
   });
 
@@ -127,7 +127,7 @@ describe("corruption", () => {
   /** Makes the whole keyspace unreadable, so that a compaction pauses on it. */
   function loseRowsOf(world: World, { prefix }: Keyspace): void {
     world.engine.corruptRange(String.fromCharCode(0, 0, 0, prefix), String.fromCharCode(0, 0, 0, prefix + 1));
-    world.settle();
+    world.runUntilIdle();
   }
 
   test("a paused compaction resumes once the unreadable rows are durably discarded; other keyspaces are unaffected", () => {
@@ -149,7 +149,7 @@ describe("corruption", () => {
     sound.setOwner(owners[1]);
     loseRowsOf(again, hit);
     again.store?.tick();
-    again.settle();
+    again.runUntilIdle();
     expect(owners[0].damaged).toMatchObject([
       { code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining("000001.ldb at 0") },
     ]);
@@ -172,14 +172,14 @@ describe("corruption", () => {
     for (const at of [2, 3]) {
       loseRowsOf(world, keyspace);
       world.store?.tick();
-      world.settle();
+      world.runUntilIdle();
       keyspace.setAppliedIndex(index(at));
       keyspace.putSystem("state", latin1Bytes(`${at}`));
       flush(world);
     }
     loseRowsOf(world, keyspace);
     world.store?.tick();
-    world.settle();
+    world.runUntilIdle();
     const after = world.crash();
     after.open();
     expect(keyspaceOf(after).appliedIndex).toBe(3);
@@ -200,7 +200,7 @@ describe("corruption", () => {
     hit.setOwner(new Owner());
     loseRowsOf(after, hit);
     after.store?.tick();
-    after.settle();
+    after.runUntilIdle();
     const found = new World(undefined, after.engine.crash(100)).open().keyspaces[0];
     expect(found?.corruption).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
@@ -216,7 +216,7 @@ describe("corruption", () => {
     flush(world);
     loseRowsOf(world, keyspace);
     world.store?.tick();
-    world.settle();
+    world.runUntilIdle();
     expect(owner.damaged).toEqual([]);
     const after = keyspaceOf(world.crash());
     expect(after.corruption).toBeUndefined();
@@ -231,19 +231,19 @@ describe("corruption", () => {
     const again = world.crash();
     const name = latin1(rowKey(keyspace.prefix, slotOf("bad"), RowClass.primary, "bad"));
     again.engine.corruptRange(name, `${name}\0`);
-    again.settle();
+    again.runUntilIdle();
     const only = keyspaceOf(again);
     const owner = new Owner();
     owner.isOnlyCopy = true;
     only.setOwner(owner);
     for (let ticks = 0; ticks < 3; ticks += 1) {
       again.store?.tick();
-      again.settle();
+      again.runUntilIdle();
     }
     expect(owner.damaged).toEqual([]);
     expect(read(again, only, "good")).toEqual(["2"]);
     only.fetch([{ slot: slotOf("bad"), key: "bad" }], () => expect.unreachable("it cannot be read"));
-    again.settle();
+    again.runUntilIdle();
     expect(owner.damaged).toHaveLength(1);
     expect(only.corruption).toBeUndefined();
     const next = again.crash();
@@ -257,9 +257,9 @@ describe("corruption", () => {
     expect(
       fatalOf(() => {
         world.store?.tick();
-        world.settle();
+        world.runUntilIdle();
         world.store?.tick();
-        world.settle();
+        world.runUntilIdle();
       }),
     ).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining("000001.ldb at 0") });
   });

@@ -138,7 +138,7 @@ test("a corrupt index row stops its replica", () => {
   const owner = new Owner();
   damaged.setOwner(owner);
   after.store?.findExpired(damaged, "keys", 0, 100, 10, () => expect.unreachable());
-  after.settle();
+  after.runUntilIdle();
   expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
 });
 

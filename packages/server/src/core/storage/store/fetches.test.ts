@@ -136,7 +136,7 @@ describe("an engine read stops at its byte limit", () => {
     const cold = new Cold(many(9, value));
     const ended: string[] = [];
     for (const key of keys) cold.keyspace.fetch([need(key)], () => ended.push(key));
-    cold.world.settle();
+    cold.world.runUntilIdle();
     expect(ended).toEqual(keys);
     expect(cold.reads.map(({ keys }) => keys)).toEqual([9, 7, 5, 3, 1]);
     for (const { bytes } of cold.reads) expect(bytes).toBeLessThan(ENGINE_READ_BYTES + value.length);
@@ -158,7 +158,7 @@ describe("an engine read stops at its byte limit", () => {
       asked += 1;
     };
     while (asked < open) ask();
-    cold.world.settle();
+    cold.world.runUntilIdle();
     expect(answered).toBe(count);
     expect(longestWait).toBeLessThan(open + 2 * FETCH_KEYS_PER_READ_MAX);
   });
@@ -170,7 +170,7 @@ describe("an engine read stops at its byte limit", () => {
     cold.keyspace.fetch(needs, () => ended.push("ahead"), "ahead");
     while (cold.inflight === 0) cold.world.step();
     cold.keyspace.fetch([need("k8")], () => ended.push("now"));
-    cold.world.settle();
+    cold.world.runUntilIdle();
     expect(ended).toEqual(["now"]);
   });
 });
@@ -192,7 +192,7 @@ describe("a background fetch", () => {
       const needs = keys.slice(from, to).map((key) => need(key));
       cold.keyspace.fetch(needs, () => ended.push(`${urgency} ${from}`), urgency);
     }
-    cold.world.settle();
+    cold.world.runUntilIdle();
     return ended.join(", ");
   }
 
@@ -252,28 +252,28 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
   test("urgent fetches proceed one at a time, and prefetches wait", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     crowded.ask("ahead", "ahead", 10, 13);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held"]);
     crowded.ask("first", "now", 4, 7);
     crowded.ask("second", "now", 7, 10);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held", "first", "second"]);
     // The prefetched row is now needed urgently.
     crowded.ask("due", "now", 10, 13);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held", "first", "second", "ahead", "due"]);
   });
 
   test("waiting fetches proceed when others are released", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     crowded.ask("ahead", "ahead", 10, 13);
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     crowded.pins.get("held")?.release();
-    crowded.world.settle();
+    crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held", "ahead"]);
   });
 });

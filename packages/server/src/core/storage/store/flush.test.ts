@@ -64,7 +64,7 @@ describe("flushing", () => {
       world.elapse(0.6 * FLUSH_EXPIRY_EVENTS_AGE_MS);
       world.store?.flushExpiredSoon();
       world.store?.tick();
-      world.settle();
+      world.runUntilIdle();
       expect(owner.durable).toEqual(durable);
     }
   });
@@ -112,7 +112,7 @@ describe("flushing", () => {
     world.store?.flush(() => put(keyspace, 3, { c: "3" }));
     world.step();
     put(keyspace, 2, { a: "2", b: null });
-    world.settle();
+    world.runUntilIdle();
     expect(owner.durable).toEqual([1]);
     expect([peek(keyspace, "a"), peek(keyspace, "b")]).toEqual(["2", null]);
     const image = world.crash();
@@ -222,7 +222,7 @@ describe("a fetch that races a flush", () => {
       seen = peek(keyspace, "k");
       pins.release();
     });
-    world.settle();
+    world.runUntilIdle();
     expect(deliver).toBeDefined();
 
     // Meanwhile an entry changes the row, and a flush writes it to the engine. The cache has no capacity at all.
@@ -232,7 +232,7 @@ describe("a fetch that races a flush", () => {
     expect(peek(keyspace, "k")).toBe("new");
 
     deliver?.();
-    world.settle();
+    world.runUntilIdle();
     expect(seen).toBe("new");
     world.engine.getMany = getMany;
     expect(read(world, keyspace, "k")).toEqual(["new"]);

@@ -28,7 +28,7 @@ test("a key that was evicted while the key index was full is found, even if the 
   pins?.release();
   store.runIteration();
   store.dropKeyspace(other, () => undefined);
-  world.settle();
+  world.runUntilIdle();
   expect([peek(keyspace, "d7"), peek(keyspace, "d")]).toEqual([undefined, undefined]);
   expect(read(world, keyspace, "d7", "d", "b7", "b")).toEqual(["v", null, "v", null]);
 });

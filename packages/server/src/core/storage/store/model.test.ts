@@ -87,7 +87,7 @@ class Model {
   states: ReadonlyMap<string, string | null>[] = [new Map()];
   durable = 0;
   /** The applied index that is in SSTables, and so survives a loss of the engine's WAL. */
-  settled = 0;
+  flushedToTables = 0;
   /** How often all rows were cleared. */
   clears = 0;
 
@@ -157,9 +157,9 @@ class Run {
           model.durable = applied;
         },
         onFlushedToTables: (applied) => {
-          expect(applied).toBeGreaterThanOrEqual(model.settled);
+          expect(applied).toBeGreaterThanOrEqual(model.flushedToTables);
           expect(applied).toBeLessThanOrEqual(model.durable);
-          model.settled = applied;
+          model.flushedToTables = applied;
         },
         onCorruption: (error) => {
           throw error;
@@ -297,11 +297,11 @@ class Run {
       const keyspace = this.world.store?.keyspaces.find((candidate) => candidate.group === id) as Keyspace;
       const applied = keyspace.appliedIndex;
       // The store must have everything that was reported durable, as one complete state between two entries.
-      expect(applied).toBeGreaterThanOrEqual(lost === 0 ? model.durable : model.settled);
+      expect(applied).toBeGreaterThanOrEqual(lost === 0 ? model.durable : model.flushedToTables);
       expect(applied).toBeLessThanOrEqual(model.applied);
       model.states = model.states.slice(0, applied + 1);
       model.durable = applied;
-      model.settled = applied;
+      model.flushedToTables = applied;
       expect(read(this.world, keyspace, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
       if (applied > 0) expect(latin1(keyspace.system("state") as Uint8Array)).toBe(JSON.stringify([...model.now]));
     }
@@ -311,7 +311,7 @@ class Run {
   end(): void {
     for (const pins of this.#pins) pins.release();
     this.#pins = [];
-    this.world.settle();
+    this.world.runUntilIdle();
     this.world.done((done) => this.world.store?.flush(done));
     for (const group of this.keyspaces.keys()) {
       const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];

@@ -142,7 +142,7 @@ describe("reading a snapshot", () => {
         if (chunk !== undefined) next();
       });
     next();
-    after.settle();
+    after.runUntilIdle();
     expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
     expect(read).not.toContain(undefined);
     expect(reader.isLost).toBe(true);
@@ -166,7 +166,7 @@ describe("receiving a snapshot", () => {
     incoming.commit(() => {
       inTheEvent = world.store?.keyspaces ?? [];
     });
-    world.settle();
+    world.runUntilIdle();
     expect(inTheEvent).toEqual([incoming.keyspace]);
     expect(read(world, incoming.keyspace, "k0", "old")).toEqual([noise(VALUE_BYTES, 0), null]);
     put(incoming.keyspace, 101, { k0: "written behind the snapshot" });
@@ -192,7 +192,7 @@ describe("receiving a snapshot", () => {
     put(old, 6, { k0: "never to be seen again" });
     incoming.commit(() => undefined);
     put(old, 7, { k1: "nor this" });
-    world.settle();
+    world.runUntilIdle();
     world.elapse(1_000);
     expect(read(world, incoming.keyspace, "k0", "k1")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
@@ -233,11 +233,11 @@ describe("receiving a snapshot", () => {
       seen = old.get(slotOf("evicted"), latin1Bytes("evicted"));
       pins.release();
     });
-    world.settle();
+    world.runUntilIdle();
     expect(deliver).toBeDefined();
     world.done((done) => incoming.commit(done));
     deliver?.();
-    world.settle();
+    world.runUntilIdle();
     expect(seen).toBe(undefined);
     world.engine.getMany = getMany;
     expect(() => old.fetch([], () => undefined)).toThrow("dropped");
@@ -302,7 +302,7 @@ describe("receiving a snapshot", () => {
     expect(add(world, incoming, chunks[0] as Uint8Array)).toBe(true);
     const answers: boolean[] = [];
     for (const i of [0, 1, 2, 1]) incoming.add(chunks[i] as Uint8Array, (sound) => answers.push(sound));
-    world.settle();
+    world.runUntilIdle();
     expect(answers).toEqual([true, true, true, true]);
     expect(incoming.chunks).toBe(3);
   });

@@ -69,7 +69,7 @@ describe("rows", () => {
     (keyspace.editPageInPlace(slot, name, 1, 0) as Uint8Array)[0] = 0x7a;
     keyspace.setAppliedIndex(index(2));
     expect([latin1(carried), isFlushed]).toEqual(["y2345", false]);
-    world.settle();
+    world.runUntilIdle();
     expect(isFlushed).toBe(true);
     const after = world.crash();
     const again = keyspaceOf(after);
@@ -139,7 +139,7 @@ describe("rows", () => {
       answered = true;
     });
     expect(answered).toBe(false);
-    world.settle();
+    world.runUntilIdle();
     expect(answered).toBe(true);
   });
 
@@ -160,7 +160,7 @@ describe("rows", () => {
     want("first", "a", "b");
     want("second", "b", "c");
     want("third", "a");
-    world.settle();
+    world.runUntilIdle();
     expect(reads).toEqual([3]);
     expect(order).toEqual(["first", "second", "third"]);
   });

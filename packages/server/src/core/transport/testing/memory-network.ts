@@ -86,7 +86,7 @@ export class MemoryWorld {
   /** Runs until no event is pending. */
   run(): void {
     for (let steps = 0; this.#events.length > 0; steps += 1) {
-      assert(steps < 1_000_000, "the world comes to rest");
+      assert(steps < 1_000_000, "the network becomes idle");
       const events = this.#events;
       this.#events = [];
       for (const event of events) event();

@@ -36,7 +36,7 @@ export class Rows {
   }
 
   /** Moves everything into tables, and compacts those that are due. */
-  settle(): void {
+  writeTablesAndCompact(): void {
     while (this.database.mustWait(true)) this.database.work();
     this.database.rotate();
     this.work();
@@ -53,7 +53,7 @@ export class Rows {
       this.work();
       const step = this.database.reclaim(freeBytes);
       if (step === "idle") return steps;
-      if (step === "needsMemtableWrite") this.settle();
+      if (step === "needsMemtableWrite") this.writeTablesAndCompact();
       steps.push(step);
     }
   }

@@ -54,7 +54,7 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
     const hash = createHash("sha256").update(out.view());
     if ((at + 1) % ROWS_EVERY === 0 || at === entries.length - 1) {
       world.done((done) => store.flush(done));
-      world.settle();
+      world.runUntilIdle();
       for (const bytes of storedRows(world, keyspace)) hash.update(bytes);
     }
     return hash.digest("hex").slice(0, 6);

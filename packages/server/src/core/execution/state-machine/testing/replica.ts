@@ -163,7 +163,7 @@ export class Replica {
 
   flush(): void {
     this.world.done((done) => this.world.store?.flush(done));
-    this.world.settle();
+    this.world.runUntilIdle();
   }
 
   /** Simulates a power failure. The replica continues from what was flushed. */

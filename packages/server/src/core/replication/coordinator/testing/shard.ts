@@ -108,7 +108,7 @@ export class TestShard {
   /** Starts again from the stored state, with an empty cache. */
   restart(): void {
     this.world.done((done) => this.world.store?.flush(done));
-    this.world.settle();
+    this.world.runUntilIdle();
     this.world = this.world.crash();
     this.#open();
   }

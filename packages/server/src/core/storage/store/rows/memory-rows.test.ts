@@ -297,7 +297,7 @@ class Walk {
   }
 
   /** Checks that every expected row is found, in memory or by a read of the engine. */
-  settle(): void {
+  checkAllRows(): void {
     while (this.#questions.length > 0) this.#answer();
     for (const { keyIndex, truth, engine } of this.#worlds) {
       for (const [key, row] of truth) {
@@ -337,7 +337,7 @@ test.each<[string, Settings]>([
   for (let seed = 1; seed <= 4; seed += 1) {
     const walk = new Walk(seed, settings);
     for (let step = 0; step < 20_000; step += 1) walk.step();
-    walk.settle();
+    walk.checkAllRows();
     for (const what of ["tidied", "flushed", "cleared"])
       expect(walk.met[what], `${what}, seed ${seed}`).toBeGreaterThan(0);
   }

@@ -178,11 +178,11 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     return last;
   });
 
-  check("it says when a log is not needed any more, and settles on demand", async ({ engine }) => {
-    let settled = 0;
+  check("it says when a log is not needed any more, and writes its memtable on demand", async ({ engine }) => {
+    let flushedLog = 0;
     engine.watch({
       onFlushedToTables: (log) => {
-        settled = log;
+        flushedLog = log;
       },
       onCorruption: () => expect.unreachable("nothing is damaged"),
     });
@@ -190,7 +190,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     batch.put(bytes("a"), bytes("1"));
     const log = await answer<number>((done) => batch.write(done));
     await answer<void>((done) => engine.writeMemtable(done));
-    expect(settled).toBeGreaterThanOrEqual(log);
+    expect(flushedLog).toBeGreaterThanOrEqual(log);
     expect(await getText(engine, "a")).toEqual(["1"]);
   });
 
@@ -218,7 +218,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect((await range).rows).toEqual(["a=1"]);
   });
 
-  check("it settles what was asked for before it closes", async ({ engine }) => {
+  check("it completes pending requests before it closes", async ({ engine }) => {
     await write(engine, { a: "1" });
     const told: string[] = [];
     engine.writeMemtable(() => told.push("written"));

@@ -65,7 +65,7 @@ export class Owner implements KeyspaceOwner {
   hasRows = true;
   isOnlyCopy = false;
   readonly durable: number[] = [];
-  readonly settled: number[] = [];
+  readonly flushedToTables: number[] = [];
   readonly damaged: SherdError[] = [];
   freeze: () => void = () => undefined;
   onFreeze(): void {
@@ -75,7 +75,7 @@ export class Owner implements KeyspaceOwner {
     this.durable.push(applied);
   }
   onFlushedToTables(applied: number): void {
-    this.settled.push(applied);
+    this.flushedToTables.push(applied);
   }
   onCorruption(error: SherdError): void {
     this.damaged.push(error);

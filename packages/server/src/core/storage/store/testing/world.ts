@@ -86,7 +86,7 @@ export class World {
   }
 
   /** Runs events until none is pending. */
-  settle(): void {
+  runUntilIdle(): void {
     while (this.step());
   }
 
@@ -95,7 +95,7 @@ export class World {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs += 50;
       this.store?.tick();
-      this.settle();
+      this.runUntilIdle();
     }
   }
 
@@ -108,7 +108,7 @@ export class World {
     openStore(this.env, engine, { cacheBytesMax, blockWords: PAGE_WORDS_IN_TESTS, ...options }, (store) => {
       this.store = store;
     });
-    this.settle();
+    this.runUntilIdle();
     if (this.store === undefined) throw new Error("the store did not open");
     return this.store;
   }
@@ -119,7 +119,7 @@ export class World {
     request((value) => {
       answer = { value };
     });
-    this.settle();
+    this.runUntilIdle();
     if (answer === undefined) throw new Error("no answer came");
     return (answer as { readonly value: T }).value;
   }
