@@ -1,8 +1,12 @@
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { type AddressInfo, createServer } from "node:net";
 import { Readable } from "node:stream";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { FakeServer } from "../../../client/src/testing/fake-server.ts";
 import { REQUEST_LIMITS } from "../core/base/index.ts";
 import { readValue, register } from "./kv.ts";
+import { openTarget } from "./target/index.ts";
 import { type GrpcStore, grpcStore, respStore } from "./testing/fake-stores.ts";
 import { type CliResult, runCli } from "./testing/run-cli.ts";
 
@@ -72,6 +76,27 @@ test("a port that replies in another protocol is reported as the wrong kind of p
   await http.stop();
   expect(err).toMatch(/^SHERD_UNREACHABLE: .* replied, but it is not a RESP port\. Pass the node's RESP port/);
   expect((await runCli(register, ["get", "k", "--port", `${grpc.port}`])).err).toMatch(/RESP port .* not its .*gRPC/);
+});
+
+test("gRPC at a port that speaks RESP or HTTP is reported as the wrong kind of port", async () => {
+  const respServer = createServer((socket) => {
+    socket.on("error", () => socket.destroy());
+    socket.once("data", () => socket.end("-NOAUTH Authentication required.\r\n"));
+  });
+  const messages = await Promise.all(
+    [respServer, createHttpServer()].map(async (server) => {
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      onTestFinished(() => void server.close());
+      const { port } = server.address() as AddressInfo;
+      return openTarget({ protocol: "grpc", host: "127.0.0.1", port }).catch((error: Error) => error.message);
+    }),
+  );
+  expect(messages).toEqual([
+    expect.stringMatching(
+      /^SHERD_UNREACHABLE: .* speaks RESP, not gRPC\. Pass the node's gRPC port .* --protocol resp/,
+    ),
+    expect.stringMatching(/^SHERD_UNREACHABLE: .* speaks HTTP, not gRPC\. Pass the node's gRPC port [^,]*$/),
+  ]);
 });
 
 test("an unreachable store is an error, not a missing key", async () => {

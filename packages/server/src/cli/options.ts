@@ -28,7 +28,7 @@ export interface TargetOptions extends TlsOptions, CredentialOptions {
 }
 
 export const RESP_PORT_DEFAULT = 6379;
-const GRPC_PORT_DEFAULT = 7000;
+export const GRPC_PORT_DEFAULT = 7000;
 
 export function addTargetOptions(command: Command): Command {
   command

@@ -1,18 +1,7 @@
-import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { SherdError } from "../core/base/index.ts";
-import type { ClientTls } from "./tls-options.ts";
+import { type PortAddress, PROBE_MS, responseToPing } from "./port-probe.ts";
 
-export interface PortAddress {
-  readonly host: string;
-  readonly port: number;
-  readonly tls?: ClientTls | undefined;
-}
-
-/** The probe timeout can be short: the port either responded a moment ago or is unreachable. */
-const PROBE_MS = 2_000;
-/** Every plaintext port responds to this: RESP with a reply, HTTP with an error, and HTTP/2 with its SETTINGS frame. */
-const PLAIN_PROBE = "PING\r\n";
 /** The first byte of a TLS handshake record and of a TLS alert record. */
 const TLS_RECORDS: readonly number[] = [0x16, 0x15];
 
@@ -62,17 +51,7 @@ function speaksTls(host: string, port: number): Promise<boolean> {
 }
 
 /** Returns whether the port responds without TLS. Returns false if the port is closed or does not respond. */
-function speaksPlainText(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port });
-    const done = (found: boolean): void => {
-      socket.destroy();
-      resolve(found);
-    };
-    socket.setTimeout(PROBE_MS, () => done(false));
-    socket.on("connect", () => socket.write(PLAIN_PROBE));
-    socket.on("data", (bytes) => done(!TLS_RECORDS.includes(bytes[0] as number)));
-    socket.on("error", () => done(false));
-    socket.on("close", () => done(false));
-  });
+async function speaksPlainText(host: string, port: number): Promise<boolean> {
+  const response = await responseToPing({ host, port });
+  return response !== undefined && !TLS_RECORDS.includes(response[0] as number);
 }

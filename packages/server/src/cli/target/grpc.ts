@@ -14,7 +14,8 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../../core/base/index.ts";
 import { basicAuthorization, type Credentials } from "../credentials.ts";
-import type { TargetAddress } from "../options.ts";
+import { GRPC_PORT_DEFAULT, type TargetAddress } from "../options.ts";
+import { responseToPing } from "../port-probe.ts";
 import {
   DELETED_UNKNOWN,
   type KeyValueTarget,
@@ -66,19 +67,28 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
   });
-  await new Promise<void>((resolve, reject) => {
-    client.waitForReady(Date.now() + CONNECT_TIMEOUT_MS, (cause) => {
-      if (cause === undefined) {
-        resolve();
-        return;
-      }
-      client.close();
-      reject(
-        new SherdError("SHERD_UNREACHABLE", `gRPC at ${host}:${address.port}: ${sentence(cause.message)}`, { cause }),
-      );
-    });
+  const cause = await new Promise<Error | undefined>((resolve) => {
+    client.waitForReady(Date.now() + CONNECT_TIMEOUT_MS, resolve);
   });
+  if (cause !== undefined) {
+    client.close();
+    throw await connectionError(address, `${host}:${address.port}`, cause);
+  }
   return new GrpcTarget(client, definition["KVStore"] as unknown as Methods, address.credentials);
+}
+
+/** gRPC reports every failure to connect as a timeout, so the port is probed for the protocol that it speaks. */
+async function connectionError(address: TargetAddress, target: string, cause: Error): Promise<SherdError> {
+  const response = (await responseToPing(address))?.toString("latin1") ?? "";
+  // A RESP port replies with +PONG, or with an error such as -NOAUTH.
+  const protocol = /^[+-]/.test(response) ? "RESP" : response.startsWith("HTTP/") ? "HTTP" : undefined;
+  if (protocol === undefined) {
+    return new SherdError("SHERD_UNREACHABLE", `gRPC at ${target}: ${sentence(cause.message)}`, { cause });
+  }
+  const alternative = protocol === "RESP" ? ", or use --protocol resp" : "";
+  const advice = `Pass the node's gRPC port (${GRPC_PORT_DEFAULT} by default)${alternative}.`;
+  const detail = `${target}: the port replied, but it speaks ${protocol}, not gRPC.`;
+  return new SherdError("SHERD_UNREACHABLE", detail, { cause, advice });
 }
 
 /** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */
