@@ -24,6 +24,8 @@ test("the command line reshards, rebalances and moves slots, and the cluster res
   const keys = TAGS.flatMap((tag) => Array.from({ length: 180 }, (_, at) => `{${tag}}${at}`));
   await Promise.all(keys.map((key) => redis.set(key, value)));
 
+  expect(await sherd("cluster move-slots 3300 --to 99", 1)).toContain("Nothing was changed");
+  expect(await redis.info("commandstats"), "an invalid order measures no slots").not.toContain("slot-stats");
   expect(await sherd("cluster reshard --shards 2 --dry-run")).toMatch(
     /8192-16383 +1 +3 \(new\)[^]*Nothing was changed/,
   );

@@ -130,21 +130,20 @@ async function send(options: StatusOptions, status: ClusterStatus, command: read
 async function move(options: MoveOptions, command: readonly string[], nothingToDo: string): Promise<ExitCode> {
   const { rate, dryRun, wait } = options;
   const status = await clusterStatus(options, true);
-  // The slots are measured first, because their owners change once the order is given.
-  const slotBytes = await measureSlots(options, status);
-  const flags = [...(rate === undefined ? [] : ["RATE", `${rate}`]), ...(dryRun ? ["DRYRUN"] : [])];
-  const reply = await send(options, status, [...command, ...flags]);
-  if (reply === undefined) return EXIT.no;
-  const moves = (reply as unknown[][]).map((fields): SlotMove => {
-    const [from, to, source, destination] = fields.map(Number) as [number, number, GroupId, GroupId];
-    return { from, to, source, destination };
-  });
+  const order = [...command, ...(rate === undefined ? [] : ["RATE", `${rate}`])];
+  // A dry run validates the order and tells which slots would move. Those are measured before the order is given,
+  // because their owners change afterwards.
+  const planned = await sendOrder(options, status, [...order, "DRYRUN"]);
+  if (planned === undefined) return EXIT.no;
+  const slotBytes = await measureSlots(options, status, planned);
+  const moves = dryRun ? planned : await sendOrder(options, status, order);
+  if (moves === undefined) return EXIT.no;
   if (moves.length === 0 && status.reshard === undefined) {
     print(`Nothing to move. ${nothingToDo}`);
     return EXIT.ok;
   }
   const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
-  const bytes = slotBytes === undefined ? bytesOfMoves(moves, status.groups) : sumOver(moves, slotBytes);
+  const bytes = sumOver(moves, slotBytes) ?? bytesOfMoves(moves, status.groups);
   print(...describePlan(moves, status, bytes, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
   if (wait === true) return follow(options, status, moves);
   print(
@@ -153,21 +152,53 @@ async function move(options: MoveOptions, command: readonly string[], nothingToD
   return EXIT.ok;
 }
 
-/** Returns the size of each slot, or undefined if the cluster refuses, for example while a shard has no leader. */
-async function measureSlots(options: StatusOptions, { nodes }: ClusterStatus): Promise<number[] | undefined> {
-  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
-  const result = node && (await callCluster(node, options, ["SLOT-STATS", "SLOTSRANGE", "0", `${SLOT_COUNT - 1}`]));
-  if (result === undefined || !("reply" in result)) return undefined;
-  const bytes = new Array<number>(SLOT_COUNT).fill(0);
-  for (const [slot, metrics] of result.reply as [number, unknown[]][]) {
-    const at = metrics.findIndex((name) => name instanceof Uint8Array && latin1(name) === "disk-bytes");
-    bytes[slot] = Number(metrics[at + 1]);
-  }
-  return bytes;
+/** Sends an order to move slots, and returns its moves. Returns undefined after it has printed a refusal. */
+async function sendOrder(
+  options: StatusOptions,
+  status: ClusterStatus,
+  order: readonly string[],
+): Promise<SlotMove[] | undefined> {
+  const reply = (await send(options, status, order)) as unknown[][] | undefined;
+  return reply?.map((fields) => {
+    const [from, to, source, destination] = fields.map(Number) as [number, number, GroupId, GroupId];
+    return { from, to, source, destination };
+  });
 }
 
-const sumOver = (moves: readonly SlotMove[], slotBytes: readonly number[]): number =>
-  moves.flatMap(({ from, to }) => slotBytes.slice(from, to + 1)).reduce((sum, bytes) => sum + bytes, 0);
+/**
+ * Returns the size of each slot from the first to the last that `moves` contain. The result is empty if the cluster
+ * refuses, for example while a shard has no leader.
+ */
+async function measureSlots(
+  options: StatusOptions,
+  { nodes }: ClusterStatus,
+  moves: readonly SlotMove[],
+): Promise<Map<number, number>> {
+  const slotBytes = new Map<number, number>();
+  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
+  if (node === undefined || moves.length === 0) return slotBytes;
+  const first = Math.min(...moves.map(({ from }) => from));
+  const last = Math.max(...moves.map(({ to }) => to));
+  const result = await callCluster(node, options, ["SLOT-STATS", "SLOTSRANGE", `${first}`, `${last}`]);
+  for (const [slot, metrics] of "reply" in result ? (result.reply as [number, unknown[]][]) : []) {
+    const at = metrics.findIndex((name) => name instanceof Uint8Array && latin1(name) === "disk-bytes");
+    slotBytes.set(slot, Number(metrics[at + 1]));
+  }
+  return slotBytes;
+}
+
+/** Returns undefined if a slot was not measured. A rebalance may move other slots than its dry run. */
+function sumOver(moves: readonly SlotMove[], slotBytes: ReadonlyMap<number, number>): number | undefined {
+  let sum = 0;
+  for (const { from, to } of moves) {
+    for (let slot = from; slot <= to; slot += 1) {
+      const bytes = slotBytes.get(slot);
+      if (bytes === undefined) return undefined;
+      sum += bytes;
+    }
+  }
+  return sum;
+}
 
 function describePlan(
   moves: readonly SlotMove[],
