@@ -1,5 +1,7 @@
 import { ByteReader, ByteWriter } from "sherd/core/base";
 import { decodeMessage, encodeForward, MessageTag } from "sherd/core/replication/messages";
+import type { Request } from "sherd/core/replication/replica";
+import { REFUSAL_NOT_LOGGED } from "sherd/core/replication/routing";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
@@ -82,7 +84,28 @@ const loadedRepliesMixed: Sabotage = {
   },
 };
 
-/** Bugs that show only when several commands are retried together. */
+const withoutUnloggedRefusal = (request: Request): Request =>
+  request.sessionHeader === undefined
+    ? request
+    : replaceMethods(request, {
+        complete(reply) {
+          if (reply !== REFUSAL_NOT_LOGGED) request.complete(reply);
+        },
+      });
+
+/**
+ * A leader with a nearly full disk refuses a write of its own client's session, and steps down before it has logged the
+ * refusal. The client then gets no reply.
+ */
+const unloggedRefusalDropped: Sabotage = {
+  node: (node) =>
+    replaceMethods(node, {
+      execute: (request) => node.execute(withoutUnloggedRefusal(request)),
+      coordinate: (request) => node.coordinate(withoutUnloggedRefusal(request)),
+    }),
+};
+
+/** Bugs in the handling of writes that a node or a client retries in a session. */
 export const retryBugs: readonly Bug[] = [
   {
     name: "retries-renumbered",
@@ -103,6 +126,15 @@ export const retryBugs: readonly Bug[] = [
     what: "a restarted replica loads a client session's replies under the wrong sequence numbers",
     make: () => loadedRepliesMixed,
     profile: "default",
+    foundBySeed: 2n,
+  },
+  {
+    name: "unlogged-refusal-dropped",
+    what: "a write in a client's session gets no reply if the leader refuses it and steps down",
+    make: () => unloggedRefusalDropped,
+    profile: "transactions",
+    commandNames: ["multi", "rpush", "copy"],
+    startsNew: true,
     foundBySeed: 2n,
   },
 ];

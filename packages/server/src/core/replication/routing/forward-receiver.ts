@@ -224,7 +224,10 @@ export class ForwardedRequest implements Request {
   }
 }
 
-const REFUSAL_NOT_LOGGED = errorReply("CLUSTERDOWN", "The leader could not take the write: this attempt had no effect");
+export const REFUSAL_NOT_LOGGED: ErrorReply = errorReply(
+  "CLUSTERDOWN",
+  "The leader could not take the write: this attempt had no effect",
+);
 
 /**
  * The log operation that replaces a command of a session when the leader rejects that command. It carries the error and

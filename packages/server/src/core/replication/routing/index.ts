@@ -18,4 +18,5 @@
  *
  * This folder does not track leaders (`leadership/` does) or run commands (`replica/` does).
  */
+export { REFUSAL_NOT_LOGGED } from "./forward-receiver.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";
