@@ -1,8 +1,10 @@
 import { DATABASES, type Slot, type SlotRange, withDatabaseNumber } from "../../base/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
-import { encodeSlotStats } from "../../execution/state-machine/index.ts";
+import { encodeSlotStats, type SlotStats } from "../../execution/state-machine/index.ts";
+import type { KeyspaceSlots } from "../../storage/store/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
+const DATABASE_NUMBERS: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
 const MOVED_MEANWHILE = errorReply("TRYAGAIN", "Some of the slots have just moved to another shard");
 
 /** Answers the read SLOT_STATS. */
@@ -12,24 +14,27 @@ export function readSlotStats(
   { from, to }: SlotRange,
   done: (reply: Reply) => void,
 ): void {
-  const slots = Array.from({ length: to - from + 1 }, (_, at) => (from + at) as Slot);
-  if (slots.some((slot) => stateMachine.slotSource?.ownership.excludes(slot))) return done(MOVED_MEANWHILE);
+  const { ownership } = stateMachine.slotSource ?? {};
+  const databases = DATABASE_NUMBERS.filter((database) => stateMachine.keyspace.database(database).keys > 0);
   const nowMs = env.monotonicMs();
-  const counted = slots.map((slot) => {
+  const stats: { -readonly [Field in keyof SlotStats]: number }[] = [];
+  /** Only slots with keys are measured, because each costs the engine a lookup. */
+  const measured: KeyspaceSlots[] = [];
+  for (let slot = from; slot <= to; slot += 1) {
+    if (ownership?.excludes(slot as Slot) === true) return done(MOVED_MEANWHILE);
     let keys = 0;
-    for (let database = 0; database < DATABASES; database += 1) {
-      keys += stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot));
+    for (const database of databases)
+      keys += stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot as Slot));
+    const range = { keyspace, from: slot, to: slot };
+    if (keys > 0) measured.push(range);
+    const commandsPerMinute = Math.round(60 * slotLoad.commandsPerSecond(range, nowMs));
+    const { commands, bytesIn, bytesOut } = slotLoad.countsOf(slot);
+    stats.push({ keys, diskBytes: 0, commands, commandsPerMinute, bytesIn, bytesOut });
+  }
+  store.sizes.measure(measured, (sizes) => {
+    for (const [at, range] of measured.entries()) {
+      (stats[range.from - from] as (typeof stats)[number]).diskBytes = sizes[at] as number;
     }
-    const commandsPerMinute = Math.round(60 * slotLoad.commandsPerSecond({ from: slot, to: slot }, nowMs));
-    return { keys, commandsPerMinute, ...slotLoad.countsOf(slot) };
+    done(bulk(encodeSlotStats(stats)));
   });
-  // Each slot costs the engine two lookups per database, so empty slots are not measured.
-  const used = slots.filter((slot) => counted[slot - from]?.keys !== 0);
-  store.sizes.measure(
-    used.map((slot) => ({ keyspace, from: slot, to: slot })),
-    (sizes) => {
-      const bytes = new Map(used.map((slot, at) => [slot - from, sizes[at]]));
-      done(bulk(encodeSlotStats(counted.map((stats, at) => ({ ...stats, diskBytes: bytes.get(at) ?? 0 })))));
-    },
-  );
 }

@@ -2,10 +2,10 @@ import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
+  bulkText,
   type ErrorReply,
   err,
   integer,
-  mapOf,
   type NodeHandlers,
   parseInt64,
   type Reply,
@@ -111,12 +111,16 @@ function parseOrder([metric, ...rest]: readonly Uint8Array[]): Query | ErrorRepl
   return { range: ALL_SLOTS, select };
 }
 
+/** The names are encoded once, because a reply repeats them for up to 16,384 slots. */
+const METRIC_NAMES = [...METRICS].map(([name, field]) => ({ name: bulkText(name), field }));
+
+const metricsReply = (stats: SlotStats): Reply => ({
+  type: "map",
+  entries: METRIC_NAMES.map(({ name, field }) => [name, integer(stats[field])]),
+});
+
 const statsReply = (slots: StatsBySlot): Reply =>
-  array(
-    slots.map(([slot, stats]) =>
-      array([integer(slot), mapOf([...METRICS].map(([name, field]) => [name, integer(stats[field])]))]),
-    ),
-  );
+  array(slots.map(([slot, stats]) => array([integer(slot), metricsReply(stats)])));
 
 export const slotStatsHandlers = (node: NodeApi): NodeHandlers<KeyScope> => ({
   "cluster|slot-stats": ([kind, ...args], { redirect }) => {
