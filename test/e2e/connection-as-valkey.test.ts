@@ -155,5 +155,5 @@ compared("INFO keyspace counts keys and TTLs of the whole cluster, by database",
   for (const wire of [theirs, ours[0]]) await wire?.send(...fill);
   const expected = await counts(theirs as Wire);
   expect(expected).toHaveLength(2);
-  for (const wire of ours) await expect.poll(() => counts(wire)).toEqual(expected);
+  for (const wire of ours) expect(await counts(wire)).toEqual(expected);
 });

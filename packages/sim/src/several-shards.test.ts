@@ -137,6 +137,49 @@ test("WAIT asks the coordinator's own replica for its progress, from any node", 
   }
 });
 
+describe("INFO keyspace", () => {
+  const countsOf = (client: Client): string[] => client.ask("info keyspace").match(/db\d+:keys=\d+,expires=\d+/g) ?? [];
+
+  test("and DBSIZE include a write as soon as it is acknowledged, on every node", () => {
+    const clients = [0, 1, 2].map((at) => new Client(shared, at));
+    for (const [at, writer] of clients.entries()) {
+      const reader = clients[(at + 1) % clients.length]!;
+      for (const client of [writer, reader]) client.ask("select 7");
+      for (const client of [writer, reader]) {
+        writer.ask("mset a 1 b 2");
+        expect(countsOf(client)).toContain("db7:keys=2,expires=0");
+        writer.ask("set c 3 ex 1000");
+        expect(countsOf(client)).toContain("db7:keys=3,expires=1");
+        writer.ask("del a b");
+        expect(client.ask("dbsize")).toBe("1");
+        writer.ask("flushdb");
+        expect(countsOf(client).join()).not.toContain("db7");
+      }
+    }
+  });
+
+  test("is allowed in a transaction", () => {
+    expect(new Client(shared, 0).ask("multi", "info keyspace", "exec")).toContain("# Keyspace");
+  });
+
+  test("shows the node's own counts after a short wait if the leaders do not reply", () => {
+    const scenario = threeShards();
+    const client = new Client(scenario, 0);
+    client.ask("mset a 1 b 2 c 3");
+    scenario.runFor(PROMPTLY_MS);
+    for (const { process } of scenario.cluster.hosts.slice(1)) process?.pause();
+    const fromMs = scenario.world.nowMs;
+    expect(client.ask("info")).toContain("db0:keys=3,");
+    expect(scenario.world.nowMs - fromMs).toBeLessThan(50);
+    expect(countsOf(client)).toEqual(["db0:keys=3,expires=0"]);
+    expect(scenario.world.nowMs - fromMs).toBeLessThan(700);
+    // The late replies must not complete the command again.
+    for (const { process } of scenario.cluster.hosts.slice(1)) process?.resume();
+    scenario.runFor(PROMPTLY_MS);
+    expect(client.ask("dbsize")).toBe("3");
+  });
+});
+
 describe("reads of several shards", () => {
   test("need neither the coordinator nor a second attempt while other keys change", () => {
     const [reader, writer] = [new Client(shared, 0), new Client(shared, 1)];

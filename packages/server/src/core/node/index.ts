@@ -51,7 +51,16 @@ export { openNode } from "./open.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
-export type { GroupStatus, MoveState, Problem, ReplicaState, ShardUsage, StatusModel } from "./status/model.ts";
+export type {
+  GroupStatus,
+  KeyCounts,
+  KeyCountsByShard,
+  MoveState,
+  Problem,
+  ReplicaState,
+  ShardUsage,
+  StatusModel,
+} from "./status/model.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";

@@ -42,7 +42,7 @@ export class AsyncReply {
 
 /**
  * Handles a command that the node answers itself. `args` excludes the names of the command and subcommand. The handler
- * may return an `AsyncReply` only if the command is declared with `repliesAsync`.
+ * may return an `AsyncReply` only outside a transaction. Declaring the command with `repliesAsync` ensures that.
  */
 export type NodeHandler<Client> = (args: readonly Uint8Array[], client: Client) => Reply | AsyncReply;
 

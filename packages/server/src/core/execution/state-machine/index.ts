@@ -105,14 +105,17 @@ export { readKeyEvents, writeKeyEvents } from "./key-event-format.ts";
 export { ShardKeyHistory } from "./key-history.ts";
 export { KeyNotifier } from "./key-notifier.ts";
 export {
+  ALL_DATABASES,
   type BlockingKey,
   CURSOR_IDS_END,
+  decodeDatabaseCounts,
   decodeKeyOffer,
   decodeKeyScanReply,
   decodeKeyScanRequest,
   decodeKeyWait,
   decodeLastSlot,
   EXPORT_ROWS,
+  encodeDatabaseCounts,
   encodeKeyOffer,
   encodeKeyScanReply,
   encodeKeyScanRequest,

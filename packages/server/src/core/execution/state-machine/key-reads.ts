@@ -7,6 +7,7 @@
 import {
   ByteReader,
   ByteWriter,
+  DATABASES,
   REQUEST_LIMITS,
   SCAN_STEP_KEYS_MAX,
   SLOT_COUNT,
@@ -29,6 +30,7 @@ import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
+import type { DatabaseKeys } from "./types.ts";
 
 function read(name: string, opcode: number): CommandSpec {
   return defineInternalCommand({ name, opcode, level: 1, arity: -1, flags: ["readonly"], keys: NO_KEYS });
@@ -36,7 +38,10 @@ function read(name: string, opcode: number): CommandSpec {
 
 /** Returns the next keys of a scan over a range of slots, which begins at the request's slot. */
 export const KEY_SCAN: CommandSpec = read("keys.page", Opcode.keyScan);
-/** Returns the number of keys in the shard. */
+/**
+ * Returns the number of keys that the shard has in the request's database. With ALL_DATABASES as its argument, it
+ * returns the counts of every database (`encodeDatabaseCounts`).
+ */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
 /**
  * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument, it also counts the following
@@ -83,6 +88,27 @@ export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.
 
 export const encodeLastSlot = (slot: number): Uint8Array => Uint8Array.of(slot & 0xff, slot >>> 8);
 export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
+
+/** The optional argument of SHARD_KEYS. Releases before 0.3.0 reply to it with an error. */
+export const ALL_DATABASES: Uint8Array = Uint8Array.of(1);
+
+/** The number of keys that a shard has in one database, and how many of them have a TTL. */
+type DatabaseCounts = Pick<DatabaseKeys, "keys" | "expiring">;
+
+/** `databases` is indexed by the database's number, and so is the result of `decodeDatabaseCounts`. */
+export const encodeDatabaseCounts = (databases: readonly DatabaseCounts[]): Reply =>
+  array(databases.flatMap(({ keys, expiring }) => [integer(keys), integer(expiring)]));
+
+/** Returns undefined for any other reply, such as an error. */
+export function decodeDatabaseCounts(reply: Reply): DatabaseCounts[] | undefined {
+  if (reply.type !== "array") return undefined;
+  const numbers = reply.items.flatMap((item) => (item.type === "integer" ? [Number(item.value)] : []));
+  if (numbers.length !== 2 * DATABASES) return undefined;
+  return Array.from({ length: DATABASES }, (_, database) => ({
+    keys: numbers[2 * database] as number,
+    expiring: numbers[2 * database + 1] as number,
+  }));
+}
 
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const CURSOR_IDS_END: number = 2 ** 39;
@@ -143,6 +169,7 @@ export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): 
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === KEY_WAIT) return isValidKeyWait(args);
+  if (spec === SHARD_KEYS && args.length === 1) return args[0]?.length === 1 && args[0][0] === ALL_DATABASES[0];
   if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)
     return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;

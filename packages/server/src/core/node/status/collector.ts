@@ -26,6 +26,7 @@ import { LockTimer } from "./lock-timer.ts";
 import type {
   AtomicReadCounts,
   KeyCounts,
+  KeyCountsByShard,
   NodeObservations,
   Problem,
   ReplicaState,
@@ -143,7 +144,7 @@ export class StatusCollector {
       corruptReplicasRemoved: this.#deps.reconciler.corruptReplicasRemoved,
       keyspace: host.keyspaceCounts,
       keysLed: this.#shardsLed().reduce((sum, { stateMachine }) => sum + stateMachine.keyspace.keys, 0),
-      keysByDatabase: (scope) => this.#keysByDatabase(scope),
+      keysByDatabase: (scope, fromLeaders) => this.#keysByDatabase(scope, fromLeaders),
       averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
       measureShards: (done) => this.#measureShards(done),
@@ -211,12 +212,14 @@ export class StatusCollector {
     });
   }
 
-  #keysByDatabase(scope: "led" | "cluster"): KeyCounts[] {
+  #keysByDatabase(scope: "led" | "cluster", fromLeaders?: KeyCountsByShard): KeyCounts[] {
     const sums = Array.from({ length: DATABASES }, () => ({ keys: 0, expiring: 0 }));
     for (const { group } of this.#deps.map.current.shards) {
       const replica = this.#deps.replicas.get(group);
       if (scope === "led" && replica?.leads !== true) continue;
-      const databases = replica?.serves === true ? databasesOf(replica) : this.#hintedDatabases(group);
+      const databases =
+        fromLeaders?.get(group)?.map((counts, database) => ({ ...counts, database })) ??
+        (replica?.serves === true ? databasesOf(replica) : this.#hintedDatabases(group));
       for (const { database, keys, expiring } of databases) {
         const sum = sums[database] as (typeof sums)[number];
         sum.keys += keys;

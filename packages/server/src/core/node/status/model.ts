@@ -70,10 +70,11 @@ export interface NodeObservations {
   /** The number of keys in the shards that this node leads. */
   readonly keysLed: number;
   /**
-   * Counts the keys of each database, in the shards that this node leads or in the whole cluster. The counts of shards
-   * without a replica here come from their leaders' hints, and are up to half a second old.
+   * Counts the keys of each database, in the shards that this node leads or in the whole cluster. The caller may pass
+   * counts that it has read from the leaders. Any other shard's counts can lag behind acknowledged writes: they come
+   * from the local replica, or else from the leader's hints, which are up to half a second old.
    */
-  keysByDatabase(scope: "led" | "cluster"): readonly KeyCounts[];
+  keysByDatabase(scope: "led" | "cluster", fromLeaders?: KeyCountsByShard): readonly KeyCounts[];
   /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
   averageExpiryMs(): number | undefined;
   replicationOffsets(): ReplicationOffsets;
@@ -152,6 +153,9 @@ export interface KeyCounts {
   /** The number of keys that have a TTL. */
   readonly expiring: number;
 }
+
+/** For each shard, its counts by the number of the database. */
+export type KeyCountsByShard = ReadonlyMap<GroupId, readonly KeyCounts[]>;
 
 /** Log indexes summed over the shards that this node leads. They stand in for Redis' replication offsets. */
 export interface ReplicationOffsets {

@@ -1,6 +1,7 @@
 import {
   assert,
   coverageProbe,
+  DATABASES,
   databaseOf,
   Glob,
   handlingWorkOf,
@@ -19,6 +20,7 @@ import {
   decodeKeyScanRequest,
   decodeLastSlot,
   EXPORT_ROWS,
+  encodeDatabaseCounts,
   encodeKeyScanReply,
   KEY_SCAN,
   KEY_WAIT,
@@ -114,8 +116,8 @@ export class KeyReads {
     const database = databaseOf(at);
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#randomKey(database, now, done);
-    else if (spec === SHARD_KEYS) done(integer(stateMachine.keyspace.database(database).keys), false);
-    else done(this.#countKeys(at, args[0]), false);
+    else if (spec === SHARD_KEYS) done(this.#countShardKeys(database, args.length > 0), false);
+    else done(this.#countSlotKeys(at, args[0]), false);
   }
 
   /**
@@ -129,7 +131,13 @@ export class KeyReads {
     return end > hashSlotOf(slot) ? ((end - 1) as Slot) : undefined;
   }
 
-  #countKeys(at: Slot, lastSlot: Uint8Array | undefined): Reply {
+  #countShardKeys(database: number, inAllDatabases: boolean): Reply {
+    const { keyspace } = this.#replica.stateMachine;
+    if (!inAllDatabases) return integer(keyspace.database(database).keys);
+    return encodeDatabaseCounts(Array.from({ length: DATABASES }, (_, number) => keyspace.database(number)));
+  }
+
+  #countSlotKeys(at: Slot, lastSlot: Uint8Array | undefined): Reply {
     const from = hashSlotOf(at);
     const to = this.#ownedUpTo(at, lastSlot === undefined ? from : Math.min(SLOT_COUNT - 1, decodeLastSlot(lastSlot)));
     if (to === undefined) return NEEDS_COORDINATOR;

@@ -1,6 +1,7 @@
 import { latin1, SLOT_COUNT, TICK_MS } from "../../base/index.ts";
-import { type NodeHandlers, verbatim } from "../../execution/commands/index.ts";
-import { type StatusModel, statusNumbers } from "../../node/index.ts";
+import { AsyncReply, type NodeHandlers, type Reply, verbatim } from "../../execution/commands/index.ts";
+import { type KeyCountsByShard, type StatusModel, statusNumbers } from "../../node/index.ts";
+import { LeaderKeyCounts } from "../keyspace/index.ts";
 import { constantFields } from "./info-constants.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
@@ -20,6 +21,8 @@ interface InfoSources extends AdminSources {
    * leads. Other clients are shown the keys of the whole cluster, as with DBSIZE.
    */
   readonly keyScope: "led" | "cluster";
+  /** The key counts that were read from the shards' leaders for this reply, if any. */
+  readonly keysFromLeaders: KeyCountsByShard | undefined;
 }
 
 interface Section {
@@ -288,10 +291,10 @@ const sections: readonly Section[] = [
   },
   {
     name: "Keyspace",
-    fields({ status, serverInfo, keyScope }) {
+    fields({ status, serverInfo, keyScope, keysFromLeaders }) {
       const nowMs = serverInfo.wallMs();
       const ttlMs = Math.max(0, Math.round((status.averageExpiryMs() ?? nowMs) - nowMs));
-      return status.keysByDatabase(keyScope).flatMap(({ keys, expiring }, database): Field[] => {
+      return status.keysByDatabase(keyScope, keysFromLeaders).flatMap(({ keys, expiring }, database): Field[] => {
         const average = expiring === 0 ? 0 : ttlMs;
         return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expiring},avg_ttl=${average}`]];
       });
@@ -314,10 +317,20 @@ function infoText(sources: InfoSources, requested: readonly string[]): string {
   return texts.join("\r\n");
 }
 
-export const infoHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
-  info(args, { redirect }) {
-    const requested = args.map((arg) => latin1(arg).toLowerCase());
-    const status = sources.node.inspect();
-    return verbatim(infoText({ ...sources, status, keyScope: redirect ? "led" : "cluster" }, requested));
-  },
-});
+export function infoHandlers(sources: AdminSources): NodeHandlers<Caller> {
+  const leaderKeyCounts = new LeaderKeyCounts(sources.node);
+  return {
+    info(args, { redirect, isInExec }) {
+      const requested = args.map((arg) => latin1(arg).toLowerCase());
+      const keyScope = redirect ? "led" : "cluster";
+      const render = (keysFromLeaders?: KeyCountsByShard): Reply =>
+        verbatim(infoText({ ...sources, status: sources.node.inspect(), keyScope, keysFromLeaders }, requested));
+      // The leaders are asked only if the section is named. Health checks and connecting clients send a plain INFO,
+      // which must not wait for other nodes.
+      if (!requested.includes("keyspace") || isInExec === true) return render();
+      const asyncReply = new AsyncReply();
+      leaderKeyCounts.read({ redirect }, (counts) => asyncReply.complete(render(counts)));
+      return asyncReply;
+    },
+  };
+}

@@ -432,6 +432,12 @@ test("MEMORY and OBJECT: some of their subcommands run on shards", () => {
   expect(client.ask("COMMAND", "GETKEYS", "MEMORY", "USAGE", "k")).toEqual(["k"]);
 });
 
+test("INFO keyspace does not wait for a shard that has no leader", () => {
+  const { node, client } = world({ manual: true });
+  node.leaderless = true;
+  expect(client.ask("INFO", "keyspace")).toBe("# Keyspace\r\n");
+});
+
 test("INFO: sections by name, `all`, `default`, several; statistics of commands", () => {
   const { node, client, iterate } = world({ manual: true });
   client.ask("CONFIG", "RESETSTAT");
@@ -442,6 +448,7 @@ test("INFO: sections by name, `all`, `default`, several; statistics of commands"
   iterate(3);
   client.take();
   const sections = (text: Shown): string[] => (text as string).match(/^# .*$/gm)?.map((line) => line.slice(2)) ?? [];
+  node.manual = false;
   expect(sections(client.ask("INFO", "commandstats", "keyspace"))).toEqual(["Commandstats", "Keyspace"]);
   expect(sections(client.ask("INFO"))).not.toContain("Commandstats");
   expect(sections(client.ask("INFO", "default"))).toEqual(sections(client.ask("INFO")));

@@ -93,5 +93,7 @@ export interface Caller {
   readonly user: User | undefined;
   /** True if the client is connected to the cluster port. */
   readonly redirect: boolean;
+  /** True if the command is part of a transaction, so that its handler must reply at once. */
+  readonly isInExec?: boolean;
   readonly socket: { readonly remoteAddress: string; readonly isRemote?: boolean };
 }

@@ -19,6 +19,7 @@ export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordinati
 export { executeOrCoordinate } from "./execute.ts";
 export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";
+export { LeaderKeyCounts } from "./leader-key-counts.ts";
 export { ReplyReservation } from "./reply-reservation.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export {

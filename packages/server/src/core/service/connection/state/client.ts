@@ -106,6 +106,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   tracker: Tracker | undefined;
   /** Undefined until the first MULTI or WATCH. */
   transaction: TransactionState | undefined;
+  /** True while a local command of a transaction runs. Its handler must reply at once. */
+  isInExec = false;
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   closed = false;
 

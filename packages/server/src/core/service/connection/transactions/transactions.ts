@@ -203,8 +203,10 @@ export class Transactions implements TransactionState {
       return TOO_MANY_LOCAL_COMMANDS;
     const { localBudget } = multi;
     const run = (): Reply => {
+      this.#client.isInExec = true;
       const reply = this.#localCommands.execute(spec, copiedArgs, this.#client);
-      assert(!(reply instanceof PendingLocalCommand), "only commands that set `repliesAsync` defer their replies");
+      this.#client.isInExec = false;
+      assert(!(reply instanceof PendingLocalCommand), "a local command in a transaction replies at once");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.

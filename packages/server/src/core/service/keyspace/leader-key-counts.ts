@@ -1,0 +1,76 @@
+import type { GroupId } from "../../base/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
+import { ALL_DATABASES, decodeDatabaseCounts, SHARD_KEYS } from "../../execution/state-machine/index.ts";
+import type { KeyCounts, KeyCountsByShard, NodeApi } from "../../node/index.ts";
+import { type KeyScope, oneSlotPerShard, slotsInScope } from "./shards.ts";
+
+/** A healthy shard replies much sooner. Operators need INFO most when a shard is not healthy, so the wait is short. */
+const WAIT_MS_MAX = 500;
+
+interface Wait {
+  readonly untilMs: number;
+  end(): void;
+}
+
+/**
+ * Reads the key counts of the shards from their leaders, for `INFO keyspace`. The reads are linearizable, so the counts
+ * include every acknowledged write. The node's own replicas may not have applied such a write yet: a follower learns of
+ * a commit later than the leader, and the coordinator replies to its clients before any shard applies the changes.
+ */
+export class LeaderKeyCounts {
+  readonly #node: NodeApi;
+  /** Oldest first. Each belongs to a client's command, so their number is limited. */
+  readonly #waits: Set<Wait> = new Set();
+
+  constructor(node: NodeApi) {
+    this.#node = node;
+    node.onTick((nowMs) => {
+      for (const wait of this.#waits) {
+        if (wait.untilMs > nowMs) return wait.untilMs;
+        wait.end();
+      }
+      return undefined;
+    });
+  }
+
+  /**
+   * The result leaves out a shard that has no reachable leader, replies with an error, or does not reply within
+   * WAIT_MS_MAX. `done` may be called synchronously.
+   */
+  read(scope: KeyScope, done: (counts: KeyCountsByShard) => void): void {
+    const node = this.#node;
+    const shards = oneSlotPerShard(slotsInScope(scope, node).filter(({ group }) => this.#hasReachableLeader(group)));
+    const countsByShard = new Map<GroupId, readonly KeyCounts[]>();
+    let pending = shards.size;
+    if (pending === 0) return done(countsByShard);
+    const wait: Wait = {
+      untilMs: node.nowMs + WAIT_MS_MAX,
+      end: () => {
+        if (this.#waits.delete(wait)) done(countsByShard);
+      },
+    };
+    this.#waits.add(wait);
+    for (const [shard, slot] of shards) {
+      const complete = (reply: Reply): void => {
+        const counts = decodeDatabaseCounts(reply);
+        if (counts !== undefined) countsByShard.set(shard, counts);
+        pending -= 1;
+        if (pending === 0) wait.end();
+      };
+      node.execute({
+        spec: SHARD_KEYS,
+        args: [ALL_DATABASES],
+        shard,
+        slot,
+        redirect: false,
+        allowStale: false,
+        complete,
+      });
+    }
+  }
+
+  #hasReachableLeader(group: GroupId): boolean {
+    const leader = this.#node.leaderOf(group);
+    return leader !== undefined && this.#node.isUp(leader.node);
+  }
+}
