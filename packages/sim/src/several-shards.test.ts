@@ -2,7 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LEVEL_2, latin1Bytes, META_GROUP } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
-import { afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -135,6 +135,21 @@ test("WAIT asks the coordinator's own replica for its progress, from any node", 
     shared.waitUntil("the progress", () => applied !== undefined);
     expect(applied).toBe(node?.replicaOf(groupId(4))?.applied);
   }
+});
+
+test("CLUSTER SLOT-STATS measures only the slots that ORDERBY has selected, on any node", () => {
+  const client = new Client(shared, 0);
+  const slot = slotOfKey(latin1Bytes("{top}"));
+  client.ask(`mset a 1 b 2 c 3 ${Array.from({ length: 20 }, (_, at) => `{top}${at} value`).join(" ")}`);
+  const spies = shared.cluster.hosts.map(({ store }) => vi.spyOn(store!.sizes, "measure"));
+  for (const at of [0, 1, 2]) {
+    expect(new Client(shared, at).ask("cluster slot-stats orderby key-count limit 1")).toMatch(
+      new RegExp(`^\\[\\[${slot} ."key-count" 20 .*"disk-bytes" [1-9]`),
+    );
+  }
+  const measured = spies.flatMap(({ mock }) => mock.calls.flatMap(([ranges]) => ranges.map(({ from }) => from)));
+  for (const spy of spies) spy.mockRestore();
+  expect(measured).toEqual([slot, slot, slot]);
 });
 
 describe("INFO keyspace", () => {

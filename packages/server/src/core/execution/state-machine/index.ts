@@ -135,6 +135,7 @@ export {
   SNAPSHOT_FLUSH,
   SNAPSHOT_OPEN,
   SNAPSHOT_READ,
+  WITHOUT_SIZES,
 } from "./key-reads.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";

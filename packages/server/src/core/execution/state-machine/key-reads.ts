@@ -60,7 +60,10 @@ export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
 /** Returns the next chunk of a transfer of slots (`moves/format.ts`). The coordinator sends it. */
 export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
 
-/** Returns the statistics (`moves/slot-stats.ts`) of the slots from the request's slot up to `encodeLastSlot`. */
+/**
+ * Returns the statistics (`moves/slot-stats.ts`) of the slots from the request's slot up to `encodeLastSlot`. With
+ * WITHOUT_SIZES as the second argument, their `diskBytes` are not measured, and are 0.
+ */
 export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
 
 /** Returns pinned rows of a cluster snapshot (`cluster-snapshot-format.ts`). */
@@ -88,6 +91,9 @@ export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.
 
 export const encodeLastSlot = (slot: number): Uint8Array => Uint8Array.of(slot & 0xff, slot >>> 8);
 export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
+
+/** The optional argument of SLOT_STATS. */
+export const WITHOUT_SIZES: Uint8Array = new Uint8Array(0);
 
 /** The optional argument of SHARD_KEYS. Releases before 0.3.0 reply to it with an error. */
 export const ALL_DATABASES: Uint8Array = Uint8Array.of(1);
@@ -164,7 +170,8 @@ export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanReques
 
 /** Whether the arguments are valid for the read. */
 export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-  if (spec === SLOT_STATS) return args.length === 1 && args[0]?.length === 2;
+  if (spec === SLOT_STATS)
+    return args[0]?.length === 2 && (args.length === 1 || (args.length === 2 && args[1]?.length === 0));
   if (spec === SNAPSHOT_OPEN) return args.length === 1;
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;

@@ -102,7 +102,9 @@ export class KeyReads {
       return this.exports.next(TRANSFER_STEP_CODEC.decode(args[0] as Uint8Array), (reply) => done(reply, false));
     if (spec === SLOT_STATS) {
       const range = { from: hashSlotOf(at), to: Math.min(SLOT_COUNT - 1, decodeLastSlot(args[0] as Uint8Array)) };
-      return readSlotStats(this.#node, this.#replica, range, (reply) => done(reply, false));
+      return readSlotStats(this.#node, this.#replica, { ...range, withSizes: args.length === 1 }, (reply) =>
+        done(reply, false),
+      );
     }
     if (spec === SNAPSHOT_FLUSH) return this.#node.store.flush(() => done(OK, false));
     if (spec === SNAPSHOT_READ) {

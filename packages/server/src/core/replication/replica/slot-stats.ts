@@ -11,7 +11,7 @@ const MOVED_MEANWHILE = errorReply("TRYAGAIN", "Some of the slots have just move
 export function readSlotStats(
   { env, store, slotLoad }: Pick<NodeServices, "env" | "store" | "slotLoad">,
   { keyspace, stateMachine }: Pick<ReplicaView, "keyspace" | "stateMachine">,
-  { from, to }: SlotRange,
+  { from, to, withSizes = true }: SlotRange & { readonly withSizes?: boolean },
   done: (reply: Reply) => void,
 ): void {
   const { ownership } = stateMachine.slotSource ?? {};
@@ -31,6 +31,7 @@ export function readSlotStats(
     const { commands, bytesIn, bytesOut } = slotLoad.countsOf(slot);
     stats.push({ keys, diskBytes: 0, commands, commandsPerMinute, bytesIn, bytesOut });
   }
+  if (!withSizes) return done(bulk(encodeSlotStats(stats)));
   store.sizes.measure(measured, (sizes) => {
     for (const [at, range] of measured.entries()) {
       (stats[range.from - from] as (typeof stats)[number]).diskBytes = sizes[at] as number;

@@ -12,7 +12,13 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../execution/commands/index.ts";
-import { decodeSlotStats, encodeLastSlot, SLOT_STATS, type SlotStats } from "../../execution/state-machine/index.ts";
+import {
+  decodeSlotStats,
+  encodeLastSlot,
+  SLOT_STATS,
+  type SlotStats,
+  WITHOUT_SIZES,
+} from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyScope, slotsInScope } from "./shards.ts";
 
@@ -31,6 +37,9 @@ const LIMIT_DEFAULT = 16;
 /** The maximum number of slots in one request to a leader. */
 const SLOTS_PER_READ = 2_048;
 
+/** If a query selects at most this many slots, it is cheaper to measure their sizes one by one than to measure all. */
+const MEASURED_SINGLY_MAX = 128;
+
 const INVALID_SLOT = err("Invalid or out of range slot");
 const INVALID_LIMIT = err(`Limit has to lie in between 1 and ${SLOT_COUNT} (maximum number of slots).`);
 const UNKNOWN_METRIC = err(`Unrecognized sort metric for ORDERBY. The metrics are ${[...METRICS.keys()].join(", ")}.`);
@@ -41,12 +50,12 @@ export type StatsBySlot = readonly (readonly [slot: number, stats: SlotStats])[]
 
 /**
  * Asks the leaders for the statistics of a range of slots, in ascending order. With `redirect`, the shards that another
- * node leads are left out.
+ * node leads are left out. If `withSizes` is false, `diskBytes` is 0, which saves most of the work.
  */
 export function collectSlotStats(
   node: NodeApi,
   redirect: boolean,
-  range: SlotRange,
+  range: SlotRange & { readonly withSizes?: boolean },
   done: (result: StatsBySlot | ErrorReply) => void,
 ): void {
   const parts: SlotRange[] = [];
@@ -67,13 +76,32 @@ export function collectSlotStats(
       pending -= 1;
       if (pending === 0) done(failure ?? found.flat());
     };
-    const args = [encodeLastSlot(to)];
+    const args = range.withSizes === false ? [encodeLastSlot(to), WITHOUT_SIZES] : [encodeLastSlot(to)];
     node.execute({ spec: SLOT_STATS, args, slot: from as Slot, redirect: false, allowStale: false, complete });
+  }
+}
+
+/** Fills in the `diskBytes` of slots whose statistics were collected without them. */
+function addSizes(node: NodeApi, slots: StatsBySlot, done: (result: StatsBySlot | ErrorReply) => void): void {
+  const diskBytes = new Map<number, number>();
+  let failure: ErrorReply | undefined;
+  let pending = slots.length;
+  if (pending === 0) return done([]);
+  for (const [slot] of slots) {
+    collectSlotStats(node, false, { from: slot, to: slot }, (result) => {
+      if ("type" in result) failure ??= result;
+      else diskBytes.set(slot, result[0]?.[1].diskBytes ?? 0);
+      pending -= 1;
+      if (pending > 0) return;
+      done(failure ?? slots.map(([each, stats]) => [each, { ...stats, diskBytes: diskBytes.get(each) as number }]));
+    });
   }
 }
 
 interface Query {
   readonly range: SlotRange;
+  /** True if the slots are selected first, and the sizes of only those are measured afterwards. */
+  readonly selectsFirst: boolean;
   select(all: StatsBySlot): StatsBySlot;
 }
 
@@ -87,7 +115,7 @@ function parseRange(args: readonly Uint8Array[]): Query | ErrorReply {
   const [from, to] = args.map((arg) => integerIn(0, SLOT_COUNT - 1, arg));
   if (from === undefined || to === undefined) return INVALID_SLOT;
   if (from > to) return err(`Start slot number ${from} is greater than end slot number ${to}`);
-  return { range: { from, to }, select: (all) => all };
+  return { range: { from, to }, selectsFirst: false, select: (all) => all };
 }
 
 function parseOrder([metric, ...rest]: readonly Uint8Array[]): Query | ErrorReply {
@@ -108,7 +136,8 @@ function parseOrder([metric, ...rest]: readonly Uint8Array[]): Query | ErrorRepl
   }
   const select = (all: StatsBySlot): StatsBySlot =>
     [...all].sort(([, a], [, b]) => (sign ?? -1) * (a[field] - b[field])).slice(0, limit ?? LIMIT_DEFAULT);
-  return { range: ALL_SLOTS, select };
+  const selectsFirst = field !== "diskBytes" && (limit ?? LIMIT_DEFAULT) <= MEASURED_SINGLY_MAX;
+  return { range: ALL_SLOTS, selectsFirst, select };
 }
 
 /** The names are encoded once, because a reply repeats them for up to 16,384 slots. */
@@ -128,9 +157,13 @@ export const slotStatsHandlers = (node: NodeApi): NodeHandlers<KeyScope> => ({
     const query = name === "slotsrange" ? parseRange(args) : name === "orderby" ? parseOrder(args) : SYNTAX_ERROR;
     if ("type" in query) return query;
     const asyncReply = new AsyncReply();
-    collectSlotStats(node, redirect, query.range, (result) =>
-      asyncReply.complete("type" in result ? result : statsReply(query.select(result))),
-    );
+    const complete = (result: StatsBySlot | ErrorReply): void =>
+      asyncReply.complete("type" in result ? result : statsReply(result));
+    collectSlotStats(node, redirect, { ...query.range, withSizes: !query.selectsFirst }, (all) => {
+      if ("type" in all) complete(all);
+      else if (query.selectsFirst) addSizes(node, query.select(all), complete);
+      else complete(query.select(all));
+    });
     return asyncReply;
   },
 });
