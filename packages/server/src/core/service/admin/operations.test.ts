@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { DurationHistogram, memoryBudget } from "../../base/index.ts";
-import { allCommands } from "../../execution/commands/index.ts";
+import { allCommands, err } from "../../execution/commands/index.ts";
+import type { Request } from "../../replication/replica/index.ts";
 import {
   UNREAD_REPLIES_BYTES_MAX,
   UNREAD_REPLIES_CHECK_MS,
@@ -10,6 +11,7 @@ import { WAIT_MS_MAX } from "../connection/handlers/wait.ts";
 import { MONITOR_OUTPUT_BYTES_MAX } from "../connection/state/monitors.ts";
 import type { FakeClient, Shown } from "../connection/testing/fake-client.ts";
 import { infoOf, WALL_MS, world } from "../connection/testing/world.ts";
+import { COUNT_READS_IN_FLIGHT_MAX, LeaderKeyCounts } from "../keyspace/leader-key-counts.ts";
 import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/command-log.ts";
 
 test("SLOWLOG lists the commands that were slow from arrival to reply, newest first", () => {
@@ -436,6 +438,21 @@ test("INFO keyspace does not wait for a shard that has no leader", () => {
   const { node, client } = world({ manual: true });
   node.leaderless = true;
   expect(client.ask("INFO", "keyspace")).toBe("# Keyspace\r\n");
+});
+
+test("INFO keyspace stops asking the leaders while too many of its reads are unanswered", () => {
+  const { node } = world({ manual: true });
+  const reads: Request[] = [];
+  node.execute = (request) => void reads.push(request);
+  const counts = new LeaderKeyCounts(node);
+  let answered = 0;
+  const ask = (): void => counts.read({ redirect: false }, () => (answered += 1));
+  for (let asked = 0; asked <= COUNT_READS_IN_FLIGHT_MAX && answered === 0; asked += 1) ask();
+  expect(answered).toBe(1);
+  expect(reads.length).toBeLessThanOrEqual(COUNT_READS_IN_FLIGHT_MAX);
+  for (const read of reads.splice(0)) read.complete(err("no leader"));
+  ask();
+  expect(reads.length).toBeGreaterThan(0);
 });
 
 test("INFO: sections by name, `all`, `default`, several; statistics of commands", () => {

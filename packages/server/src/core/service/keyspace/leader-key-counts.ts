@@ -6,6 +6,11 @@ import { type KeyScope, oneSlotPerShard, slotsInScope } from "./shards.ts";
 
 /** A healthy shard replies much sooner. Operators need INFO most when a shard is not healthy, so the wait is short. */
 const WAIT_MS_MAX = 500;
+/**
+ * A read stays in flight after its client has stopped waiting or has disconnected. Without this limit, the reads of a
+ * shard that does not reply could take up the node's capacity for forwarding commands.
+ */
+export const COUNT_READS_IN_FLIGHT_MAX = 2_048;
 
 interface Wait {
   readonly untilMs: number;
@@ -19,8 +24,9 @@ interface Wait {
  */
 export class LeaderKeyCounts {
   readonly #node: NodeApi;
-  /** Oldest first. Each belongs to a client's command, so their number is limited. */
+  /** Oldest first. Each has a read in flight, so their number is limited too. */
   readonly #waits: Set<Wait> = new Set();
+  #readsInFlight = 0;
 
   constructor(node: NodeApi) {
     this.#node = node;
@@ -35,14 +41,15 @@ export class LeaderKeyCounts {
 
   /**
    * The result leaves out a shard that has no reachable leader, replies with an error, or does not reply within
-   * WAIT_MS_MAX. `done` may be called synchronously.
+   * WAIT_MS_MAX. It is empty if too many reads are in flight. `done` may be called synchronously.
    */
   read(scope: KeyScope, done: (counts: KeyCountsByShard) => void): void {
     const node = this.#node;
     const shards = oneSlotPerShard(slotsInScope(scope, node).filter(({ group }) => this.#hasReachableLeader(group)));
     const countsByShard = new Map<GroupId, readonly KeyCounts[]>();
     let pending = shards.size;
-    if (pending === 0) return done(countsByShard);
+    if (pending === 0 || this.#readsInFlight + pending > COUNT_READS_IN_FLIGHT_MAX) return done(countsByShard);
+    this.#readsInFlight += pending;
     const wait: Wait = {
       untilMs: node.nowMs + WAIT_MS_MAX,
       end: () => {
@@ -54,18 +61,11 @@ export class LeaderKeyCounts {
       const complete = (reply: Reply): void => {
         const counts = decodeDatabaseCounts(reply);
         if (counts !== undefined) countsByShard.set(shard, counts);
+        this.#readsInFlight -= 1;
         pending -= 1;
         if (pending === 0) wait.end();
       };
-      node.execute({
-        spec: SHARD_KEYS,
-        args: [ALL_DATABASES],
-        shard,
-        slot,
-        redirect: false,
-        allowStale: false,
-        complete,
-      });
+      node.execute({ spec: SHARD_KEYS, args: [ALL_DATABASES], slot, redirect: false, allowStale: false, complete });
     }
   }
 
