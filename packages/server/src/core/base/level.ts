@@ -6,9 +6,9 @@
  * Each Raft group stores its level in its replicated state, and raises it with a log entry, so all its replicas switch
  * at the same index. The level is not taken from the cluster map, because replicas see a new map at different times.
  *
- * Levels 1 and 2 have been released and never change. Their entries are applied by the same rules for ever, bugs
- * included, because a replica of an older release may apply the same entries. Code that depends on a level must name it
- * by number, because `LEVEL_NEWEST` rises with the next release.
+ * Levels 1 to 3 have been released and never change. Their entries are applied by the same rules for ever, bugs
+ * included, because a replica of an older release may apply the same entries. Code that depends on a level asks for a
+ * named rule (rules.ts), because `LEVEL_NEWEST` rises with the next release.
  */
 export type Level = number;
 
@@ -18,5 +18,7 @@ export const LEVEL_1: Level = 1;
 export const LEVEL_2: Level = 2;
 /** The level of release 0.3.0. */
 export const LEVEL_3: Level = 3;
+/** The level of release 0.4.0. */
+export const LEVEL_4: Level = 4;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
-export const LEVEL_NEWEST: Level = LEVEL_3;
+export const LEVEL_NEWEST: Level = LEVEL_4;
