@@ -1,6 +1,6 @@
 import { ClientError, RespError } from "@sherd/client";
 import { type Command, InvalidArgumentError } from "commander";
-import { LEVEL_2, META_GROUP, SherdError } from "../core/base/index.ts";
+import { firstLevelOf, META_GROUP, rulesAt, SherdError } from "../core/base/index.ts";
 import { type ClusterStatus, type NodeSummary, needsUpgradeTo } from "../daemon/status-summary.ts";
 import { credentialsOf } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
@@ -107,7 +107,7 @@ async function changeMembership(
   done: (reply: string) => string,
 ): Promise<ExitCode> {
   const status = await clusterStatus(options);
-  const able = status.nodes.filter(({ levels }) => levels !== undefined && levels.newest >= LEVEL_2);
+  const able = status.nodes.filter(({ levels }) => levels !== undefined && rulesAt(levels.newest).changesMembership);
   const node = able.find(({ name }) => name === mapLeader(status)) ?? able[0];
   const reply =
     node === undefined
@@ -140,7 +140,7 @@ export function describeRefusal(refusal: string, status: ClusterStatus, args: re
   const cannotLoad = refusal.startsWith("LOADING ") && mapLeader(status) === undefined;
   const isMapDown = refusal.startsWith("CLUSTERDOWN ") && (args[0] !== "REBALANCE" || mapLeader(status) === undefined);
   if (isMapDown || cannotLoad) return `Nothing was changed: ${noQuorum(status)}`;
-  return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(args) : refusal}`;
+  return `Nothing was changed: ${needsUpgradeTo(firstLevelOf("changesMembership"), status) ? finishFirst(args) : refusal}`;
 }
 
 function noQuorum({ nodes }: ClusterStatus): string {

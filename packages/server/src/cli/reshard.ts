@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   type GroupId,
-  LEVEL_3,
   latin1,
   META_GROUP,
+  rulesAt,
   SherdError,
   SLOT_COUNT,
   type SlotRange,
@@ -115,7 +115,7 @@ async function reshard(options: ReshardOptions): Promise<ExitCode> {
 /** Chooses the node to send orders to, which is the meta group's leader if there is one. */
 function nodeForOrders({ groups, nodes }: ClusterStatus): NodeSummary | undefined {
   const leader = groups.find(({ group }) => group === META_GROUP)?.leader;
-  const able = nodes.filter(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
+  const able = nodes.filter(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
   return able.find(({ name }) => name === leader) ?? able[0];
 }
 
@@ -180,7 +180,7 @@ async function measureSlots(
   moves: readonly SlotMove[],
 ): Promise<Map<number, number>> {
   const slotBytes = new Map<number, number>();
-  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
+  const node = nodes.find(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
   if (node === undefined || moves.length === 0) return slotBytes;
   const first = Math.min(...moves.map(({ from }) => from));
   const last = Math.max(...moves.map(({ to }) => to));

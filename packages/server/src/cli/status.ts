@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
+import { isOlderLevel, LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import { slotCountOf } from "../core/replication/cluster/index.ts";
 import {
   allGroupsOf,
@@ -129,7 +129,7 @@ export function formatStatus(status: ClusterStatus): string {
 /** Describes the cluster's format level, but only if it is below the newest level. */
 function levelOf({ groups }: ClusterStatus): string {
   const lowest = Math.min(...groups.map(({ level }) => level ?? LEVEL_NEWEST));
-  return lowest < LEVEL_NEWEST ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
+  return isOlderLevel(lowest) ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
 }
 
 function describeCrossShard(summary: CrossShardSummary): string {

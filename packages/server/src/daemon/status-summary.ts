@@ -1,5 +1,12 @@
-import type { GroupId, Level, NodeId } from "../core/base/index.ts";
-import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
+import {
+  type GroupId,
+  LEVEL_1,
+  LEVEL_NEWEST,
+  type Level,
+  META_GROUP,
+  type NodeId,
+  rulesAt,
+} from "../core/base/index.ts";
 import type { GroupStatus, LevelsStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import {
@@ -163,7 +170,8 @@ export function summarize(
   });
   const ok = groups.every((group) => group.leader !== undefined);
   // Replicas cannot move at format level 1.
-  const rebalancing = groups[0]?.level !== LEVEL_1 && hasPendingMoves(map, (node) => replies.has(node));
+  const rebalancing =
+    rulesAt(groups[0]?.level ?? LEVEL_NEWEST).changesMembership && hasPendingMoves(map, (node) => replies.has(node));
   return {
     ok,
     clusterId: map.clusterId,

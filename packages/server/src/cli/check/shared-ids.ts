@@ -1,4 +1,4 @@
-import { ByteReader, LEVEL_1, LEVEL_3, type Slot } from "../../core/base/index.ts";
+import { ByteReader, LEVEL_1, rulesAt, type Slot } from "../../core/base/index.ts";
 import { hasLegacyId, idOf, pagesBelow, topPagesOf } from "../../core/storage/btree/index.ts";
 import { RowKind, type StoredDatabase, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
 import { describeBytes } from "../target/types.ts";
@@ -41,7 +41,7 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
     const system = (name: string): Promise<Uint8Array | undefined> =>
       new Promise((resolve) => rows.system(first.prefix, name, resolve));
     const [levelRow, valuesRow] = [await system("level"), await system("values")];
-    const isHarmless = (levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()) >= LEVEL_3;
+    const isHarmless = rulesAt(levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()).hasUnsharedValueIds;
     const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
     const databases = storedDbs.filter(({ group }) => group === first.group);
     const ownership = await ownershipOf(rows, storedDbs, first.group);

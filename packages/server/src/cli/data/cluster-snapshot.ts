@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { DATABASES, LEVEL_NEWEST, SherdError, type SlotRange } from "../../core/base/index.ts";
+import { DATABASES, LEVELS, SherdError, type SlotRange } from "../../core/base/index.ts";
 import {
   PACKED_PAGE_NAME_BYTES,
   SNAPSHOT_LOST,
@@ -68,7 +68,7 @@ export class ClusterSnapshot {
       throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
     }
     const snapshot = new ClusterSnapshot(store, listOf(reply));
-    if (Number(listOf(reply)[2]) <= LEVEL_NEWEST) return snapshot;
+    if (LEVELS.includes(Number(listOf(reply)[2]))) return snapshot;
     await snapshot.close();
     return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };
   }

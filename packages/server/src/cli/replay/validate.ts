@@ -1,4 +1,4 @@
-import { KEY_BYTES_MAX, LEVEL_3, requestLimitsAt } from "../../core/base/index.ts";
+import { KEY_BYTES_MAX, LEVEL_NEWEST, requestLimitsAt } from "../../core/base/index.ts";
 import {
   arityFits,
   checkArguments,
@@ -11,7 +11,7 @@ import {
 import type { Command } from "../data/index.ts";
 import { Unsupported } from "./rewrite.ts";
 
-const LIMITS = requestLimitsAt(LEVEL_3);
+const LIMITS = requestLimitsAt(LEVEL_NEWEST);
 
 /**
  * Throws Unsupported for a command that sherd refuses in every state, for example because it does not know an option.
@@ -24,7 +24,7 @@ export function mustBeValid(command: Command): void {
   if (spec === undefined || !arityFits(spec, args.length)) return;
   // The reasons do not include the sizes, because the report has one line for each reason.
   if (sizeRefusalOf(args, LIMITS) !== undefined) throw new Unsupported("the command exceeds sherd's size limits");
-  const refusal = checkArguments(spec, args, LEVEL_3);
+  const refusal = checkArguments(spec, args, LEVEL_NEWEST);
   if (refusal?.type === "error") throw new Unsupported(`sherd refuses ${spec.name.toUpperCase()}: ${refusal.text}`);
   if (keysOf(spec, args).some(({ length }) => length > KEY_BYTES_MAX))
     throw new Unsupported(`a key is longer than ${KEY_BYTES_MAX / 1024} KiB`);

@@ -47,13 +47,13 @@ export { hashTagOfSlot } from "./hash-tags.ts";
 export * from "./ids.ts";
 export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 export * from "./large-requests.ts";
-export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_4, LEVEL_NEWEST, type Level } from "./level.ts";
+export { isOlderLevel, LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_4, LEVEL_NEWEST, LEVELS, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { median } from "./median.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
-export { firstLevelOf, type Rule, type Rules, rulesAt } from "./rules.ts";
+export { firstLevelOf, NEWEST_RULES, type Rule, type Rules, rulesAt } from "./rules.ts";
 export { SeededRandom } from "./seeded-random.ts";
 export {
   DATABASES,

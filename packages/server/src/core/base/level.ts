@@ -22,3 +22,8 @@ export const LEVEL_3: Level = 3;
 export const LEVEL_4: Level = 4;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
 export const LEVEL_NEWEST: Level = LEVEL_4;
+/** All levels that this version knows, in ascending order. */
+export const LEVELS: readonly Level[] = Array.from({ length: LEVEL_NEWEST }, (_, at) => at + 1);
+
+/** True if this version can upgrade from the level. */
+export const isOlderLevel = (level: Level): boolean => level < LEVEL_NEWEST;

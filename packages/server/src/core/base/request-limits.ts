@@ -1,5 +1,6 @@
-import { LEVEL_3, type Level } from "./level.ts";
+import { LEVEL_2, LEVELS, type Level } from "./level.ts";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_COMMAND_BYTES_MAX, PATTERN_BYTES_MAX } from "./limits.ts";
+import { NEWEST_RULES, type Rules, rulesAt } from "./rules.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -9,6 +10,8 @@ const MIB = 1024 * KIB;
  * be acceptable to nodes of older releases.
  */
 export interface RequestLimits {
+  /** The rules of the level, which decide the options and features that a client may use. */
+  readonly rules: Rules;
   /** The arguments of one command, including its name. */
   readonly argumentsMax: number;
   readonly argumentBytesMax: number;
@@ -29,6 +32,7 @@ export interface RequestLimits {
 
 /** The limits of format levels 1 and 2, at which a command has to fit into one entry. They must never change. */
 export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
+  rules: rulesAt(LEVEL_2),
   argumentsMax: 16_384,
   argumentBytesMax: LEVEL_2_VALUE_BYTES_MAX,
   commandBytesMax: ONE_ENTRY_COMMAND_BYTES_MAX,
@@ -47,6 +51,7 @@ export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
  * one step, which takes a few seconds.
  */
 export const REQUEST_LIMITS: RequestLimits = {
+  rules: NEWEST_RULES,
   argumentsMax: 1_100_000,
   argumentBytesMax: 128 * MIB,
   commandBytesMax: 144 * MIB,
@@ -59,8 +64,12 @@ export const REQUEST_LIMITS: RequestLimits = {
   watchedKeysMax: 250_000,
 };
 
-export const requestLimitsAt = (level: Level): RequestLimits =>
-  level >= LEVEL_3 ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS;
+const LIMITS_BY_LEVEL: readonly RequestLimits[] = LEVELS.map(rulesAt).map((rules) => ({
+  ...(rules.hasLargeRequests ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS),
+  rules,
+}));
+
+export const requestLimitsAt = (level: Level): RequestLimits => LIMITS_BY_LEVEL[level - 1] ?? REQUEST_LIMITS;
 
 /** The memory that a parsed argument takes in addition to its bytes. */
 export const ARGUMENT_OVERHEAD_BYTES = 100;

@@ -6,6 +6,124 @@ import { LEVEL_NEWEST, type Level } from "./level.ts";
  * released level never changes, and a new rule gets the unreleased level.
  */
 const FIRST_LEVELS = {
+  // Level 2
+  /** Databases other than 0 exist. */
+  hasDatabases: 2,
+  /** The keys of a command may be in several slots of its shard. */
+  allowsKeysInSeveralSlots: 2,
+  /** Hashes, lists, sets, sorted sets and streams exist, and a shard has hash seeds for them. */
+  hasCollections: 2,
+  /** Rows are loaded and charged for while each command runs, so a replica can pause inside an entry. */
+  appliesCommandByCommand: 2,
+  /** INCRBYFLOAT accepts numbers of 1e308 and above. */
+  acceptsAllDoubles: 2,
+  /** Nodes can be added and removed, and replicas can be moved and rebuilt. */
+  changesMembership: 2,
+  /** An idle group stops sending heartbeats. */
+  quiescesIdleGroups: 2,
+
+  // Level 3: stored values
+  /** No two values get the same id, and a write repairs a value that may share its id (`btree/value-id.ts`). */
+  hasUnsharedValueIds: 3,
+  /** A value is identified by its slot and its id, instead of by its id alone. */
+  scopesValueIdsBySlot: 3,
+  /** A long string is stored in pages, and may exceed LEVEL_2_VALUE_BYTES_MAX. */
+  hasLargeStrings: 3,
+  /** An element of a collection may exceed LEVEL_2_VALUE_BYTES_MAX. */
+  hasLargeElements: 3,
+
+  // Level 3: limits and charges
+  /** A command may span several entries, and keys and transactions have higher limits. */
+  hasLargeRequests: 3,
+  /** Replies have a higher limit. A large one is kept apart from its session and is sent in parts. */
+  hasLargeReplies: 3,
+  /** A command may use more rows, memory and work, and the errors name these limits. */
+  hasHigherCommandLimits: 3,
+  /** Temporary memory and buffered writes count toward a command's limit. */
+  chargesForMemory: 3,
+  /** A value or a page counts as memory once, and reading a page again counts as work. */
+  chargesRepeatedReadsAsWork: 3,
+  /** Each command of a transaction has a fixed charge, in addition to that for its arguments. */
+  chargesForQueuedCommands: 3,
+  /** DBSIZE, KEYS and FLUSHDB are charged for the uncommitted changes that they visit. */
+  chargesForVisitedChanges: 3,
+  /** The scan of a collection uses the current matcher, and aborts before a match that could cost too much. */
+  boundsPatternMatching: 3,
+  /** LPOS, XPENDING and random samples stop collecting once no reply could hold the result. */
+  boundsReplyElements: 3,
+
+  // Level 3: commands
+  /** BITOP has DIFF, DIFF1, ANDOR and ONE. */
+  hasBitopSetOperations: 3,
+  /** BITCOUNT accepts a start without an end. */
+  allowsBitcountWithoutEnd: 3,
+  /** SET can compare with the current value, as in IFEQ. */
+  hasSetComparisons: 3,
+  /** HSCAN has NOVALUES, and ZSCAN has NOSCORES. */
+  scansNamesOnly: 3,
+  /** XADD and XTRIM have KEEPREF, DELREF and ACKED. */
+  hasStreamReferenceOptions: 3,
+  /** XREAD accepts the ID `+`. */
+  readsLastStreamEntry: 3,
+  /** Blocking commands reject the timeouts that Redis rejects. */
+  checksTimeoutsStrictly: 3,
+  /** The lag of a consumer group allows for entries that were removed before it read them. */
+  excludesRemovedEntriesFromLag: 3,
+  /** A union of sorted sets adds up scores in Redis' order, which decides how they are rounded. */
+  sumsSmallestSetFirst: 3,
+  /** A lexical range has no members outside it, even if scores differ. */
+  scansLexRangesOfMixedScores: 3,
+  /** DBSIZE in a script or transaction counts an expired key once after it is replaced. */
+  countsReplacedExpiredKeyOnce: 3,
+  /** WATCH notices SWAPDB, expired fields, and a missing key that was created and deleted. */
+  watchesIndirectChanges: 3,
+  /** Clients can enable keyspace notifications. */
+  hasKeyspaceEvents: 3,
+  /** Clients can enable CLIENT TRACKING. */
+  hasClientTracking: 3,
+
+  // Level 3: scripts
+  /** Scripts run on the build of Lua that has the higher limits. */
+  usesSecondLuaBuild: 3,
+  /** Scripts know the names of commands that release 0.2.0 lacks. */
+  scriptsKnowLaterCommands: 3,
+  /** Scripts may call FLUSHDB and FLUSHALL. */
+  scriptsMayFlush: 3,
+  /** In a script, every blocking command behaves as if it had timed out. */
+  scriptsMayCallBlockingCommands: 3,
+  /** A script cannot publish a message that is too large to send. */
+  limitsScriptMessages: 3,
+  /** `redis.log` is charged like a command. */
+  chargesForScriptLogs: 3,
+  /** A script that is stopped at a limit is charged for its instructions. */
+  chargesForStoppedScripts: 3,
+  /** A script cannot return an error whose prefix nodes act on. */
+  masksReservedScriptErrors: 3,
+
+  // Level 3: sessions and the cluster
+  /** A session header says whether the session is a client's. */
+  flagsClientSessions: 3,
+  /** A client session records when it was opened, and the sessions' clock is removed with the last one. */
+  timesSessionsFromOpening: 3,
+  /** A full session still accepts its oldest unacknowledged write. */
+  admitsOldestSessionWrite: 3,
+  /** A shard passes commands that need other shards to the coordinator. */
+  hasCoordinator: 3,
+  /** Slots can move between shards, with their client sessions. */
+  movesSlots: 3,
+  /** The shards of a new cluster get the same hash seeds. */
+  sharesHashSeeds: 3,
+  /** A cluster that is created at this level starts with NEW_CLUSTER_SETTINGS. */
+  hasNewClusterSettings: 3,
+  /** A leader may serve reads under a lease. */
+  hasReadLeases: 3,
+  /** A forwarded read carries its sender's confirmation of the leader's term. */
+  confirmsTermInForwardedReads: 3,
+  /** A node answers the queries of its peers. */
+  answersPeerQueries: 3,
+  /** A node tells its peers that a long command blocks it. */
+  announcesBusyNodes: 3,
+
   // Level 4: time
 
   // Level 4: expiry
@@ -34,6 +152,8 @@ export function rulesAt(level: Level): Rules {
   assert(rules !== undefined, "a format level is a positive integer");
   return rules;
 }
+
+export const NEWEST_RULES: Rules = rulesAt(LEVEL_NEWEST);
 
 /** Returns the lowest format level at which the rule holds. */
 export const firstLevelOf = (rule: Rule): Level => FIRST_LEVELS[rule];

@@ -1,8 +1,6 @@
 import {
   type GroupId,
   type LargeRequestLimits,
-  LEVEL_2,
-  LEVEL_3,
   type NodeId,
   type RequestLimits,
   requestLimitsAt,
@@ -65,25 +63,12 @@ export class Node implements NodeApi {
     this.recovery = this.components.recovery;
     this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;
-    this.requestLimits = this.#currentRequestLimits(options);
+    this.requestLimits = requestLimitsAt(this.components.upgrade.expectedLevel);
     this.onTick(() => {
-      this.requestLimits = this.#currentRequestLimits(options);
+      this.requestLimits = requestLimitsAt(this.components.upgrade.expectedLevel);
       // A tick listener may return a deadline for its next call. Returning none lets an idle node skip ticks.
       return undefined;
     });
-  }
-
-  /**
-   * Returns the size limits for commands, which are higher at format level 3 than at level 2. The higher limits apply
-   * as soon as the cluster is on its way to level 3. Otherwise a new cluster, which raises its level just after it has
-   * started, would refuse large writes for a moment. Such a write is accepted, and waits for the new level.
-   */
-  #currentRequestLimits({ levels }: NodeOptions): RequestLimits {
-    // This node refuses peers that support only a level below `minPeerLevel`. Such peers cannot hold the level back.
-    const refusesOlderPeers = levels.minPeerLevel >= LEVEL_3;
-    // An obstacle is something that the operator must do before the level can rise, such as upgrading a node.
-    const willReachLevel3 = refusesOlderPeers || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
-    return requestLimitsAt(willReachLevel3 ? LEVEL_3 : LEVEL_2);
   }
 
   // --- Topology

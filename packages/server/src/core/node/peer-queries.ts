@@ -1,4 +1,4 @@
-import { LEVEL_3, type NodeId } from "../base/index.ts";
+import { type NodeId, rulesAt } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import { encodeQuery, MessageTag, type QueryMessage } from "../replication/messages/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
@@ -54,7 +54,7 @@ export class PeerQueries {
     const { env, links, upgrade, numbers } = this.#deps;
     const level = upgrade.levelOf(node);
     if (!links.isUp(node) || level === undefined) return "down";
-    if (level < LEVEL_3) return "older";
+    if (!rulesAt(level).answersPeerQueries) return "older";
     const id = numbers.next();
     this.#pending.set(id, { node, done });
     links.send(node, encodeQuery(MessageTag.query, { id, body: query }), QUERY_QUEUE_BYTES_MAX);

@@ -1,4 +1,4 @@
-import { assert, LEVEL_3, type NodeId, type RateLimitedLog } from "../base/index.ts";
+import { assert, type NodeId, type RateLimitedLog, rulesAt } from "../base/index.ts";
 import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import { FrameQueue } from "./frame-queue.ts";
@@ -106,7 +106,7 @@ export class Link {
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
     const control = this.#controlStream();
     this.#unsentBusyEnd = undefined;
-    if (control === undefined || control.peerLevel < LEVEL_3) return;
+    if (control === undefined || !rulesAt(control.peerLevel).announcesBusyNodes) return;
     if (!control.hasBackpressure) control.sendBusy(message, isBlocked);
     else if (!isBlocked) this.#unsentBusyEnd = message;
   }

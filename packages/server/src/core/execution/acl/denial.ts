@@ -1,5 +1,13 @@
 import { KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
-import { arityFits, type CommandSpec, channelsOf, type ErrorReply, err, keysOf } from "../commands/index.ts";
+import {
+  arityFits,
+  type CommandSpec,
+  channelsOf,
+  checkArguments,
+  type ErrorReply,
+  err,
+  keysOf,
+} from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
 
@@ -49,7 +57,7 @@ function deniedKey(
 ): string | undefined {
   if (spec.keysIn !== undefined) {
     // The key positions are known only for arguments that `check` accepts.
-    if (spec.check?.(args) !== undefined) return undefined;
+    if (checkArguments(spec, args) !== undefined) return undefined;
   } else if (spec.keys.first === 0) {
     return undefined;
   }
@@ -72,7 +80,7 @@ function derivedKeysDenial(
   args: readonly Uint8Array[],
   nameBytesMax: number,
 ): Denial | undefined {
-  if (spec.derivedKeysIn === undefined || spec.check?.(args) !== undefined) return undefined;
+  if (spec.derivedKeysIn === undefined || checkArguments(spec, args) !== undefined) return undefined;
   const [first] = spec.derivedKeysIn(args);
   if (first === undefined || patterns.some(({ text, read }) => read && text === "*")) return undefined;
   return {

@@ -3,6 +3,7 @@
  * The handlers of collections work this way. Code may throw only before the command's first write.
  */
 
+import { type Rules } from "../../base/index.ts";
 import { CommandAborted } from "../../storage/btree/index.ts";
 import { ABORTED, type CommandSpec, type Handler, type Reply } from "./types.ts";
 
@@ -19,10 +20,10 @@ export class ReplyError extends Error {
 
 /** Turns a parser that throws `ReplyError` into a `CommandSpec.check`, which returns the error reply. */
 export const toCheck =
-  (parse: (args: readonly Uint8Array[]) => unknown): NonNullable<CommandSpec["check"]> =>
-  (args) => {
+  (parse: (args: readonly Uint8Array[], rules: Rules) => unknown): NonNullable<CommandSpec["check"]> =>
+  (args, rules) => {
     try {
-      parse(args);
+      parse(args, rules);
       return undefined;
     } catch (error) {
       if (error instanceof ReplyError) return error.reply;

@@ -1,9 +1,9 @@
 import {
   EMPTY_BYTES,
-  LEVEL_1,
-  LEVEL_2,
   LEVEL_2_BITOP_BYTES_MAX,
-  LEVEL_3,
+  type Rule,
+  type Rules,
+  rulesAt,
   type Slot,
   STRING_BYTES_MAX,
 } from "../../base/index.ts";
@@ -199,7 +199,8 @@ type Source = readonly Extent[];
 
 /** An operator of BITOP. `fill` computes the result in `into`, which is zeroed and has the longest source's length. */
 interface Combination {
-  readonly level: number;
+  /** The rule that introduces the operation, unless every format level has it. */
+  readonly rule?: Rule;
   readonly sourcesMin: 1 | 2;
   readonly costPerByte: number;
   fill(into: Uint8Array, first: Source, others: readonly Source[]): void;
@@ -213,7 +214,6 @@ function fold(operation: Operation, into: Uint8Array, first: Source, others: rea
 }
 
 const folding = (operation: Operation): Combination => ({
-  level: LEVEL_1,
   sourcesMin: 1,
   costPerByte: 1,
   fill: (into, first, others) => fold(operation, into, first, others),
@@ -221,7 +221,7 @@ const folding = (operation: Operation): Combination => ({
 
 /** Combines the first source into the union of the others. */
 const withUnion = (operation: Operation): Combination => ({
-  level: LEVEL_3,
+  rule: "hasBitopSetOperations",
   sourcesMin: 2,
   costPerByte: 1,
   fill(into, first, others) {
@@ -248,20 +248,20 @@ const COMBINATIONS: ReadonlyMap<string, Combination> = new Map<string, Combinati
   ["or", folding(OR)],
   ["xor", folding(XOR)],
   ["not", folding(NOT)],
-  ["diff", { ...folding(AND_NOT), level: LEVEL_3, sourcesMin: 2 }],
+  ["diff", { ...folding(AND_NOT), rule: "hasBitopSetOperations", sourcesMin: 2 }],
   ["diff1", withUnion(AND_NOT)],
   ["andor", withUnion(AND)],
   // It handles single bytes, where the others handle four at a time.
-  ["one", { level: LEVEL_3, sourcesMin: 1, costPerByte: 4, fill: fillUnique }],
+  ["one", { rule: "hasBitopSetOperations", sourcesMin: 1, costPerByte: 4, fill: fillUnique }],
 ]);
 
-function combinationOf(name: Uint8Array, level: number): Combination | undefined {
+function combinationOf(name: Uint8Array, rules: Rules): Combination | undefined {
   const combination = COMBINATIONS.get(word(name));
-  return combination !== undefined && combination.level <= level ? combination : undefined;
+  return combination?.rule === undefined || rules[combination.rule] ? combination : undefined;
 }
 
-function checkOperation(args: readonly Uint8Array[], level: number): Reply | undefined {
-  const combination = combinationOf(args[0] as Uint8Array, level);
+function checkOperation(args: readonly Uint8Array[], rules: Rules): Reply | undefined {
+  const combination = combinationOf(args[0] as Uint8Array, rules);
   if (combination === undefined) return SYNTAX_ERROR;
   const [name, sources] = [word(args[0] as Uint8Array), args.length - 2];
   if (sources < combination.sourcesMin)
@@ -270,7 +270,7 @@ function checkOperation(args: readonly Uint8Array[], level: number): Reply | und
 }
 
 function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  const combination = combinationOf(args[0] as Uint8Array, context.level);
+  const combination = combinationOf(args[0] as Uint8Array, rulesAt(context.level));
   if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
   let isCached = context.metadata(slot, key) !== undefined;
@@ -285,7 +285,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (!isStringOrMissing(row)) return WRONG_TYPE;
     rows.push(row);
     sum += stringLength(row);
-    if (sum > LEVEL_2_BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
+    if (sum > LEVEL_2_BITOP_BYTES_MAX && !rulesAt(context.level).hasLargeStrings) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
   if (!isCached || !context.charge(sum * combination.costPerByte)) return ABORTED;
@@ -360,8 +360,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     replies: ["integer"],
     events: stores("set"),
     cost: { values: { first: 3, last: -1, step: 1 } },
-    check: (args) => checkOperation(args, LEVEL_3),
-    checkBelowLevel3: (args) => checkOperation(args, LEVEL_2),
+    check: checkOperation,
     run: combine,
   },
 ]);

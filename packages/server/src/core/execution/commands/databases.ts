@@ -9,9 +9,6 @@ import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { ABORTED, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
-/** From this format level on, databases other than 0 exist. */
-export const LEVEL_OF_DATABASES = 2;
-
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");
 

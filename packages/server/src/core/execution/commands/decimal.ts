@@ -1,4 +1,4 @@
-import { LEVEL_1, type Level, latin1 } from "../../base/index.ts";
+import { type Level, latin1, rulesAt } from "../../base/index.ts";
 
 /**
  * An exact decimal number. Every replica must compute the same sum on any processor, and 0.1 + 0.2 must be 0.3. Redis
@@ -21,7 +21,7 @@ interface DecimalRange {
 const DOUBLE: DecimalRange = { digits: 309, below: BigInt(Number.MAX_VALUE) + 1n };
 /** The range at format level 1, which rejects 1e308 and above. */
 const DOUBLE_AT_LEVEL_1: DecimalRange = { digits: 308, below: 10n ** 308n };
-export const rangeAt = (level: Level): DecimalRange => (level === LEVEL_1 ? DOUBLE_AT_LEVEL_1 : DOUBLE);
+export const rangeAt = (level: Level): DecimalRange => (rulesAt(level).acceptsAllDoubles ? DOUBLE : DOUBLE_AT_LEVEL_1);
 /** A number with more leading zeros after the decimal point is treated as zero. */
 const LEADING_ZEROS_MAX = 100;
 const FRACTION_DIGITS_MAX = 17;

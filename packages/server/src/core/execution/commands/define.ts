@@ -33,8 +33,6 @@ export type ShardCommand = ClientCommand &
     | "derivedKeysIn"
     | "blocks"
     | "check"
-    | "checkFromLevel3"
-    | "checkBelowLevel3"
     | "cost"
     | "events"
     | "isReplySelfContained"
@@ -151,8 +149,6 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     blocks: fields.blocks,
     repliesAsync: fields.repliesAsync,
     check: fields.check,
-    checkFromLevel3: fields.checkFromLevel3,
-    checkBelowLevel3: fields.checkBelowLevel3,
     run: fields.run,
     events: fields.events,
     isReplySelfContained: fields.isReplySelfContained,

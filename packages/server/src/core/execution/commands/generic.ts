@@ -1,10 +1,10 @@
-import { bytesEqual, databaseOf, LEVEL_1, type Slot } from "../../base/index.ts";
+import { bytesEqual, databaseOf, firstLevelOf, LEVEL_1, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { copyValue } from "./collections/copy.ts";
 import { copyRehashed, needsRehash } from "./collections/rehash.ts";
 import { moveValue } from "./collections/unshared-id.ts";
 import { READS_NO_VALUE } from "./costs.ts";
-import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
+import { databaseNamed, SAME_OBJECTS } from "./databases.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { moves, replaces } from "./events/key-rules.ts";
@@ -276,7 +276,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     cost: { values: ONE_KEY },
     levelWith(args) {
       const { database = 0 } = copyOptions(args) as CopyOptions;
-      return database === 0 ? LEVEL_1 : LEVEL_OF_DATABASES;
+      return database === 0 ? LEVEL_1 : firstLevelOf("hasDatabases");
     },
     check(args) {
       const options = copyOptions(args);

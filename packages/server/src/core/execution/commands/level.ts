@@ -1,29 +1,27 @@
 import {
   databaseOf,
+  firstLevelOf,
   hasMultiSlotFlag,
   isLargeRequest,
   LARGE_REQUEST_LIMITS,
   LEVEL_2_REQUEST_LIMITS,
-  LEVEL_3,
+  LEVEL_NEWEST,
   type Level,
+  rulesAt,
   type Slot,
 } from "../../base/index.ts";
-import { LEVEL_OF_DATABASES } from "./databases.ts";
 import { watchedCountOf } from "./transaction-format.ts";
 import type { CommandSpec } from "./types.ts";
 import { keysOf } from "./validate.ts";
-
-/** From this format level on, the keys of a command may be in several slots of its shard. */
-const LEVEL_OF_ANY_SLOTS: Level = 2;
 
 const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || keysIn !== undefined;
 
 /** Returns the lowest format level at which a log entry may contain the command, including any commands inside it. */
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
-  if (exceedsLevel2(spec, args)) return LEVEL_3;
-  let level = levelOfOneCommand(spec, args);
-  if (databaseOf(slot) > 0) level = Math.max(level, LEVEL_OF_DATABASES);
-  if (hasMultiSlotFlag(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
+  let level = spec.commandsIn === undefined ? levelOfOneCommand(spec, args) : spec.level;
+  if (exceedsLevel2(spec, args)) level = Math.max(level, firstLevelOf("hasLargeRequests"));
+  if (databaseOf(slot) > 0) level = Math.max(level, firstLevelOf("hasDatabases"));
+  if (hasMultiSlotFlag(slot) && hasKeys(spec)) level = Math.max(level, firstLevelOf("allowsKeysInSeveralSlots"));
   if (spec.commandsIn === undefined) return level;
   let commands = 0;
   for (const part of spec.commandsIn(args)) {
@@ -31,7 +29,9 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
     commands += 1;
   }
   const { transactionCommandsMax, watchedKeysMax } = LEVEL_2_REQUEST_LIMITS;
-  return commands > transactionCommandsMax || watchedCountOf(args[0] as Uint8Array) > watchedKeysMax ? LEVEL_3 : level;
+  return commands > transactionCommandsMax || watchedCountOf(args[0] as Uint8Array) > watchedKeysMax
+    ? Math.max(level, firstLevelOf("hasLargeRequests"))
+    : level;
 }
 
 /** True if the command is too large for one log entry, or has a key that is too long for older releases. */
@@ -42,6 +42,16 @@ function exceedsLevel2(spec: CommandSpec, args: readonly Uint8Array[]): boolean 
 
 const isLong = ({ length }: Uint8Array): boolean => length > LEVEL_2_REQUEST_LIMITS.keyBytesMax;
 
-/** Returns the level that the command's opcode and arguments need, ignoring any commands inside it. */
-const levelOfOneCommand = ({ level, levelWith, checkBelowLevel3 }: CommandSpec, args: readonly Uint8Array[]): Level =>
-  checkBelowLevel3?.(args) === undefined ? (levelWith?.(args) ?? level) : LEVEL_3;
+/** Returns the lowest level that has the command and whose rules accept its arguments. */
+function levelOfOneCommand({ level, levelWith, check }: CommandSpec, args: readonly Uint8Array[]): Level {
+  let lowest = levelWith?.(args) ?? level;
+  while (lowest < LEVEL_NEWEST && check?.(args, rulesAt(lowest)) !== undefined) lowest += 1;
+  return lowest;
+}
+
+/** True if the command exists at the level. */
+export const existsAt = (level: Level, spec: CommandSpec): boolean => spec.level <= level;
+
+/** True if a log entry at the level may contain the command. */
+export const fitsLevel = (level: Level, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean =>
+  level >= LEVEL_NEWEST || levelOf(spec, slot, args) <= level;

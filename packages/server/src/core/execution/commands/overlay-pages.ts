@@ -1,4 +1,4 @@
-import { LEVEL_3, type Paging, type Slot } from "../../base/index.ts";
+import { type Paging, rulesAt, type Slot } from "../../base/index.ts";
 import { idOf, type PageEdit, type UnlinkedPage, unsharedIdOf } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { slotFor } from "./slots.ts";
@@ -25,7 +25,7 @@ export class OverlayPages implements CollectionPages {
 
   constructor(base: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
     this.#base = base;
-    this.#isBySlot = base.level >= LEVEL_3;
+    this.#isBySlot = rulesAt(base.level).scopesValueIdsBySlot;
   }
 
   get meter(): CollectionPages["meter"] {

@@ -4,9 +4,9 @@ import {
   canRetainWithoutCopy,
   databaseOf,
   hashSlotOf,
-  LEVEL_3,
   type Level,
   mapKeyOf,
+  rulesAt,
   type Slot,
 } from "../../base/index.ts";
 import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../storage/store/index.ts";
@@ -71,7 +71,7 @@ export class Overlay implements TransactionRows {
 
   /** DBSIZE, KEYS and FLUSHDB visit all changes, and a script can call them in a loop. */
   #chargeForAllChanges(): void {
-    if (this.level >= LEVEL_3) this.charge(this.#changes.size * CHANGE_VISIT_WORK_BYTES);
+    if (rulesAt(this.level).chargesForVisitedChanges) this.charge(this.#changes.size * CHANGE_VISIT_WORK_BYTES);
   }
 
   #discard(database: number): void {
@@ -237,7 +237,10 @@ export class Overlay implements TransactionRows {
       if (count === undefined || existed === undefined) return undefined;
       // The base's count includes expired keys. Below format level 3, such a key stays counted when it is replaced.
       const wasCounted =
-        existed || (!isCleared && this.level >= LEVEL_3 && this.#base.presenceOf?.(at, key) === "expired");
+        existed ||
+        (!isCleared &&
+          rulesAt(this.level).countsReplacedExpiredKeyOnce &&
+          this.#base.presenceOf?.(at, key) === "expired");
       count += (row === null ? 0 : 1) - (wasCounted ? 1 : 0);
     }
     return count;

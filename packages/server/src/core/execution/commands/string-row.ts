@@ -3,7 +3,14 @@
  * the strings that are too long for one row.
  */
 
-import { LEVEL_2_VALUE_BYTES_MAX, LEVEL_3, type Level, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import {
+  LEVEL_2_VALUE_BYTES_MAX,
+  type Level,
+  type Rules,
+  rulesAt,
+  type Slot,
+  STRING_BYTES_MAX,
+} from "../../base/index.ts";
 import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { err } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
@@ -20,9 +27,11 @@ export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row
   return bytes === undefined ? ABORTED : { type: "bulk", bytes };
 }
 
+export const stringBytesMaxOf = (rules: Rules): number =>
+  rules.hasLargeStrings ? STRING_BYTES_MAX : LEVEL_2_VALUE_BYTES_MAX;
+
 /** The maximum length of a string at a format level. */
-export const stringBytesMaxAt = (level: Level): number =>
-  level >= LEVEL_3 ? STRING_BYTES_MAX : LEVEL_2_VALUE_BYTES_MAX;
+export const stringBytesMaxAt = (level: Level): number => stringBytesMaxOf(rulesAt(level));
 
 /**
  * Declares the argument checks of a command whose limits follow from the maximum length of a string. That length is
@@ -30,9 +39,8 @@ export const stringBytesMaxAt = (level: Level): number =>
  */
 export const checksWithLimit = (
   check: (args: readonly Uint8Array[], bytesMax: number) => Reply | undefined,
-): Required<Pick<CommandSpec, "check" | "checkBelowLevel3">> => ({
-  check: (args) => check(args, STRING_BYTES_MAX),
-  checkBelowLevel3: (args) => check(args, LEVEL_2_VALUE_BYTES_MAX),
+): Required<Pick<CommandSpec, "check">> => ({
+  check: (args, rules) => check(args, stringBytesMaxOf(rules)),
 });
 
 /** Returns an error if an argument is too long to be stored. */

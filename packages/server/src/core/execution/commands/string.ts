@@ -11,7 +11,7 @@
  * that the key's row is not in memory. In that case the handler runs again when the row has been fetched.
  */
 
-import { assert, LEVEL_2_VALUE_BYTES_MAX, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import { assert, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
@@ -23,7 +23,15 @@ import { isWord } from "./keywords.ts";
 import { meetsCondition } from "./string-conditions.ts";
 import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import { bulkOf, CHECK_VALUE, checksWithLimit, isStringOrMissing, putString, valueTooLong } from "./string-row.ts";
+import {
+  bulkOf,
+  CHECK_VALUE,
+  checksWithLimit,
+  isStringOrMissing,
+  putString,
+  stringBytesMaxOf,
+  valueTooLong,
+} from "./string-row.ts";
 import {
   ABORTED,
   type CommandContext,
@@ -98,7 +106,7 @@ function readsValue(args: readonly Uint8Array[]): boolean {
 }
 
 /** Implements SETEX and PSETEX, whose arguments are key, TTL and value. */
-function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "checkBelowLevel3" | "run"> {
+function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
     ...checksWithLimit((args, bytesMax) => {
       const expiry = parseExpiry(name, form, args[1] as Uint8Array, 0);
@@ -186,8 +194,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     events: SET,
     // For admission control, `values` gives the keys whose values the command reads. A plain SET reads no value.
     cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
-    check: (args) => checkSet(args, STRING_BYTES_MAX, true),
-    checkBelowLevel3: (args) => checkSet(args, LEVEL_2_VALUE_BYTES_MAX, false),
+    check: (args, rules) => checkSet(args, stringBytesMaxOf(rules), rules.hasSetComparisons),
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;

@@ -1,9 +1,9 @@
 import {
   bytesEqual,
   LEVEL_2_VALUE_BYTES_MAX,
-  LEVEL_3,
   type Level,
   PAGING,
+  rulesAt,
   WORK_PER_ARGUMENT_BYTES,
 } from "../../base/index.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
@@ -17,7 +17,7 @@ import { lastKeyIndex } from "./validate.ts";
 export function growthOf(spec: CommandSpec, args: readonly Uint8Array[], level: Level): number {
   if (spec.commandsIn !== undefined) return costsIn(spec.commandsIn(args), level).growth;
   const growth = spec.cost.growth?.(args) ?? 0;
-  return level >= LEVEL_3 ? growthInPages(growth) : Math.min(growth, LEVEL_2_VALUE_BYTES_MAX);
+  return rulesAt(level).hasLargeStrings ? growthInPages(growth) : Math.min(growth, LEVEL_2_VALUE_BYTES_MAX);
 }
 
 /** From level 3 on, a write at a large offset adds at most one page, because holes are not stored. */
@@ -30,7 +30,7 @@ export function costsIn(commands: TransactionBody, level: Level): TransactionCos
     commands.costs = costs;
   }
   const { costs } = commands;
-  if (level < LEVEL_3 || costs.growth === costs.pagedGrowth) return costs;
+  if (!rulesAt(level).hasLargeStrings || costs.growth === costs.pagedGrowth) return costs;
   return {
     ...costs,
     growth: costs.pagedGrowth,

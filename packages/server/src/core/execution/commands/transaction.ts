@@ -1,12 +1,4 @@
-import {
-  assert,
-  LEVEL_1,
-  LEVEL_3,
-  type Level,
-  SherdError,
-  type Slot,
-  WORK_PER_ARGUMENT_BYTES,
-} from "../../base/index.ts";
+import { assert, type Level, rulesAt, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runCommand } from "./events/recorder.ts";
@@ -27,7 +19,7 @@ import {
   NO_KEYS,
   type Reply,
 } from "./types.ts";
-import { arityFits } from "./validate.ts";
+import { arityFits, checkArguments } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
 /**
@@ -86,7 +78,9 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       commandsIn: (args) => decode(args).commands,
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
       run: (context, slot, args) =>
-        context.level === LEVEL_1 ? runAtLevel1(context, slot, decode(args)) : run(context, slot, decode(args)),
+        rulesAt(context.level).appliesCommandByCommand
+          ? run(context, slot, decode(args))
+          : runAtLevel1(context, slot, decode(args)),
     });
   return {
     read: internal(200, ["readonly"]),
@@ -118,7 +112,7 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
     isEmpty = false;
     if (!arityFits(spec, args.length)) return wrongArity(spec.name);
     if (!writes && spec.flags.includes("write")) return MALFORMED;
-    const error = spec.check?.(args);
+    const error = checkArguments(spec, args);
     if (error !== undefined) return error;
     costs.add(spec, args);
   }
@@ -132,7 +126,9 @@ const ARGUMENT_WORK_BYTES = 256;
 
 /** The work that a command of a transaction is charged before it runs. */
 const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
-  level < LEVEL_3 ? args.length * WORK_PER_ARGUMENT_BYTES : COMMAND_WORK_BYTES + args.length * ARGUMENT_WORK_BYTES;
+  rulesAt(level).chargesForQueuedCommands
+    ? COMMAND_WORK_BYTES + args.length * ARGUMENT_WORK_BYTES
+    : args.length * WORK_PER_ARGUMENT_BYTES;
 
 /**
  * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
@@ -178,7 +174,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Han
     if (!rows.charge(0)) return ABORTED;
     if (reply === ABORTED) progress.isComplete = false;
     if (reply === ABORTED || !progress.isComplete) continue;
-    progress.bytes += context.level < LEVEL_3 ? replyBytesBelowLevel3(reply) : replyBytes(reply);
+    progress.bytes += rulesAt(context.level).hasLargeReplies ? replyBytes(reply) : replyBytesBelowLevel3(reply);
     if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
     progress.objects += objectCountOf(reply);
     if (progress.objects > objectsMax) return tooManyElements(objectsMax);

@@ -3,7 +3,7 @@
  * reads and writes its shard; and `CommandSpec`, which describes a command to the rest of the server.
  */
 
-import type { Level, Slot } from "../../base/index.ts";
+import { type Level, type Rules, type Slot } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
 import type { CostEstimate, TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule } from "./events/types.ts";
@@ -185,18 +185,12 @@ export interface CommandSpec {
    * Validates the arguments before the command is replicated, and returns an error if they are invalid whatever the
    * data. Accepted arguments enter the log and must keep their meaning for ever, so this must also reject options that
    * are not implemented yet.
+   *
+   * Scripts see these errors, so the result for a released level never changes: a new option or a stricter check must
+   * depend on `rules`. A write stays out of the log until the shard has a level whose rules accept it. `run` may still
+   * get arguments that only a lower level accepts.
    */
-  readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /**
-   * A stricter check that replaces `check` from format level 3 on. `check` itself cannot change, because a script in an
-   * older log entry must see the same errors when that entry is applied again.
-   */
-  readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /**
-   * Replaces `check` below format level 3, for a command that had lower limits or fewer options there. Arguments that
-   * only this check rejects make the command need level 3.
-   */
-  readonly checkBelowLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  readonly check?: (args: readonly Uint8Array[], rules: Rules) => Reply | undefined;
   /** The handler of a command with an opcode. */
   readonly run?: Handler;
   /** Derives the command's keyspace notifications. Scripts and transactions have none of their own. */

@@ -7,11 +7,12 @@ import {
   type GroupId,
   hashSlotOf,
   KEY_BYTES_MAX,
-  LEVEL_2_REQUEST_LIMITS,
-  LEVEL_3,
+  LEVEL_NEWEST,
+  LEVELS,
   type Level,
   type RequestLimits,
   requestLimitsAt,
+  rulesAt,
   type Slot,
   slot as toSlot,
   withMultiSlotFlag,
@@ -105,21 +106,27 @@ function slotOfKeys(
 }
 
 /**
- * Runs the command's own argument check, and returns its error, if any. A command may have different checks for
- * different format levels (`CommandSpec.check`), and `level` selects one. Without `level`, the most lenient check runs.
+ * Runs the command's own argument check with the rules of `level`, and returns its error, if any. Without `level`, it
+ * accepts whatever the rules of any level accept.
  *
- * `limits` are the request limits of the cluster. During an upgrade they are still those of level 2. The check for the
- * older levels then runs whatever `level` is.
+ * `limits` are the request limits of the cluster. During an upgrade they have the rules of a lower level, which must
+ * then accept the arguments too.
  */
 export function checkArguments(
   spec: CommandSpec,
   args: readonly Uint8Array[],
-  level: Level | undefined,
+  level?: Level,
   limits?: RequestLimits,
 ): Reply | undefined {
-  if (limits === LEVEL_2_REQUEST_LIMITS && spec.checkBelowLevel3 !== undefined) return spec.checkBelowLevel3(args);
-  if (level === undefined) return spec.check?.(args);
-  return ((level >= LEVEL_3 ? spec.checkFromLevel3 : spec.checkBelowLevel3) ?? spec.check)?.(args);
+  const { check } = spec;
+  if (check === undefined) return undefined;
+  const rules = rulesAt(level ?? LEVEL_NEWEST);
+  const clusterError = limits === undefined || limits.rules === rules ? undefined : check(args, limits.rules);
+  if (clusterError !== undefined) return clusterError;
+  const error = check(args, rules);
+  if (error === undefined || level !== undefined) return error;
+  for (const other of LEVELS) if (check(args, rulesAt(other)) === undefined) return undefined;
+  return error;
 }
 
 /**

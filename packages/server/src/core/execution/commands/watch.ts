@@ -1,4 +1,4 @@
-import { LEVEL_3, type Slot } from "../../base/index.ts";
+import { rulesAt, type Slot } from "../../base/index.ts";
 import { CommandAborted, nextExpiryOf } from "../../storage/btree/index.ts";
 import { RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { Hash } from "./collections/hash-slow-path.ts";
@@ -54,7 +54,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
     const row = context.metadata(slot, key);
     if (row === undefined) isComplete = false;
     else items.push(integer(versionOf(context, slotFor(slot, key), row)));
-    if (context.level < LEVEL_3) continue;
+    if (!rulesAt(context.level).watchesIndirectChanges) continue;
     if (row === null && reportsAbsence) {
       absentSince = Math.max(absentSince ?? 0, context.history?.absentSince(slotFor(slot, key), key) ?? 0);
       moves += context.history?.movesOf(slotFor(slot, key)) ?? 0;

@@ -1,10 +1,10 @@
 import {
   databaseOf,
   Glob,
-  LEVEL_3,
   latin1,
   latin1Bytes,
   PATTERN_BYTES_MAX,
+  rulesAt,
   type Slot,
   withDatabaseNumber,
 } from "../../base/index.ts";
@@ -157,7 +157,7 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
 function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => HandlerResult): HandlerResult {
   const count = context.keyCount(slot);
   if (count === undefined) return ABORTED;
-  if (count > LISTED_KEYS_MAX) return context.level < LEVEL_3 ? TOO_MANY_BELOW_LEVEL_3 : TOO_MANY;
+  if (count > LISTED_KEYS_MAX) return rulesAt(context.level).hasCoordinator ? TOO_MANY : TOO_MANY_BELOW_LEVEL_3;
   if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return ABORTED;
   const keys = context.keysOf(slot);
   return keys === undefined ? ABORTED : run(keys);

@@ -1,4 +1,4 @@
-import { LEVEL_3, type Slot } from "../../base/index.ts";
+import { rulesAt, type Slot } from "../../base/index.ts";
 import {
   type ABORTED,
   type CommandContext,
@@ -20,7 +20,7 @@ const NOT_IN_READS = err(
  */
 export function keyspaceCommandOf(spec: CommandSpec, { level }: CommandContext): CommandSpec | undefined {
   const command = wholeKeyspaceCommandOf(spec);
-  return command !== undefined && isWrite(command) && level < LEVEL_3 ? undefined : command;
+  return command !== undefined && isWrite(command) && !rulesAt(level).scriptsMayFlush ? undefined : command;
 }
 
 /** Runs a result of `keyspaceCommandOf`. `slot` selects the database. */
@@ -33,5 +33,7 @@ export function runKeyspaceCommand(
 ): Reply | typeof ABORTED {
   // A read runs concurrently with applying, so it would not see all keys as of one point in time.
   if (isRead && spec !== wholeKeyspace.dbsize) return NOT_IN_READS;
-  return spec.check?.(args) ?? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);
+  return (
+    spec.check?.(args, rulesAt(context.level)) ?? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args)
+  );
 }

@@ -1,4 +1,4 @@
-import { LEVEL_3, type Level } from "../../base/index.ts";
+import { type Level, rulesAt } from "../../base/index.ts";
 import { type CommandSpec, commandByName } from "../commands/index.ts";
 
 /** The commands of release 0.2.0. This list must never change. */
@@ -28,5 +28,7 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
  */
 export function commandKnownAt(level: Level, name: Uint8Array): CommandSpec | undefined {
   const spec = commandByName(name);
-  return spec === undefined || level >= LEVEL_3 || NAMES_OF_LEVEL_2.has(spec.name) ? spec : undefined;
+  return spec === undefined || rulesAt(level).scriptsKnowLaterCommands || NAMES_OF_LEVEL_2.has(spec.name)
+    ? spec
+    : undefined;
 }

@@ -1,4 +1,4 @@
-import { LEVEL_3, type Level } from "../../base/index.ts";
+import { type Level, rulesAt } from "../../base/index.ts";
 import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3, type LuaBuild } from "./limits.ts";
 import { LuaRuntime } from "./runtime.ts";
 
@@ -26,6 +26,6 @@ export class LuaRuntimes {
   }
 
   at(level: Level): LuaRuntime {
-    return level < LEVEL_3 ? this.#level2 : this.#level3;
+    return rulesAt(level).usesSecondLuaBuild ? this.#level3 : this.#level2;
   }
 }

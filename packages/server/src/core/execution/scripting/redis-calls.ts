@@ -3,10 +3,10 @@ import {
   BumpAllocator,
   CHANNEL_BYTES_MAX,
   databaseOf,
-  LEVEL_3,
   type Level,
   PUBLISHED_BYTES_MAX,
   requestLimitsAt,
+  rulesAt,
   type Slot,
   u32At,
   withDatabaseNumber,
@@ -23,6 +23,7 @@ import {
   databaseNamed,
   type ErrorReply,
   err,
+  existsAt,
   hasOtherShards,
   isCrossSlotError,
   isWrite,
@@ -193,8 +194,9 @@ export class RedisCalls implements CallHandler {
     const spec = shardCommandOf(command, args);
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
     const { readOnly, user, context, trace } = this.#run;
-    const isForbidden = spec.flags.includes("noscript") && !(mayBlock(spec) && context.level >= LEVEL_3);
-    if (isForbidden || spec.level > context.level) return NOT_FROM_SCRIPT;
+    const isForbidden =
+      spec.flags.includes("noscript") && !(mayBlock(spec) && rulesAt(context.level).scriptsMayCallBlockingCommands);
+    if (isForbidden || !existsAt(context.level, spec)) return NOT_FROM_SCRIPT;
     const denied = user === undefined ? undefined : denialIn(user, spec, args, this.#run.context.level);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
@@ -222,7 +224,11 @@ export class RedisCalls implements CallHandler {
     const lookup = spec.derivedKeysIn !== undefined && this.#isOnlyShard ? ONE_SHARD : shardOf;
     const slot = validateCommand(spec, args, lookup, context.level);
     if (typeof slot !== "number") return isCrossSlotError(slot) ? this.#escalate(slot) : slot;
-    if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args, context.level) !== undefined)
+    if (
+      !rulesAt(context.level).scriptsMayCallBlockingCommands &&
+      spec.family === "stream" &&
+      spec.blocks?.(args, context.level) !== undefined
+    )
       return blockOption(name);
     if (shardOf(slot) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
@@ -285,7 +291,7 @@ export class RedisCalls implements CallHandler {
         return waitReply(args);
       case "publish":
       case "spublish":
-        if (context.level >= LEVEL_3 && isTooLargeToPublish(args)) return TOO_LARGE_TO_PUBLISH;
+        if (rulesAt(context.level).limitsScriptMessages && isTooLargeToPublish(args)) return TOO_LARGE_TO_PUBLISH;
         context.chargeBuffered?.(EFFECT_BYTES + (first as Uint8Array).length + (second as Uint8Array).length);
         this.effects.push({
           type: "publish",
@@ -312,7 +318,7 @@ export class RedisCalls implements CallHandler {
   log(logLevel: number, text: Uint8Array): void {
     const { context } = this.#run;
     context.chargeBuffered?.(EFFECT_BYTES + text.length);
-    if (context.level >= LEVEL_3) this.charge(CALL_WORK_BYTES);
+    if (rulesAt(context.level).chargesForScriptLogs) this.charge(CALL_WORK_BYTES);
     this.effects.push({ type: "log", logLevel, text: text.slice() });
   }
 }

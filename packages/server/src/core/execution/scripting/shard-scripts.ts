@@ -1,10 +1,10 @@
 import {
   assert,
   LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_3,
   type Level,
   latin1,
   REPLY_OBJECTS_MAX,
+  rulesAt,
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
@@ -283,7 +283,7 @@ export class ShardScripts implements Scripts {
       if (typeof result === "string") {
         // Charge the instructions of the stopped script. Otherwise a transaction could contain any number of scripts
         // that each run until their limit.
-        if (overlay.level >= LEVEL_3) calls.charge(0);
+        if (rulesAt(overlay.level).chargesForStoppedScripts) calls.charge(0);
         return stopErrors[result];
       }
       calls.charge(result.length);
@@ -291,7 +291,7 @@ export class ShardScripts implements Scripts {
       const reply = parseScriptReply(result);
       overlay.commit();
       for (const effect of calls.effects) this.#effects.push(effect);
-      return overlay.level >= LEVEL_3 ? withoutReservedPrefix(reply) : reply;
+      return rulesAt(overlay.level).masksReservedScriptErrors ? withoutReservedPrefix(reply) : reply;
     } catch (error) {
       if (error === RUN_ABORTED) return ABORTED;
       throw error;

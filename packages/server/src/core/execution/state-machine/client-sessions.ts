@@ -4,8 +4,8 @@ import {
   CLIENT_SESSION_WINDOW,
   coverageProbe,
   isInRange,
-  LEVEL_3,
   type Level,
+  rulesAt,
   SESSION_IDLE_MS,
   SESSION_REPLY_BYTES_MAX,
   type Slot,
@@ -249,7 +249,7 @@ export class ClientSessions {
     }
     // The client cannot acknowledge later writes before it has the reply to this one. If their stored replies could
     // block this write, the session would be deadlocked.
-    if (sequence === session.ackedBelow && level >= LEVEL_3) return undefined;
+    if (sequence === session.ackedBelow && rulesAt(level).admitsOldestSessionWrite) return undefined;
     return this.#isFull(session) || sequence >= session.ackedBelow + this.#limits.window
       ? errorReply(SESSION_ERROR.full, "too many replies are kept for clients; take those that wait, and try again")
       : undefined;

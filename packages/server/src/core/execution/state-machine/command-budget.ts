@@ -3,10 +3,10 @@ import {
   coverageProbe,
   LEVEL_1,
   LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_3,
   type Level,
   mapKeyOf,
   REPLY_BYTES_MAX,
+  rulesAt,
   SMALL_VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../admission/index.ts";
@@ -59,19 +59,20 @@ export class CommandBudget {
   }
 
   protected resetBudget(limits: CommandLimits, level: Level): void {
-    this.limits = level < LEVEL_3 ? (limits.belowLevel3 ?? limits) : limits;
+    this.limits = rulesAt(level).hasHigherCommandLimits ? limits : (limits.belowLevel3 ?? limits);
     const { rowsMax, valuesBytesMax, workBytesMax } = this.limits;
     this.lookupsLeft = rowsMax;
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
-    this.replyBytesMax = level < LEVEL_3 ? LEVEL_2_REPLY_BYTES_MAX : REPLY_BYTES_MAX;
+    this.replyBytesMax = rulesAt(level).hasLargeReplies ? REPLY_BYTES_MAX : LEVEL_2_REPLY_BYTES_MAX;
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
     this.#error = undefined;
     this.shardLevel = level;
-    this.#rememberAllBelow =
-      level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE);
+    this.#rememberAllBelow = rulesAt(level).chargesRepeatedReadsAsWork
+      ? valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE)
+      : Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -116,7 +117,7 @@ export class CommandBudget {
 
   chargeBuffered(bytes: number): void {
     // An exceeded limit stays exceeded, even if the command then frees memory.
-    if (this.shardLevel >= LEVEL_3 && this.valuesLeft >= 0) this.valuesLeft -= bytes;
+    if (rulesAt(this.shardLevel).chargesForMemory && this.valuesLeft >= 0) this.valuesLeft -= bytes;
   }
 
   protected chargeRow(): boolean {
@@ -142,7 +143,7 @@ export class CommandBudget {
     this.chargeRow();
     // Only an overflow page, which holds the bytes of a long element, is this large.
     if (bytes > 2 * SMALL_VALUE_BYTES_MAX) return this.#chargeOverflowPage(name, bytes);
-    if (this.shardLevel >= LEVEL_3) {
+    if (rulesAt(this.shardLevel).chargesRepeatedReadsAsWork) {
       const valuesLeftBefore = this.valuesLeft;
       this.chargeValue(name, bytes);
       const isFirstVisit = this.valuesLeft < valuesLeftBefore;
@@ -160,6 +161,6 @@ export class CommandBudget {
     const valuesLeftBefore = this.valuesLeft;
     if (!this.chargeValue(name, bytes) || this.lookupsLeft < 0) return false;
     const isFirstVisit = this.valuesLeft < valuesLeftBefore;
-    return isFirstVisit || this.shardLevel < LEVEL_3 || this.charge(bytes);
+    return isFirstVisit || !rulesAt(this.shardLevel).chargesRepeatedReadsAsWork || this.charge(bytes);
   }
 }

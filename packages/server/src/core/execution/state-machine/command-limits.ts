@@ -7,8 +7,8 @@ import {
   LEVEL_2_COMMAND_ROWS_MAX,
   LEVEL_2_COMMAND_VALUES_BYTES_MAX,
   LEVEL_2_COMMAND_WORK_BYTES_MAX,
-  LEVEL_3,
   type Level,
+  rulesAt,
   SherdError,
 } from "../../base/index.ts";
 import { err, type Reply, TOO_MUCH_WORK, VALUES_TOO_LARGE } from "../commands/index.ts";
@@ -69,6 +69,6 @@ const TOO_COSTLY = err(
 
 /** The reply to a command that has exceeded a limit of this level. */
 export function limitError(level: Level, limit: "values" | "work"): Reply {
-  if (level < LEVEL_3) return limit === "values" ? VALUES_TOO_LARGE : TOO_MUCH_WORK;
+  if (!rulesAt(level).hasHigherCommandLimits) return limit === "values" ? VALUES_TOO_LARGE : TOO_MUCH_WORK;
   return limit === "values" ? TOO_MUCH_MEMORY : TOO_COSTLY;
 }

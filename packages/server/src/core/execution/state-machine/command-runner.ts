@@ -1,4 +1,4 @@
-import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
+import { assert, type Index, rulesAt } from "../../base/index.ts";
 import { ABORTED, type CommandSpec, isExec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
@@ -46,7 +46,7 @@ export class CommandRunner {
    */
   run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
     const { context, databases, limits, scripts } = this.#state;
-    if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
+    if (!rulesAt(context.level).appliesCommandByCommand) return this.#runAtLevel1(spec, command, index, position);
     // `command.slot` includes the client's database number. Replace that number with the physical database.
     const slot = databases.physicalSlotOf(command.slot);
     // The LSN is unique within the shard and the same on all replicas. It becomes the version of the written rows,

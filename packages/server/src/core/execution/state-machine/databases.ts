@@ -3,8 +3,8 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  LEVEL_3,
   type Level,
+  rulesAt,
   type Slot,
   withDatabaseNumber,
 } from "../../base/index.ts";
@@ -56,7 +56,7 @@ export class Databases {
   }
 
   swap(one: number, other: number, lsn: number, level: Level): void {
-    if (level >= LEVEL_3 && one !== other) {
+    if (rulesAt(level).watchesIndirectChanges && one !== other) {
       for (const database of [one, other]) this.#lastSwaps[this.physicalNumberOf(database)] = lsn;
     }
     const numbers = this.#numbers;

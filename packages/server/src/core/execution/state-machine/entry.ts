@@ -13,8 +13,8 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  LEVEL_3,
   type Level,
+  rulesAt,
   SherdError,
   ShortInput,
   type Slot,
@@ -81,7 +81,7 @@ export interface SessionHeader {
 
 /** Returns the header in the form that a node or group at this format level understands. */
 export function sessionHeaderAt(level: Level, sessionHeader: SessionHeader | undefined): SessionHeader | undefined {
-  return level < LEVEL_3 && sessionHeader?.isFromClient === true
+  return !rulesAt(level).flagsClientSessions && sessionHeader?.isFromClient === true
     ? { ...sessionHeader, isFromClient: false }
     : sessionHeader;
 }

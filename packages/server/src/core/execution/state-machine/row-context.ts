@@ -1,4 +1,4 @@
-import { assert, coverageProbe, databaseOf, LEVEL_3, type Level, type Slot } from "../../base/index.ts";
+import { assert, coverageProbe, databaseOf, type Level, rulesAt, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { idOf, nextExpiryOf, topPagesOf } from "../../storage/btree/index.ts";
 import { NO_ROW, newRow, type Row, RowKind } from "../../storage/store/index.ts";
@@ -152,7 +152,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     const valueId = idOf(row.payload);
     // Make sure that no later value gets the same id. Format level 2 has a bug here, and omits this step. The bug is
     // kept, because old entries must have the same effect when they are replayed.
-    if (valueId !== 0 && this.level >= LEVEL_3) this.pages.markIdUsed(valueId);
+    if (valueId !== 0 && rulesAt(this.level).hasUnsharedValueIds) this.pages.markIdUsed(valueId);
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);
     const needsCleanup = valueId !== 0 || fieldExpiryMs !== 0;

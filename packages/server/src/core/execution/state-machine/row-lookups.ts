@@ -3,8 +3,8 @@ import {
   LEVEL_1,
   LEVEL_2_COMMAND_VALUES_BYTES_MAX,
   LEVEL_2_VALUE_BYTES_MAX,
-  LEVEL_3,
   type Level,
+  rulesAt,
   type Slot,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
@@ -350,8 +350,8 @@ export class RowLookups extends CommandBudget implements PageBudget {
    * not `level`, because a read follows the newest rules even on a shard that has not reached level 3.
    */
   escalate(): boolean {
-    if (this.shardLevel >= LEVEL_3) this.abortWith(NEEDS_COORDINATOR);
-    return this.shardLevel >= LEVEL_3;
+    if (rulesAt(this.shardLevel).hasCoordinator) this.abortWith(NEEDS_COORDINATOR);
+    return rulesAt(this.shardLevel).hasCoordinator;
   }
 
   /** Escalates the command, and returns true, if the key is locked or its slot has moved to another shard. */

@@ -4,11 +4,11 @@ import {
   ByteWriter,
   bytesEqual,
   LEVEL_2_COMMAND_ROWS_MAX,
-  LEVEL_3,
   type Level,
   NO_PAGING,
   PAGING,
   type Paging,
+  rulesAt,
   type Slot,
 } from "../../base/index.ts";
 import { CLAIM_PAGE, FIRST_COORDINATOR_VALUE_ID, type PageEdit, type UnlinkedPage } from "../../storage/btree/index.ts";
@@ -134,7 +134,7 @@ export class ShardPages implements CollectionPages {
   }
 
   get paging(): Paging {
-    return this.#budget.level >= LEVEL_3 ? this.level3Paging : NO_PAGING;
+    return rulesAt(this.#budget.level).hasLargeStrings ? this.level3Paging : NO_PAGING;
   }
 
   charge(bytes: number): boolean {
@@ -193,7 +193,7 @@ export class ShardPages implements CollectionPages {
 
   /** The slot under which `#recent` keeps a page. At level 2, the id alone identifies a value, even across slots. */
   #recentSlotOf(slot: Slot): number {
-    return this.#budget.level >= LEVEL_3 ? slot : 0;
+    return rulesAt(this.#budget.level).scopesValueIdsBySlot ? slot : 0;
   }
 
   #pageName(valueId: number, page: number): Uint8Array {

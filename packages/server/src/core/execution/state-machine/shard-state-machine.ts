@@ -1,4 +1,4 @@
-import { type Index, LEVEL_1, type Level, SherdError } from "../../base/index.ts";
+import { type Index, type Level, rulesAt, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Keyspace, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
@@ -162,7 +162,7 @@ export class ShardStateMachine implements StateMachine {
     // Reads use the same `context` between two calls of this method, so its clock and level are set again each time.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
-    if (context.level === LEVEL_1) {
+    if (!rulesAt(context.level).appliesCommandByCommand) {
       // Format level 1 cannot pause inside an entry, so all rows must be in memory before the first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0)
@@ -232,7 +232,7 @@ export class ShardStateMachine implements StateMachine {
       // `shouldYield` reads the clock, which is too slow to do after every command.
       if (runner.workBytes < this.#clockCheckBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;
-      if (context.level !== LEVEL_1 && shouldYield?.() === true) return YIELDED;
+      if (rulesAt(context.level).appliesCommandByCommand && shouldYield?.() === true) return YIELDED;
     }
     return ENTRY_APPLIED;
   }

@@ -6,7 +6,7 @@
  * not trusted to identify a value (see `btree/value-id.ts`).
  */
 
-import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
+import { type Level, rulesAt, type Slot } from "../../base/index.ts";
 import { hasLegacyId, idOf, unsharedIdOf } from "../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
 import { type RowChange, slotFor } from "../commands/index.ts";
@@ -14,10 +14,11 @@ import type { ShardPages } from "./shard-pages.ts";
 
 /** Returns the value id in a head row, or 0 if there is none. From level 3 on, a legacy id counts as none. */
 const trustedIdOf = (level: Level, payload: Uint8Array): number =>
-  level < LEVEL_3 ? idOf(payload) : unsharedIdOf(payload);
+  rulesAt(level).hasUnsharedValueIds ? unsharedIdOf(payload) : idOf(payload);
 
 /** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
-const nameOf = (level: Level, slot: Slot, id: number): string => `${level < LEVEL_3 ? 0 : slot} ${id}`;
+const nameOf = (level: Level, slot: Slot, id: number): string =>
+  `${rulesAt(level).scopesValueIdsBySlot ? slot : 0} ${id}`;
 
 /** Returns the names of the values in the new rows that have a value id. */
 export function valuesIn(level: Level, changes: readonly RowChange[]): Set<string> {
@@ -44,7 +45,7 @@ export function isStillReferenced(
   const id = idOf(payload);
   const nextHasId = nextRow !== undefined && nextRow.kind !== RowKind.string && idOf(nextRow.payload) !== 0;
   const next = nextHasId ? nextRow.payload : undefined;
-  if (level >= LEVEL_3 && hasLegacyId(payload)) {
+  if (rulesAt(level).hasUnsharedValueIds && hasLegacyId(payload)) {
     // Keys may share a legacy id, but it never moves between keys. If this key keeps the id, it keeps the value.
     if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
     // Otherwise the pages stay in use only if this command has claimed the id, making it exclusive to this value.

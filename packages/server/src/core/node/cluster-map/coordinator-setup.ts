@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_1, LEVEL_3, META_GROUP } from "../../base/index.ts";
+import { firstLevelOf, type GroupId, LEVEL_1, META_GROUP, rulesAt } from "../../base/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
@@ -26,7 +26,7 @@ export interface CoordinatorSetupDependencies {
 export class CoordinatorSetup {
   readonly #deps: CoordinatorSetupDependencies;
   /** The number of groups at level 3 that this node led when it last checked. */
-  #ledAtLevel = 0;
+  #ledCount = 0;
   #proposing = false;
 
   constructor(deps: CoordinatorSetupDependencies) {
@@ -39,7 +39,7 @@ export class CoordinatorSetup {
     if (coordinatorOf(map) !== undefined) return;
     this.#reportLevels();
     const meta = this.#deps.replicas.get(META_GROUP);
-    if (this.#proposing || meta?.leads !== true || meta.stateMachine.level < LEVEL_3) return;
+    if (this.#proposing || meta?.leads !== true || !rulesAt(meta.stateMachine.level).hasCoordinator) return;
     if (meta.requests.canSubmit && map.shards.every(({ group }) => this.#hasReachedLevel(group))) this.#propose(map);
   }
 
@@ -47,24 +47,24 @@ export class CoordinatorSetup {
   #reportLevels(): void {
     let led = 0;
     for (const { leads, stateMachine } of this.#deps.replicas.values())
-      if (leads && stateMachine.level >= LEVEL_3) led += 1;
-    if (led > this.#ledAtLevel) this.#deps.hints.send();
-    this.#ledAtLevel = led;
+      if (leads && rulesAt(stateMachine.level).hasCoordinator) led += 1;
+    if (led > this.#ledCount) this.#deps.hints.send();
+    this.#ledCount = led;
   }
 
   /** A level is never lowered, so a report from any replica is enough. */
   #hasReachedLevel(group: GroupId): boolean {
     const local = this.#deps.replicas.get(group)?.stateMachine.level ?? LEVEL_1;
-    return Math.max(local, this.#deps.hints.reportedLevelOf(group)) >= LEVEL_3;
+    return rulesAt(local).hasCoordinator || rulesAt(this.#deps.hints.reportedLevelOf(group)).hasCoordinator;
   }
 
   #propose(map: ClusterMap): void {
     const { hints, upgrade, mapChanges } = this.#deps;
     const nodes = placeNewShard(map, (node) => hints.isUp(node));
     if (nodes === undefined) return;
-    // In a new cluster, all data directories were created at level 3. That is also true of an old cluster whose nodes
-    // have all been replaced, but its membership has changed.
-    const isNewCluster = map.membership === undefined && upgrade.areAllCreatedAt(LEVEL_3);
+    // In a new cluster, all data directories were created at level 3 or later. That is also true of an old cluster
+    // whose nodes have all been replaced, but its membership has changed.
+    const isNewCluster = map.membership === undefined && upgrade.areAllCreatedAt(firstLevelOf("hasNewClusterSettings"));
     const settings = isNewCluster ? NEW_CLUSTER_SETTINGS : {};
     this.#proposing = true;
     // If the edit fails, the map still has no coordinator, and the next check proposes it again.

@@ -1,11 +1,11 @@
 import {
   type GroupId,
   type Index,
-  LEVEL_1,
   META_GROUP,
   NO_REPLICA,
   type NodeId,
   type ReplicaId,
+  rulesAt,
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
@@ -103,7 +103,7 @@ export class MembershipController {
     // of the map is in flight, because an instruction could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
     // Release 0.1.0 cannot apply a change of the membership.
-    if (this.#deps.upgrade.levels.minPeerLevel > LEVEL_1) this.#takeNextSteps(map.current);
+    if (rulesAt(this.#deps.upgrade.levels.minPeerLevel).changesMembership) this.#takeNextSteps(map.current);
   }
 
   #trackUnreachable({ nodes }: ClusterMap): void {
@@ -158,7 +158,7 @@ export class MembershipController {
 
   /** Returns none at format level 1, because release 0.1.0 can neither decode the report nor act on it. */
   #corruptReplicas(): ReplicaId[] {
-    if (this.#deps.upgrade.levels.minPeerLevel === LEVEL_1) return [];
+    if (!rulesAt(this.#deps.upgrade.levels.minPeerLevel).changesMembership) return [];
     return [...this.#deps.replicas.values()].filter(({ corruption }) => corruption !== undefined).map(({ id }) => id);
   }
 

@@ -1,4 +1,11 @@
-import { DATABASES, type DurationHistogram, type GroupId, LEVEL_3, META_GROUP, type NodeId } from "../../base/index.ts";
+import {
+  DATABASES,
+  type DurationHistogram,
+  firstLevelOf,
+  type GroupId,
+  META_GROUP,
+  type NodeId,
+} from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
@@ -131,8 +138,8 @@ export class StatusCollector {
       leaderlessGroups: this.#leaderlessGroups(),
       awaitsCoordinator:
         coordinatorOf(map.current) === undefined &&
-        upgrade.areAllCreatedAt(LEVEL_3) &&
-        upgrade.obstacleTo(LEVEL_3) === undefined,
+        upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
+        upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
       clock: { offsetMs: clockSkew.offsetMs, isSkewed: clockSkew.isSkewed },
       iterations: this.#deps.loop.iterations,

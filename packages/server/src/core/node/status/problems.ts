@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_1, META_GROUP } from "../../base/index.ts";
+import { type GroupId, META_GROUP, rulesAt } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
@@ -141,7 +141,7 @@ function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
 
 /** Describes when a corrupt replica will be rebuilt. */
 function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
-  if (levels.minPeerLevel === LEVEL_1) {
+  if (!rulesAt(levels.minPeerLevel).changesMembership) {
     return "will be rebuilt when the upgrade is finished (`sherd cluster upgrade --finish`)";
   }
   const members = new Set(membersOf(map, group).map(({ node }) => node));

@@ -1,7 +1,7 @@
 import { RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { groupId, latin1Bytes, SLOT_COUNT, slot } from "../../base/index.ts";
+import { groupId, latin1Bytes, NEWEST_RULES, SLOT_COUNT, slot } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import {
   functions,
@@ -49,7 +49,8 @@ function run(cluster: TestCluster, argv: readonly string[], mayRepeat = false): 
   const shard = cluster.shardOf(at);
   const isWrite = spec.flags.includes("write");
   let reply =
-    spec.check?.(args) ?? (isWrite ? shard.apply(spec.opcode, at, args) : (shard.read(spec, at, args) as Reply));
+    spec.check?.(args, NEWEST_RULES) ??
+    (isWrite ? shard.apply(spec.opcode, at, args) : (shard.read(spec, at, args) as Reply));
   if (!needsCoordinator(reply)) return reply;
   cluster.submit(command, (given) => (reply = given));
   cluster.runUntilIdle();

@@ -6,6 +6,7 @@ import {
   type Level,
   NO_REPLICA,
   type NodeId,
+  rulesAt,
   type Term,
   index as toIndex,
 } from "../../base/index.ts";
@@ -184,7 +185,7 @@ export class LeaderHints {
     executionLoad.tick(nowMs);
     if (executionLoad.isOverloaded && !wasOverloaded)
       env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
-    quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
+    quiescence.tick(this.#hosts, self, rulesAt(upgrade.levels.inForce).quiescesIdleGroups, nowMs);
   }
 
   /** Sends this node's hints to all connected nodes. */
@@ -250,8 +251,7 @@ export class LeaderHints {
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
     const replica = this.#deps.replicas.get(hint.group);
-    if (hint.level !== undefined && hint.level > this.reportedLevelOf(hint.group))
-      this.#levels.set(hint.group, hint.level);
+    if (hint.level !== undefined) this.#levels.set(hint.group, Math.max(hint.level, this.reportedLevelOf(hint.group)));
     // A replica that serves knows its leader from Raft. For any other group, routing needs the hint that is stored
     // below.
     if (replica !== undefined && replica.stopped === undefined) {

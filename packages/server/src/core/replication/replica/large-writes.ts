@@ -2,8 +2,8 @@ import {
   ASSEMBLED_BYTES_MAX,
   coverageProbe,
   ENTRY_COST_MAX,
+  firstLevelOf,
   type LargeRequestLimits,
-  LEVEL_3,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply } from "../../execution/commands/index.ts";
@@ -103,7 +103,7 @@ export class LargeWrites {
     encoder.add(
       Opcode.runStaged,
       request.slot,
-      sessionHeaderAt(LEVEL_3, request.sessionHeader),
+      sessionHeaderAt(firstLevelOf("hasLargeRequests"), request.sessionHeader),
       [splitter.id],
       request.pipelineId,
     );

@@ -1,4 +1,4 @@
-import { ENTRY_COST_MAX, type Index, LEVEL_3, type Level, type Term } from "../../base/index.ts";
+import { ENTRY_COST_MAX, type Index, type Level, rulesAt, type Term } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
 import {
@@ -198,7 +198,7 @@ export class ProposalBuilder {
     this.#cost += cost;
     // `pipelineId` identifies the client's connection. Once a shard has escalated a write, it escalates the later
     // writes with the same id too, so that they stay in order.
-    const pipelineId = level >= LEVEL_3 ? request.pipelineId : undefined;
+    const pipelineId = rulesAt(level).hasCoordinator ? request.pipelineId : undefined;
     this.#encoder.add(
       request.spec.opcode,
       request.slot,

@@ -6,8 +6,8 @@ import {
   isLargeRequest,
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
-  LEVEL_3,
   type Level,
+  rulesAt,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
@@ -84,7 +84,7 @@ export class Proposals {
 
   /** `level` is the group's format level, which limits what the entry may contain. */
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
-    if (level >= LEVEL_3 && isLargeRequest(args, this.#largeLimits)) {
+    if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
     } else this.#builder.add(request, args, clocks, level);
   }

@@ -1,4 +1,4 @@
-import { LEVEL_1, LEVEL_2_VALUE_BYTES_MAX, type Slot } from "../../base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX, rulesAt, type Slot } from "../../base/index.ts";
 import { type FutureLengths, NUMBER_BYTES_MAX } from "../../execution/commands/index.ts";
 import type { ReplicaView } from "./types.ts";
 
@@ -18,7 +18,7 @@ export const appliedLengthsIn =
   (slot, key, hasPendingRename) => {
     const { applied, level, keyspace } = replica.stateMachine;
     // Above format level 1, a replica loads rows for one command at a time, so a low estimate does little harm.
-    if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
+    if (rulesAt(level).appliesCommandByCommand) return keyspace.lengthOf(slot, key) ?? 0;
     // At level 1, a replica loads all rows of an entry at once, so the result must never be too low.
     const hasAppliedEarlierTerms = applied.term === replica.term;
     return hasAppliedEarlierTerms && !hasPendingRename ? keyspace.lengthOf(slot, key) : undefined;

@@ -2,10 +2,10 @@ import {
   type GroupId,
   isLargeRequest,
   LEVEL_1,
-  LEVEL_3,
   META_GROUP,
   type NodeId,
   REQUEST_MS_MAX,
+  rulesAt,
 } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, NEEDS_COORDINATOR, type Reply } from "../../execution/commands/index.ts";
 import { isClientCommand, SESSION_ERROR, sessionHeaderAt } from "../../execution/state-machine/index.ts";
@@ -145,7 +145,7 @@ export class IdempotentForwarder {
    */
   #confirmationOf({ group, request, extraMs }: InFlight): TermConfirmation | undefined {
     const replica = this.#dependencies.replicas.get(group);
-    if (replica?.serves !== true || replica.stateMachine.level < LEVEL_3) return undefined;
+    if (replica?.serves !== true || !rulesAt(replica.stateMachine.level).confirmsTermInForwardedReads) return undefined;
     if (extraMs > 0 || request.spec.flags.includes("write")) return undefined;
     return { replica: replica.id, term: replica.term };
   }

@@ -4,14 +4,21 @@ import {
   type GroupId,
   LEADER_CHANGE_MS,
   LEADER_WAIT_MS,
-  LEVEL_3,
-  LEVEL_NEWEST,
   META_GROUP,
+  rulesAt,
   SherdError,
   WAITING_BYTES_MAX,
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
-import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  err,
+  errorReply,
+  fitsLevel,
+  levelOf,
+  movedReply,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, membersOf } from "../cluster/index.ts";
 import type { PendingRequest, Replica, Request } from "../replica/index.ts";
@@ -339,7 +346,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  * version might be unable to apply it. Reads never need a higher level, because they are not logged.
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
-  stateMachine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > stateMachine.level;
+  !fitsLevel(stateMachine.level, spec, slot, args) && spec.flags.includes("write");
 
 /**
  * Whether a write in a client's own session must wait until the leader is sure of the shard's format level. From level
@@ -347,7 +354,9 @@ const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, ar
  * out only when it has applied an entry of its own term.
  */
 const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Request): boolean =>
-  stateMachine.level < LEVEL_3 && sessionHeader?.isFromClient === true && stateMachine.applied.term !== term;
+  !rulesAt(stateMachine.level).flagsClientSessions &&
+  sessionHeader?.isFromClient === true &&
+  stateMachine.applied.term !== term;
 
 const levelTooLowError = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 

@@ -5,10 +5,11 @@ import {
   isLargeRequest,
   LEADER_WAIT_MS,
   LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_3,
+  LEVEL_NEWEST,
   type NodeId,
   type RateLimitedLog,
   REQUEST_MS_MAX,
+  rulesAt,
 } from "../../base/index.ts";
 import {
   type CommandSpec,
@@ -270,6 +271,6 @@ export class Routing {
   #isLarge(bytes: number, group: GroupId | undefined): boolean {
     const { admission, replicas } = this.#dependencies;
     if (group === undefined || bytes <= admission.replies.limits.largeBytes) return false;
-    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3;
+    return rulesAt(replicas.get(group)?.stateMachine.level ?? LEVEL_NEWEST).hasLargeReplies;
   }
 }

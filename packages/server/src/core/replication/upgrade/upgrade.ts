@@ -3,10 +3,10 @@ import {
   coverageProbe,
   type GroupId,
   LEVEL_1,
-  LEVEL_3,
   type Level,
   META_GROUP,
   type NodeId,
+  rulesAt,
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
@@ -79,6 +79,19 @@ export class Upgrade {
   #inForce(): Level {
     let level = LEVEL_1;
     for (const { stateMachine } of this.#deps.replicas.values()) level = Math.max(level, stateMachine.level);
+    return level;
+  }
+
+  /**
+   * The highest level that the cluster has, or will reach without the operator. Clients' commands are checked at this
+   * level. Otherwise a new cluster, which raises its level just after it has started, would refuse some writes for a
+   * moment. Such a write is accepted, and waits for the level.
+   */
+  get expectedLevel(): Level {
+    const { newest, recorded } = this.#directory;
+    let level = newest;
+    // Peers below `minPeerLevel` are refused, so they cannot hold the level back.
+    while (level > recorded.minPeerLevel && this.obstacleTo(level) !== undefined) level -= 1;
     return level;
   }
 
@@ -233,7 +246,7 @@ export class Upgrade {
   /** At level 2 each shard has seeds of its own, as in release 0.2.0. */
   #encodeSeeds(level: Level): Uint8Array {
     const out = new ByteWriter(8);
-    for (const seed of level >= LEVEL_3 ? this.#hashSeeds : this.#drawSeeds()) out.u32(seed);
+    for (const seed of rulesAt(level).sharesHashSeeds ? this.#hashSeeds : this.#drawSeeds()) out.u32(seed);
     return out.copy();
   }
 

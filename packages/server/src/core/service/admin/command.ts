@@ -6,6 +6,7 @@ import {
   bulkText,
   type CommandSpec,
   categoriesOf,
+  checkArguments,
   commandByName,
   commandDocs,
   commandEntry,
@@ -43,7 +44,7 @@ function getKeys(
   if (spec.keys.first === 0 && spec.keysIn === undefined) return err("The command has no key arguments");
   if (!arityFits(spec, commandArgs.length)) return err("Invalid number of arguments specified for command");
   // The key positions depend on arguments that may be invalid. For a script, the reply is then an empty list.
-  if (spec.keysIn !== undefined && spec.check?.(commandArgs) !== undefined) {
+  if (spec.keysIn !== undefined && checkArguments(spec, commandArgs) !== undefined) {
     return spec.hasUndeclaredKeys === true ? array([]) : err("Invalid arguments specified for command");
   }
   return answer(spec, commandArgs);

@@ -1,4 +1,4 @@
-import { Glob, LEVEL_2_REQUEST_LIMITS, latin1, utf8 } from "../../base/index.ts";
+import { Glob, latin1, utf8 } from "../../base/index.ts";
 import {
   AsyncReply,
   bulkText,
@@ -18,7 +18,7 @@ const PATTERN_LENGTH_MAX = 128;
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
 
-const isUpgraded = ({ requestLimits }: AdminSources["node"]): boolean => requestLimits !== LEVEL_2_REQUEST_LIMITS;
+const isUpgraded = ({ requestLimits }: AdminSources["node"]): boolean => requestLimits.rules.hasKeyspaceEvents;
 
 function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
   const patterns = args.map(namePattern);

@@ -1,4 +1,4 @@
-import type { Slot } from "../../base/index.ts";
+import { NEWEST_RULES, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -53,7 +53,7 @@ const handlerOf =
   (spec: CommandSpec, node: NodeApi): NodeHandler<KeyspaceClient> =>
   (given, client) => {
     const args = functionArguments(spec, given, client.redirect);
-    const error = spec.check?.(args);
+    const error = spec.check?.(args, NEWEST_RULES);
     if (error !== undefined) return error;
     if (!mayCoordinate(ALL_SHARDS, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
     const asyncReply = new AsyncReply();

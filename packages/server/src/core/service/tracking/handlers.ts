@@ -1,4 +1,4 @@
-import { LEVEL_2_REQUEST_LIMITS, latin1, latin1Bytes } from "../../base/index.ts";
+import { latin1, latin1Bytes } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -97,7 +97,7 @@ function setTracking(args: readonly Uint8Array[], client: TrackingClient, source
   if (state !== "on") return state === "off" ? OK : SYNTAX_ERROR;
   const conflict = conflictOf(given, client.tracker);
   if (conflict !== undefined) return conflict;
-  if (node.requestLimits === LEVEL_2_REQUEST_LIMITS) return NOT_UPGRADED;
+  if (!node.requestLimits.rules.hasClientTracking) return NOT_UPGRADED;
   const { flags, redirect } = given;
   const mode = (["bcast", "optin", "optout"] as const).find((flag) => flags.has(flag)) ?? "default";
   const prefixes = mode === "bcast" && given.prefixes.length === 0 ? [""] : given.prefixes;

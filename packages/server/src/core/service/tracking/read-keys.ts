@@ -2,6 +2,7 @@ import {
   argumentsOfMonitorLine,
   arityFits,
   type CommandSpec,
+  checkArguments,
   commandByName,
   isExec,
   isWrite,
@@ -58,7 +59,7 @@ export function readKeysOf(command: ReadCommand, reply: Reply, withWrites: boole
     const spec = named && shardCommandOf(named, args);
     if (spec === undefined || !isRelevant(spec)) continue;
     if (isTruncated) return undefined;
-    if (arityFits(spec, args.length) && spec.check?.(args) === undefined) addKeys(result, { spec, args });
+    if (arityFits(spec, args.length) && checkArguments(spec, args) === undefined) addKeys(result, { spec, args });
   }
   return result;
 }

@@ -1,4 +1,4 @@
-import { latin1, latin1Bytes } from "../../../base/index.ts";
+import { latin1, latin1Bytes, type Rules } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
@@ -72,20 +72,21 @@ const SORTED_KEYS = blocksForOne(RowKind.sortedSet);
 const FIRST_KEY = (args: Args): BlockingRequest => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
 type Blocks = NonNullable<CommandSpec["blocks"]>;
-type BlockingFields = Pick<ShardCommand, "blocks" | "check" | "checkFromLevel3">;
+type BlockingFields = Pick<ShardCommand, "blocks" | "check">;
 
 /**
  * Returns the fields that make a command a blocking one. From format level 3 on, the timeout must also be in range. As
  * in Valkey, that is checked last.
  */
 function blockingFields(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingFields {
-  const check = toCheck(parse);
-  const checkFromLevel3 = (args: Args): Reply | undefined => {
-    const failure = check(args);
+  const checkSyntax = toCheck((args) => parse(args));
+  const check = (args: Args, rules: Rules): Reply | undefined => {
+    const failure = checkSyntax(args, rules);
+    if (!rules.checksTimeoutsStrictly) return failure;
     if (failure !== undefined && failure !== TIMEOUT_NOT_A_FLOAT) return failure;
     return secondsOutOfRange(timeoutOf(args)) ?? failure;
   };
-  return { blocks, check, checkFromLevel3 };
+  return { blocks, check };
 }
 
 const ONE = latin1Bytes("1");

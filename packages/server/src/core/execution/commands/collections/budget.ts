@@ -1,6 +1,6 @@
 /** Charges a command for work and memory, and aborts it if that exceeds its limits. The handler must be `abortable`. */
 
-import { LEVEL_3 } from "../../../base/index.ts";
+import { rulesAt } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 
@@ -27,7 +27,7 @@ export function chargeForCopy(context: CommandContext, bytes: number): void {
 
 /** Charges for temporary memory, which only level 3 limits. Call it within `withTemporaryMemory`. */
 export function chargeForMemory(context: CommandContext, bytes: number): void {
-  if (context.level < LEVEL_3) return;
+  if (!rulesAt(context.level).chargesForMemory) return;
   heldBytes += bytes;
   context.chargeBuffered?.(bytes);
   chargeOrAbort(context, 0);

@@ -1,4 +1,4 @@
-import { ELEMENT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, LEVEL_3, type Level, type Slot } from "../../../base/index.ts";
+import { ELEMENT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, type Level, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
   BufferedCollection,
@@ -19,7 +19,7 @@ import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
 /** Rejects an element that exceeds the maximum size at this format level. */
 export function checkElementSize(level: Level, member: Uint8Array, value: Uint8Array): void {
-  const bytesMax = level >= LEVEL_3 ? ELEMENT_BYTES_MAX : LEVEL_2_VALUE_BYTES_MAX;
+  const bytesMax = rulesAt(level).hasLargeElements ? ELEMENT_BYTES_MAX : LEVEL_2_VALUE_BYTES_MAX;
   if (member.length + value.length > bytesMax)
     throw new ReplyError(err(`a member and its value are at most ${bytesMax} bytes long together`));
 }
@@ -53,7 +53,7 @@ export class Collection {
     this.buffered = new BufferedCollection(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
     this.tree = this.buffered.tree(0);
     // Format level 2 could give several collections the same value id (`btree/value-id.ts`).
-    if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
+    if (row !== null && rulesAt(context.level).hasUnsharedValueIds && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
       this.buffered.pages.nextNumber = Math.max(this.buffered.pages.nextNumber, FIRST_UNSHARED_PAGE);
     }
@@ -167,7 +167,7 @@ function withSafePageIds(
   changes: EncodedChanges | undefined,
   earlier: readonly Collection[],
 ): EncodedChanges | undefined {
-  if (changes === undefined || collection.context.level < LEVEL_3) return changes;
+  if (changes === undefined || !rulesAt(collection.context.level).hasUnsharedValueIds) return changes;
   if (collection.buffered.pages.nextNumber > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
   return withUnsharedId(collection, changes, earlier);
 }

@@ -1,4 +1,4 @@
-import { LEVEL_3, type Slot } from "../../../base/index.ts";
+import { rulesAt, type Slot } from "../../../base/index.ts";
 import { idOf, markIdUnshared, pagesBelow, topPagesOf, withId } from "../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../storage/store/index.ts";
 import type { CommandContext } from "../types.ts";
@@ -42,6 +42,6 @@ export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slo
   const copy = context.pages.allocateValueId();
   for (const [page, found] of pages) context.pages.putPage(to, copy, page, found);
   const payload = withId(row.payload, copy);
-  if (context.level >= LEVEL_3) markIdUnshared(payload, false);
+  if (rulesAt(context.level).hasUnsharedValueIds) markIdUnshared(payload, false);
   return newRow(row.kind, row.expiresAtMs, row.version, payload);
 }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, rulesAt, type Slot } from "../../../base/index.ts";
 import { abortCommand, hasLegacyId, type InPlaceTree, type PageEdit } from "../../../storage/btree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
@@ -27,7 +27,7 @@ export class InPlaceEditor extends CollectionReader {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
     // A *legacy id* is a value id that format level 2 has assigned. Because of a bug in that level, another collection
     // may have the same id. The first write at level 3 repairs that, on the slow path (`btree/value-id.ts`).
-    if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
+    if (hasLegacyId(this.head) && rulesAt(context.level).hasUnsharedValueIds) return false;
     this.#slot = slot;
     this.#key = key;
     this.resetEdits();

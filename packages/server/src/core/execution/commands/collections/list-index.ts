@@ -1,4 +1,4 @@
-import { bytesEqual, EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
+import { bytesEqual, EMPTY_BYTES, rulesAt, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
@@ -170,7 +170,9 @@ function position(context: CommandContext, slot: Slot, args: Args): Reply {
   const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return count === undefined ? NIL : array([]);
   const indexes: number[] = [];
-  const indexesMax = context.level >= LEVEL_3 ? replyObjectsMax(context.replyBytesMax) : Number.POSITIVE_INFINITY;
+  const indexesMax = rulesAt(context.level).boundsReplyElements
+    ? replyObjectsMax(context.replyBytesMax)
+    : Number.POSITIVE_INFINITY;
   let toSkip = Math.abs(rank) - 1;
   eachEqual(
     list.tree,

@@ -1,4 +1,4 @@
-import { Glob, LEVEL_3, latin1, PATTERN_BYTES_MAX, REPLY_OBJECTS_MAX } from "../../../base/index.ts";
+import { Glob, latin1, PATTERN_BYTES_MAX, REPLY_OBJECTS_MAX, rulesAt } from "../../../base/index.ts";
 import { CommandAborted, type Tree } from "../../../storage/btree/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
@@ -63,9 +63,8 @@ const OPTION_OF_OTHER_COMMAND = {
 } as const;
 
 /** Declares the argument checks of HSCAN, SSCAN or ZSCAN. */
-export const scanChecks = (namesOnly: NamesOnlyOption): Required<Pick<CommandSpec, "check" | "checkBelowLevel3">> => ({
-  check: toCheck((args) => scanOptions(args, namesOnly)),
-  checkBelowLevel3: toCheck((args) => scanOptions(args, undefined)),
+export const scanChecks = (namesOnly: NamesOnlyOption): Required<Pick<CommandSpec, "check">> => ({
+  check: toCheck((args, rules) => scanOptions(args, rules.scansNamesOnly ? namesOnly : undefined)),
 });
 
 /** Parses the arguments of HSCAN, SSCAN and ZSCAN. Without `namesOnly`, NOVALUES and NOSCORES are unknown words. */
@@ -94,14 +93,14 @@ export function scanOptions(args: readonly Uint8Array[], namesOnly: NamesOnlyOpt
 }
 
 const globOf = ({ level }: CommandContext, pattern: Uint8Array | undefined): Glob | undefined =>
-  pattern === undefined ? undefined : new Glob(latin1(pattern), level < LEVEL_3);
+  pattern === undefined ? undefined : new Glob(latin1(pattern), !rulesAt(level).boundsPatternMatching);
 
 /**
  * A match cannot be interrupted, and the caller charges its steps afterwards. From level 3 on, the command therefore
  * aborts before a match that could exceed its work limit.
  */
 function matches(context: CommandContext, glob: Glob, name: Uint8Array): boolean {
-  if (context.level >= LEVEL_3) {
+  if (rulesAt(context.level).boundsPatternMatching) {
     const stepsMax = glob.steps + glob.stepsMax(name.length);
     if (stepsMax > context.workLeft) chargeOrAbort(context, stepsMax);
   }
@@ -177,7 +176,7 @@ function drawIndexes(collection: Collection, size: number, wanted: number): Uint
   if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
   const { pages, level } = collection.context;
   // No reply can hold such a sample. Format level 2 fails only after drawing it, which it still does where it can.
-  if (wanted > (level >= LEVEL_3 ? REPLY_OBJECTS_MAX : SET_SIZE_MAX))
+  if (wanted > (rulesAt(level).boundsReplyElements ? REPLY_OBJECTS_MAX : SET_SIZE_MAX))
     throw new ReplyError(tooManyElements(REPLY_OBJECTS_MAX));
   const drawn = new Set<number>();
   for (let top = size - wanted; top < size; top += 1) {

@@ -1,4 +1,4 @@
-import { LEVEL_3, type Level, type Slot } from "../../../base/index.ts";
+import { type Level, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
   BufferedCollection,
@@ -137,7 +137,7 @@ function union(sources: readonly Source[], { weights, aggregate }: Combination, 
   const members = newResult();
   const order = withWeights(sources, weights);
   // Level 2 adds scores in the order of the keys, and its rules must not change.
-  if (level >= LEVEL_3) order.sort(smallestFirst);
+  if (rulesAt(level).sumsSmallestSetFirst) order.sort(smallestFirst);
   const trees = order.map(({ source }) => source.tree);
   forEachMerged(trees, (indexes) => {
     let sum: number | undefined;

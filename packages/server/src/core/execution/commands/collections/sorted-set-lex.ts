@@ -1,4 +1,4 @@
-import { compareBytes, LEVEL_3, type Level } from "../../../base/index.ts";
+import { compareBytes, type Level, rulesAt } from "../../../base/index.ts";
 import type { Cursor } from "../../../storage/btree/index.ts";
 import type { MemberBound } from "./score.ts";
 
@@ -15,7 +15,7 @@ export interface LexRange {
 export function needsScan(tree: Cursor, { from, to }: LexRange, level: Level): boolean {
   // The released format level 2 seeks both bounds among the members with the lowest score, and so includes members
   // outside the range.
-  if (level < LEVEL_3) return false;
+  if (!rulesAt(level).scansLexRangesOfMixedScores) return false;
   if (tree.count === 0 || (typeof from === "string" && typeof to === "string")) return false;
   tree.seekAt(0);
   const lowest = tree.key;

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, rulesAt, type Slot } from "../../../base/index.ts";
 import { BufferedCollection, ElementBatch, NO_STORE, type Tree } from "../../../storage/btree/index.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
@@ -157,7 +157,7 @@ export class SortedSet {
   inHashOrder(): Tree {
     if (this.byMember !== undefined) return this.byMember;
     const { context } = this.collection;
-    if (context.level >= LEVEL_3 && this.tree.seekAt(0))
+    if (rulesAt(context.level).chargesForMemory && this.tree.seekAt(0))
       chargeForMemory(context, this.tree.leaf.bytes + this.tree.leaf.overflowBytes);
     const tree = new BufferedCollection(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.collection.slot).tree(0);
     this.#fillMemberIndex(tree);

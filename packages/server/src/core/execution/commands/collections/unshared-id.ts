@@ -5,7 +5,7 @@
  * has the details.
  */
 
-import { LEVEL_3, type Slot } from "../../../base/index.ts";
+import { rulesAt, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
   CLAIM_PAGE,
@@ -77,7 +77,8 @@ export function withUnsharedId(value: Original, changes: EncodedChanges, earlier
  * command's first write, so the caller must already have looked up all other rows.
  */
 export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
-  if (context.level < LEVEL_3 || row.kind === RowKind.string || !hasLegacyId(row.payload)) return row;
+  if (!rulesAt(context.level).hasUnsharedValueIds || row.kind === RowKind.string || !hasLegacyId(row.payload))
+    return row;
   const isClaimable = mayClaim(context, slot, row.payload);
   if (isClaimable === undefined) return undefined;
   if (!isClaimable) return copyValue(context, slot, row, slot);

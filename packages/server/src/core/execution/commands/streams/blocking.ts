@@ -1,4 +1,4 @@
-import { LEVEL_3, LEVEL_NEWEST, type Level, latin1, latin1Bytes } from "../../../base/index.ts";
+import { LEVEL_NEWEST, type Level, latin1, latin1Bytes, rulesAt } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { abortable, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
@@ -106,7 +106,8 @@ function blockingRequestOf(args: Args, isOfGroup: boolean, level: Level): Blocki
 }
 
 function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
-  if (level >= LEVEL_3 && text.length === 1 && latin1(text) === "+") return Uint8Array.of(LAST_ENTRY);
+  if (rulesAt(level).readsLastStreamEntry && text.length === 1 && latin1(text) === "+")
+    return Uint8Array.of(LAST_ENTRY);
   const id = idOf(text);
   return id && withPrefix(AFTER_ID, id);
 }
@@ -115,13 +116,10 @@ function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
  * The fields that the declarations of XREAD and XREADGROUP share. The keys are the first half of the arguments after
  * STREAMS.
  */
-export const streamReadFields = (
-  isOfGroup: boolean,
-): KeyLayout & Pick<ShardCommand, "check" | "checkFromLevel3" | "blocks"> => ({
+export const streamReadFields = (isOfGroup: boolean): KeyLayout & Pick<ShardCommand, "check" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },
   keysIn: (args) => readOptions(args, isOfGroup).keys,
   keysAfterKeyword: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
-  check: toCheck((args) => readOptions(args, isOfGroup)),
-  checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
+  check: toCheck((args, rules) => readOptions(args, isOfGroup, rules.checksTimeoutsStrictly)),
   blocks: (args, level = LEVEL_NEWEST) => blockingRequestOf(args, isOfGroup, level),
 });

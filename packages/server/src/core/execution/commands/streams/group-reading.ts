@@ -1,4 +1,4 @@
-import { compareBytes, LEVEL_3, latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
+import { compareBytes, latin1, mapKeyOf, rulesAt, type Slot } from "../../../base/index.ts";
 import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { saveAll } from "../collections/collection.ts";
@@ -130,7 +130,8 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
     if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
     sources.set(mapKeyOf(latin1(key)), { stream, group });
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
-    if (sign === "$" || (sign === "+" && context.level >= LEVEL_3)) throw new ReplyError(onlyOfXread(sign));
+    if (sign === "$" || (sign === "+" && rulesAt(context.level).readsLastStreamEntry))
+      throw new ReplyError(onlyOfXread(sign));
     const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
     // Redis treats the highest ID like `>`.
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;

@@ -1,4 +1,4 @@
-import { compareBytes, LEVEL_3 } from "../../../base/index.ts";
+import { compareBytes, rulesAt } from "../../../base/index.ts";
 import type { Group } from "./groups.ts";
 import { type EntryId, isZero } from "./id.ts";
 import type { Stream } from "./stream.ts";
@@ -74,4 +74,4 @@ const LEVEL_2_RULES: LagRules = {
 };
 
 export const lagRulesOf = (stream: Stream): LagRules =>
-  stream.collection.context.level >= LEVEL_3 ? CURRENT_RULES : LEVEL_2_RULES;
+  rulesAt(stream.collection.context.level).excludesRemovedEntriesFromLag ? CURRENT_RULES : LEVEL_2_RULES;

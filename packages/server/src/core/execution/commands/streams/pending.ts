@@ -1,4 +1,4 @@
-import { compareBytes, LEVEL_3, type Slot } from "../../../base/index.ts";
+import { compareBytes, rulesAt, type Slot } from "../../../base/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { parseInteger } from "../collections/members.ts";
@@ -76,7 +76,7 @@ export class ConsumerNames {
  * refuses a list that this function has cut short.
  */
 export const listedMax = ({ level, replyBytesMax }: CommandContext, count: number): number =>
-  level >= LEVEL_3 ? Math.min(count, Math.floor(replyObjectsMax(replyBytesMax) / 4) + 1) : count;
+  rulesAt(level).boundsReplyElements ? Math.min(count, Math.floor(replyObjectsMax(replyBytesMax) / 4) + 1) : count;
 
 function list(context: CommandContext, group: Group, filter: PendingFilter): Reply {
   const { nowMs } = context;

@@ -1,4 +1,4 @@
-import { compareBytes, LEVEL_3, type Level, latin1, type Slot } from "../../../base/index.ts";
+import { compareBytes, type Level, latin1, rulesAt, type Slot } from "../../../base/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { parseInteger } from "../collections/members.ts";
@@ -75,7 +75,7 @@ function parseAfterId(text: Uint8Array, exists: boolean, level: Level): EntryId 
   const sign = text.length === 1 ? latin1(text) : "";
   if (sign === ">") throw new ReplyError(ONLY_OF_GROUPS);
   if (sign === "$") return exists ? fastPath.lastId : undefined;
-  if (sign === "+" && level >= LEVEL_3) return exists ? previousId(fastPath.lastId) : undefined;
+  if (sign === "+" && rulesAt(level).readsLastStreamEntry) return exists ? previousId(fastPath.lastId) : undefined;
   return parseId(text);
 }
 

@@ -1,7 +1,6 @@
 import {
   LEVEL_2_COMMAND_WORK_BYTES_MAX,
   LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_3,
   LEVEL_NEWEST,
   type Level,
   latin1,
@@ -134,7 +133,7 @@ export class Rows implements CommandContext {
   run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof ABORTED {
     const bytes = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
-    const admitted = validateCommand(spec, bytes, undefined, this.level < LEVEL_3 ? this.level : undefined);
+    const admitted = validateCommand(spec, bytes, undefined, this.level);
     if (typeof admitted !== "number" && !(admitted.type === "error" && admitted.kind === "CROSSSLOT")) return admitted;
     this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);

@@ -1,4 +1,4 @@
-import { databaseOf, hasMultiSlotFlag, LEVEL_1 } from "../../../base/index.ts";
+import { databaseOf, hasMultiSlotFlag, rulesAt } from "../../../base/index.ts";
 import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
@@ -44,7 +44,7 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "cle
     clearKeys({ slot }) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
       // Here the multi-slot flag means that only the slot's database is cleared. Level 1 ignores the flag.
-      const isAll = !hasMultiSlotFlag(slot) || state.context.level === LEVEL_1;
+      const isAll = !hasMultiSlotFlag(slot) || !rulesAt(state.context.level).hasDatabases;
       state.context.notifier.observer?.allChanged();
       clearDatabase(state, isAll ? undefined : state.databases.physicalNumberOf(databaseOf(slot)));
       return OK;

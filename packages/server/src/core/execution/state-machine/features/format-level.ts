@@ -1,4 +1,4 @@
-import { LEVEL_1, LEVEL_3 } from "../../../base/index.ts";
+import { rulesAt } from "../../../base/index.ts";
 import { OK } from "../../commands/index.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
 import { decodeLevel, type LevelState } from "../level-state.ts";
@@ -13,14 +13,15 @@ export const formatLevelFeature = (
       const isRaised = level.raise(decodeLevel(target, `shard ${keyspace.group}, index ${applied.index + 1}`));
       // These hash seeds order the members of collections, so they are set only once, when the shard leaves level 1.
       // That level has no collections.
-      if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.pages.setSeeds(seeds);
+      if (isRaised && !rulesAt(context.level).hasCollections && seeds !== undefined) context.pages.setSeeds(seeds);
       return OK;
     },
   },
   endEntry() {
     const before = level.current;
     level.endOfEntry();
-    if (before < LEVEL_3 && level.current >= LEVEL_3) context.pages.beginUnsharedIds();
+    if (!rulesAt(before).hasUnsharedValueIds && rulesAt(level.current).hasUnsharedValueIds)
+      context.pages.beginUnsharedIds();
   },
   save: ({ put }) => level.writeChanges(put),
 });

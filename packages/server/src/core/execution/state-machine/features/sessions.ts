@@ -1,4 +1,4 @@
-import { assert, LEVEL_3, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
+import { assert, rulesAt, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
 import { errorReply, integer, needsCoordinator, OK, type Reply, replyBytes } from "../../commands/index.ts";
 import { LSNS_PER_ENTRY } from "../applied.ts";
@@ -65,7 +65,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     sessionOpen: ({ args: [base] }, lsn) => {
       assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
-      const openedMs = this.#level.current >= LEVEL_3 ? nowMs : 0;
+      const openedMs = rulesAt(this.#level.current).timesSessionsFromOpening ? nowMs : 0;
       if (base !== undefined) return this.#clientSessions.open(lsn, decodeSessionNumber(base), openedMs);
       this.#nodeSessions.open(lsn, nowMs);
       return integer(lsn);
@@ -111,7 +111,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
    * client sends, which the client got from the slots' old shard.
    */
   #storedIdOf({ session, sequence }: SessionHeader, isClientSession: boolean): number {
-    return isClientSession && this.#level.current >= LEVEL_3
+    return isClientSession && rulesAt(this.#level.current).movesSlots
       ? this.#clientSessions.storedIdOf(session, sequence)
       : session;
   }
@@ -152,7 +152,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   keepIfLarge(session: number, sequence: number, reply: Reply): Reply {
     const bytes = replyBytes(reply);
     const { level, nowMs } = this.#state.context;
-    if (bytes <= this.#largeBytes || level < LEVEL_3) return reply;
+    if (bytes <= this.#largeBytes || !rulesAt(level).hasLargeReplies) return reply;
     this.#keptReplies.keep(session, sequence, reply, bytes, nowMs);
     return REPLY_NOT_KEPT;
   }
@@ -196,6 +196,6 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     this.#nodeSessions.writeChanges(put, remove);
     this.#clientSessions.writeChanges(put, remove);
     this.#keptReplies.save({ put, remove });
-    if (this.#level.current >= LEVEL_3) this.#clientSessions.removeUnusedClock(remove);
+    if (rulesAt(this.#level.current).timesSessionsFromOpening) this.#clientSessions.removeUnusedClock(remove);
   }
 }
