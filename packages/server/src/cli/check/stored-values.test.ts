@@ -93,6 +93,23 @@ test("a missing page is reported with its key", async () => {
   expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or corrupt$/)]);
 });
 
+test("a field whose place in the insertion order another field has is reported", async () => {
+  const log = new Entries().raise();
+  const replica = new Replica(1 << 30);
+  log.add(`hset h ${numbered(200, (n) => `field-${n} v`)}`);
+  replica.apply(log);
+  replica.flush();
+  const outdated = await pagesOf(replica);
+  expect((await check(replica)).problems).toEqual([]);
+  // The same fields get the same pages, but other ordinals.
+  const [otherLog, other] = [new Entries().raise(), new Replica(1 << 30)];
+  otherLog.add("hset h field-0 v first v", "hdel h first", `hset h ${numbered(200, (n) => `field-${n} v`)}`);
+  other.apply(otherLog);
+  other.flush();
+  write(other, (batch) => batch.put(...(outdated[1] as [Uint8Array, Uint8Array])));
+  expect((await check(other)).problems).toEqual(["h: the insertion order of its fields is inconsistent"]);
+});
+
 test("the pages of strings and of split elements are checked too", async () => {
   const log = new Entries().raise();
   const long = "x".repeat(5_000);

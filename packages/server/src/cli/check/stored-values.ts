@@ -1,4 +1,5 @@
 import { hashSlotOf, type Slot } from "../../core/base/index.ts";
+import { stored } from "../../core/execution/commands/index.ts";
 import {
   type EntrySortKey,
   hasClaimPage,
@@ -9,6 +10,7 @@ import {
   rootsOf,
   topPagesOf,
   type UnlinkedPage,
+  valuePrefixesOf,
 } from "../../core/storage/btree/index.ts";
 import {
   type Row,
@@ -199,7 +201,10 @@ class KeyspaceCheck {
     if (hasClaimPage(row.payload)) walk.pages += 1;
     try {
       if (row.kind === RowKind.pagedString) await walk.string(row.payload);
-      else for (const { page, elementCount, leaf } of rootsOf(row.payload)) await walk.tree(page, leaf, elementCount);
+      else {
+        for (const [tree, { page, elementCount, leaf }] of rootsOf(row.payload).entries())
+          await walk.tree(page, leaf, elementCount, tree === 0 ? ordinalCheckOf(row) : undefined);
+      }
     } catch (error) {
       if (!(error instanceof CorruptValue)) throw error;
       this.#report({ storedDb: this.#storedDb, slot, key, what: error.message });
@@ -262,19 +267,38 @@ class KeyspaceCheck {
   }
 }
 
+type LeafCheck = (leaf: Uint8Array) => void;
+
+/** For a hash that keeps its insertion order, returns the check that each field has its own place in that order. */
+function ordinalCheckOf({ kind, payload }: Row): LeafCheck | undefined {
+  const next = kind === RowKind.hash ? stored.nextOrdinalOf(payload) : stored.NO_ORDINAL;
+  if (next === stored.NO_ORDINAL) return undefined;
+  const seen = new Set<number>();
+  return (leaf) => {
+    for (const value of valuePrefixesOf(leaf)) {
+      const ordinal = stored.ordinalAt(value, 0);
+      if (ordinal === stored.NO_ORDINAL || ordinal >= next || seen.has(ordinal))
+        throw new CorruptValue("the insertion order of its fields is inconsistent");
+      seen.add(ordinal);
+    }
+  };
+}
+
 /** Traverses one value. Each page is read once, and the children of a page are read in one batch. */
 class TreeCheck {
   /** The number of pages visited. */
   pages = 0;
   readonly #read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>;
   #last: EntrySortKey | undefined;
+  #checkLeaf: LeafCheck | undefined;
 
   constructor(read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>) {
     this.#read = read;
   }
 
   /** Verifies one tree. `leaf` is the root page if it is stored inline in the key's row. */
-  async tree(root: number, leaf: Uint8Array | undefined, members: number): Promise<void> {
+  async tree(root: number, leaf: Uint8Array | undefined, members: number, checkLeaf?: LeafCheck): Promise<void> {
+    this.#checkLeaf = checkLeaf;
     this.#last = undefined;
     const [page] = leaf === undefined ? await this.#pagesOf([root]) : [leaf];
     const found = await this.#subtree(root, page as Uint8Array);
@@ -320,6 +344,7 @@ class TreeCheck {
         }
         this.#last = sortKey;
       }
+      this.#checkLeaf?.(page);
       return entries;
     }
     let sum = 0;

@@ -101,6 +101,12 @@ export async function readRows(keys: StoredKeys, sink: Sink): Promise<void> {
   if (records.length > 0) await sink.take(records);
 }
 
+const isOrderedHash = (kind: RowKind, head: Uint8Array): boolean =>
+  kind === RowKind.hash && stored.nextOrdinalOf(head) !== stored.NO_ORDINAL;
+
+const byOrdinal = (one: Element, other: Element): number =>
+  stored.ordinalAt(one.value, 0) - stored.ordinalAt(other.value, 0);
+
 /** Returns the value if it can be decoded from its row alone. Returns undefined if it needs a `ValueWalk`. */
 function inlineValueOf({ kind, payload }: StoredKey, timeMs: number): Value | undefined {
   if (kind === RowKind.string) return payload;
@@ -108,6 +114,7 @@ function inlineValueOf({ kind, payload }: StoredKey, timeMs: number): Value | un
   const elements = collection && inlineElementsOf(payload);
   if (collection === undefined || elements === undefined) return undefined;
   const value = new ChunkedValue(collection.type);
+  if (isOrderedHash(kind, payload)) elements.sort(byOrdinal);
   addElements(value, collection, elements, timeMs);
   return value;
 }
@@ -123,8 +130,12 @@ async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Pro
   const collection = COLLECTIONS[kind];
   if (collection !== undefined) {
     return filled(collection.type, async (value) => {
-      for await (const elements of walk.elements(0, kind === RowKind.list))
-        addElements(value, collection, elements, timeMs);
+      const batches = walk.elements(0, kind === RowKind.list);
+      if (isOrderedHash(kind, walk.head)) {
+        const fields: Element[] = [];
+        for await (const elements of batches) fields.push(...elements);
+        addElements(value, collection, fields.sort(byOrdinal), timeMs);
+      } else for await (const elements of batches) addElements(value, collection, elements, timeMs);
     });
   }
   if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, value));

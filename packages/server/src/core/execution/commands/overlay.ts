@@ -46,6 +46,7 @@ export class Overlay implements TransactionRows {
   readonly pages: OverlayPages;
   readonly databases: OverlayDatabases | undefined;
   readonly events: EventRecorder | undefined;
+  readonly isScript: boolean;
   readonly #base: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
   /** Indexed by `#mapKeyOf`. */
@@ -59,7 +60,8 @@ export class Overlay implements TransactionRows {
   /** The memory that the command has been charged for the buffered rows. */
   #chargedBytes = 0;
 
-  constructor(base: CommandContext) {
+  constructor(base: CommandContext, owner: "transaction" | "script" = "transaction") {
+    this.isScript = owner === "script";
     this.#base = base;
     this.nowMs = base.nowMs;
     this.version = base.version;

@@ -1,14 +1,20 @@
 import { ByteReader, type Slot } from "../../base/index.ts";
 import { BufferedCollection, NO_STORE } from "../../storage/btree/index.ts";
+import { nextOrdinalAt } from "./collections/hash-order.ts";
+import { HASH } from "./collections/types.ts";
 import { ID_BYTES } from "./streams/id.ts";
 import { readAdded, STREAM } from "./streams/stream.ts";
 
 /* Decoders of stored elements (docs/formats/values.md), for programs that read rows without running commands. */
 
-export { expiryOfField, headerBytesOf } from "./collections/hash-field.ts";
+export { expiryOfField, headerBytesOf, NO_ORDINAL, ordinalAt } from "./collections/hash-field.ts";
 export { scoreOfKey } from "./collections/score.ts";
 export { decodeFields } from "./streams/entry.ts";
 export { decodeGroupRecord, type GroupRecord } from "./streams/groups.ts";
+
+/** Returns the ordinal of a hash's next new field, or NO_ORDINAL if the hash is not ordered. */
+export const nextOrdinalOf = (head: Uint8Array): number =>
+  nextOrdinalAt(new BufferedCollection(HASH.shapes, head, NO_STORE, 0 as Slot).typeData, 0);
 
 export interface StreamCounters {
   readonly lastId: Uint8Array;

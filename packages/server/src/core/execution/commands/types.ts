@@ -60,6 +60,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   readonly level: Level;
   readonly pages: CollectionPages;
   readonly scripts: Scripts;
+  /** True if a script has called the command. */
+  readonly isScript?: boolean;
   /**
    * Returns true if a hash field with this expiry time has not expired. 0 means no TTL. A read must use this instead of
    * comparing with `nowMs`: if the field has expired only by the leader's clock, the context holds the reply back until

@@ -240,7 +240,7 @@ export class ShardScripts implements Scripts {
     readOnly: boolean,
   ): Reply | typeof ABORTED {
     const trace = this.#requireDependencies().isTracing?.() === true ? new ScriptCalls() : undefined;
-    const reply = this.#execute(program, new Overlay(context), slot, call, readOnly, trace);
+    const reply = this.#execute(program, new Overlay(context, "script"), slot, call, readOnly, trace);
     return reply === ABORTED ? reply : withScriptCalls(reply, trace);
   }
 

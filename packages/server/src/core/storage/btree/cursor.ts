@@ -398,7 +398,21 @@ export abstract class Cursor<Source extends Pages = Pages> {
     return { elementCount: entryCountOf(page), bytes: page.length, overflowBytes: overflowBytesOf(page) };
   }
 
+  /**
+   * Returns to an element of the unchanged tree, given the `page` and `entry` that the cursor had there. This looks up
+   * no page. The element can only be read: seek before moving on or changing the tree.
+   */
+  returnTo(leaf: Uint8Array, entry: number): void {
+    this.path[this.depth] = leaf;
+    this.pathEntries[this.depth] = entry;
+  }
+
   // --- the current element
+
+  /** The index of the current element in its leaf. */
+  get entry(): number {
+    return this.pathEntries[this.depth] as number;
+  }
 
   /**
    * Sets `page`, `keyFrom`, `nameFrom`, `valueFrom` and `valueEnd` to the location of the current element, so that the

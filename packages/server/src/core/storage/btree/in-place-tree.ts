@@ -126,11 +126,6 @@ export class InPlaceTree extends Cursor {
     return this.pathNumbers[this.depth] as number;
   }
 
-  /** The index of the current element in its leaf. */
-  get entry(): number {
-    return this.pathEntries[this.depth] as number;
-  }
-
   protected override pageOf(number: number): Uint8Array {
     if (number !== this.rootNumber) return this.pages.read(number);
     if (this.#isRootUnread) {

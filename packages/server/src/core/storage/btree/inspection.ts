@@ -1,5 +1,5 @@
 import { compareBytes } from "../../base/index.ts";
-import { inlineName, nameLengthAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import { inlineName, nameLengthAt, overflowCountAt, overflowPageAt, valuePrefix } from "./entry-body.ts";
 import { bodyAt, childAt, entryCountOf, entryHeaderAt, heightOf, subtreeCountAt } from "./page.ts";
 
 /** An entry's key and the inline part of its name. */
@@ -48,6 +48,10 @@ export function inspectPage(page: Uint8Array): PageContent {
     }),
   };
 }
+
+/** Returns the part of each element's value that is in the leaf. */
+export const valuePrefixesOf = (leaf: Uint8Array): Uint8Array[] =>
+  Array.from({ length: entryCountOf(leaf) }, (_, entry) => valuePrefix(leaf, entry));
 
 /**
  * True if `one` may follow `before` in a page. List entries have no key or name. Long names are compared by their

@@ -4,13 +4,14 @@ import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { parseInt64 } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
 import { Collection } from "./collection.ts";
+import { headerBytesOf } from "./hash-field.ts";
+import { ORDERED_FIELDS_MAX } from "./hash-order.ts";
+import { INTEGER_SET_MEMBERS_MAX } from "./set-order.ts";
 import { type CollectionType, HASH, LIST, SET, SORTED_SET } from "./types.ts";
 
 /** Redis' default thresholds, in elements and in bytes per element, up to which it uses a compact encoding. */
-const HASH_ENTRIES = 512;
 const SORTED_SET_ENTRIES = 128;
 const SET_ENTRIES = 128;
-const INTEGER_SET_ENTRIES = 512;
 const MEMBER_BYTES = 64;
 /** Redis' threshold for the total size of a list. */
 const LIST_BYTES = 8192;
@@ -22,14 +23,14 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
   if (nextExpiryOf(row.payload) !== 0) return "hashtable";
   switch (row.kind) {
     case RowKind.hash:
-      return isShort(open(HASH), HASH_ENTRIES, 1) ? "listpack" : "hashtable";
+      return isShort(open(HASH), ORDERED_FIELDS_MAX, true) ? "listpack" : "hashtable";
     case RowKind.sortedSet:
-      return isShort(open(SORTED_SET), SORTED_SET_ENTRIES, 0) ? "listpack" : "skiplist";
+      return isShort(open(SORTED_SET), SORTED_SET_ENTRIES, false) ? "listpack" : "skiplist";
     case RowKind.set: {
       const members = open(SET);
-      if (members.count <= INTEGER_SET_ENTRIES && every(members, () => parseInt64(members.name) !== undefined))
+      if (members.count <= INTEGER_SET_MEMBERS_MAX && every(members, () => parseInt64(members.name) !== undefined))
         return "intset";
-      return isShort(members, SET_ENTRIES, 0) ? "listpack" : "hashtable";
+      return isShort(members, SET_ENTRIES, false) ? "listpack" : "hashtable";
     }
     case RowKind.list: {
       const elements = open(LIST);
@@ -46,10 +47,15 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
   }
 }
 
-/** `extra` is the length of the internal header of each value, which does not count. */
-const isShort = (tree: Tree, entries: number, extra: number): boolean =>
+/** The header of a hash field's value does not count. */
+const isShort = (tree: Tree, entries: number, isHash: boolean): boolean =>
   tree.count <= entries &&
-  every(tree, () => tree.name.length <= MEMBER_BYTES && tree.valueLength - extra <= MEMBER_BYTES);
+  every(
+    tree,
+    () =>
+      tree.name.length <= MEMBER_BYTES &&
+      tree.valueLength - (isHash ? headerBytesOf(tree.valuePrefix[0]) : 0) <= MEMBER_BYTES,
+  );
 
 function every(tree: Tree, holds: () => boolean): boolean {
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) if (!holds()) return false;

@@ -5,7 +5,8 @@ import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
-import { encodeField, expiryOfField, FLAG_BYTES, headerBytesOf } from "./hash-field.ts";
+import { encodeField, expiryOfField, headerBytesOf, NO_ORDINAL, ORDINAL_MAX } from "./hash-field.ts";
+import { eachFieldInOrder, encodeNextOrdinal, nextOrdinalAt, ordinalOf, staysOrdered } from "./hash-order.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { packer } from "./packer.ts";
 import { HASH } from "./types.ts";
@@ -18,13 +19,18 @@ type Args = readonly Uint8Array[];
  *
  * `tree` is the hash's B+tree. It is also a cursor, which `seek` moves to a field.
  *
- * A stored value starts with a header: a flag byte, followed by the expiry time if the field has a TTL. Fields with a
+ * A stored value starts with a header, which may hold an ordinal and an expiry time (`hash-field.ts`). Fields with a
  * TTL are also listed in a second tree, the TTL tree, which only the slow path changes.
  *
  * A field that is too long for its leaf continues in separate *overflow pages*, but the header always stays in the
  * leaf. `tree.value` returns the whole value. `tree.valuePrefix` returns at least the header, and reads only the leaf.
  */
 class FastHash extends InPlaceEditor {
+  /** The ordinal of the next new field, or NO_ORDINAL if the hash is not ordered (`hash-order.ts`). */
+  get nextOrdinal(): number {
+    return nextOrdinalAt(this.head, this.typeDataAt);
+  }
+
   // --- Writes
 
   /** Refuses a hash in which any field has a TTL, because a write might then have to update the TTL tree. */
@@ -44,14 +50,20 @@ class FastHash extends InPlaceEditor {
    */
   increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);
-    const sum = by + (exists ? parseShortInteger(this.tree.value, FLAG_BYTES) : 0);
+    const sum = by + (exists ? parseShortInteger(this.fieldValue) : 0);
     if (Number.isNaN(sum)) return undefined;
     return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
   }
 
   /** Does the work of `set` and returns its result. Call `seek(field)` first, and pass what it returns as `exists`. */
   #put(field: Uint8Array, value: Uint8Array, exists: boolean): boolean | undefined {
-    const bytes = encodeField(value, NO_TTL);
+    let ordinal = this.nextOrdinal;
+    if (ordinal !== NO_ORDINAL) {
+      if (exists) ordinal = ordinalOf(this.tree);
+      if (ordinal > ORDINAL_MAX || !staysOrdered(field, value, this.tree.count + (exists ? 0 : 1))) return undefined;
+      if (!exists) this.headEdit.replaceTypeData(this.typeDataAt, encodeNextOrdinal(ordinal + 1));
+    }
+    const bytes = encodeField(value, NO_TTL, ordinal);
     const edit = exists ? this.tree.planReplace(bytes) : this.planInsert(field, bytes);
     if (edit === undefined) return undefined;
     this.applyEdit(edit, exists ? 0 : 1);
@@ -139,12 +151,12 @@ export function getAll(context: CommandContext, slot: Slot, args: Args, what: "f
   let count = 0;
   if (fastPath.find(context, slot, arg(args, 0))) {
     const { tree } = fastPath;
-    for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-      if (!fastPath.isLive) continue;
+    eachFieldInOrder(tree, fastPath.nextOrdinal, () => {
+      if (!fastPath.isLive) return;
       if (what !== "values") packer.name(tree);
       if (what !== "fields") fastPath.packFieldValue();
       count += 1;
-    }
+    });
   }
   return what === "both" ? packer.entries("map", count * 2) : packer.items("array", count);
 }

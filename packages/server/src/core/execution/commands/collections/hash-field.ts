@@ -1,14 +1,22 @@
 /**
  * How a hash stores the value of a field. A header comes before the value:
  *
- *   u8 0 | value                       a field without a TTL
- *   u8 1 | u64 expiry time | value     a field with a TTL
+ *   u8 flags           the upper 6 bits are the low bits of the ordinal
+ *   u8                 only with HAS_ORDINAL: the high bits of the ordinal (`hash-order.ts`)
+ *   u64 expiry time    only with HAS_TTL
  */
 
-const FLAG_NO_TTL = 0;
-const FLAG_HAS_TTL = 1;
-export const FLAG_BYTES = 1;
-const TTL_HEADER_BYTES = 9;
+import { u16At } from "../../../base/index.ts";
+
+const HAS_TTL = 1;
+const HAS_ORDINAL = 2;
+const FLAG_BITS = 2;
+const EXPIRY_BYTES = 8;
+
+export const NO_ORDINAL = 0;
+export const ORDINAL_MAX: number = 2 ** (16 - FLAG_BITS) - 1;
+
+const expiryOffsetOf = (flags: number): number => ((flags & HAS_ORDINAL) === 0 ? 1 : 2);
 
 /** Encodes an expiry time in big-endian order, so that expiry times sort as bytes. */
 export function expiryKey(expiresAtMs: number): Uint8Array {
@@ -25,12 +33,16 @@ export function expiryAt(bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the length of the header that precedes a field's value, given the header's first byte. */
-export const headerBytesOf = (flag: number | undefined): number =>
-  flag === FLAG_HAS_TTL ? TTL_HEADER_BYTES : FLAG_BYTES;
+export const headerBytesOf = (flags = 0): number =>
+  expiryOffsetOf(flags) + ((flags & HAS_TTL) === 0 ? 0 : EXPIRY_BYTES);
+
+/** Returns the ordinal in the header at an offset, or NO_ORDINAL. */
+export const ordinalAt = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at] as number) & HAS_ORDINAL) === 0 ? NO_ORDINAL : u16At(bytes, at) >>> FLAG_BITS;
 
 /** Returns a field's expiry time, or 0 if it has no TTL. `start` is the stored value, or at least its header. */
 export const expiryOfField = (start: Uint8Array): number =>
-  start[0] === FLAG_HAS_TTL ? expiryAt(start, FLAG_BYTES) : 0;
+  ((start[0] as number) & HAS_TTL) === 0 ? 0 : expiryAt(start, expiryOffsetOf(start[0] as number));
 
 /**
  * A buffer that all short values reuse. That is safe, because the slow path copies a value at once, and the fast path
@@ -40,12 +52,14 @@ const scratch = new Uint8Array(1024);
 const { buffer: scratchBuffer } = scratch;
 
 /** Encodes a field's header and value. The result is valid until the next call. */
-export function encodeField(value: Uint8Array, expiresAtMs: number): Uint8Array {
-  const headerBytes = expiresAtMs === 0 ? FLAG_BYTES : TTL_HEADER_BYTES;
+export function encodeField(value: Uint8Array, expiresAtMs: number, ordinal: number): Uint8Array {
+  const flags = (expiresAtMs === 0 ? 0 : HAS_TTL) | (ordinal === NO_ORDINAL ? 0 : HAS_ORDINAL);
+  const headerBytes = headerBytesOf(flags);
   const length = headerBytes + value.length;
   const bytes = length <= scratch.length ? new Uint8Array(scratchBuffer, 0, length) : new Uint8Array(length);
-  bytes[0] = expiresAtMs === 0 ? FLAG_NO_TTL : FLAG_HAS_TTL;
-  if (expiresAtMs !== 0) bytes.set(expiryKey(expiresAtMs), FLAG_BYTES);
+  bytes[0] = flags | (ordinal << FLAG_BITS);
+  if (ordinal !== NO_ORDINAL) bytes[1] = ordinal >>> (8 - FLAG_BITS);
+  if (expiresAtMs !== 0) bytes.set(expiryKey(expiresAtMs), expiryOffsetOf(flags));
   bytes.set(value, headerBytes);
   return bytes;
 }

@@ -39,7 +39,11 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
     found.bulk((hash as Hash).tree.name);
     if (withValues) found.bulk((hash as Hash).fieldValue);
   };
-  if (hash?.mayHaveExpiredFields === true) eachRandomLive(hash, count ?? 1, visit);
+  if (hash?.isOrdered === true && (count ?? 1) >= hash.tree.count) {
+    hash.eachField(() => {
+      if (hash.isLive) visit();
+    });
+  } else if (hash?.mayHaveExpiredFields === true) eachRandomLive(hash, count ?? 1, visit);
   else if (hash !== undefined) eachRandom(hash, hash.tree, count ?? 1, visit);
   if (count === undefined) return found.items[0] ?? NIL;
   return withValues ? { type: "pairs", entries: found.pairs } : array(found.items);

@@ -1,10 +1,26 @@
-import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, rulesAt, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
 import type { CommandContext } from "../types.ts";
 import { Collection, checkElementSize, rowOf } from "./collection.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
-import { encodeField, expiryAt, expiryKey, expiryOfField, headerBytesOf } from "./hash-field.ts";
+import {
+  encodeField,
+  expiryAt,
+  expiryKey,
+  expiryOfField,
+  headerBytesOf,
+  NO_ORDINAL,
+  ORDINAL_MAX,
+} from "./hash-field.ts";
+import {
+  eachFieldInOrder,
+  encodeNextOrdinal,
+  FIRST_ORDINAL,
+  nextOrdinalAt,
+  ordinalOf,
+  staysOrdered,
+} from "./hash-order.ts";
 import { HASH } from "./types.ts";
 
 /** `expiredFields` stops at about this total length of field names, so that deleting them stays within work limits. */
@@ -21,11 +37,25 @@ const EXPIRED_FIELDS_BYTES_MAX: number = 1024 * 1024;
  */
 export class Hash extends Collection {
   #expiriesChanged = false;
+  /** The ordinal of the next new field, or NO_ORDINAL if the hash is not ordered (`hash-order.ts`). */
+  #nextOrdinal: number;
   /** True if the hash has changes that must be saved. */
   isChanged = false;
 
   constructor(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null) {
     super(context, slot, key, HASH, row);
+    const startsOrdered = row === null && rulesAt(context.level).keepsInsertionOrder;
+    this.#nextOrdinal = startsOrdered ? FIRST_ORDINAL : nextOrdinalAt(this.buffered.typeData, 0);
+  }
+
+  /** True if the hash knows the order in which its fields were inserted. */
+  get isOrdered(): boolean {
+    return this.#nextOrdinal !== NO_ORDINAL;
+  }
+
+  /** See `eachFieldInOrder`. */
+  eachField(visit: () => void): void {
+    eachFieldInOrder(this.tree, this.#nextOrdinal, visit);
   }
 
   #ttlTree(): Tree {
@@ -78,22 +108,51 @@ export class Hash extends Collection {
     const exists = this.seek(field);
     const isNew = !exists || !this.isLive;
     const oldExpiryMs = exists ? this.expiresAtMs : 0;
-    this.#write(field, value, expiresAtMs, exists);
+    if (exists && isNew) this.noteEvent("hexpired");
+    if (!staysOrdered(field, value, this.tree.count + (exists ? 0 : 1))) this.#nextOrdinal = NO_ORDINAL;
+    // An expired field moves to the end, as it would if it had already been deleted.
+    const ordinal = isNew ? this.#newOrdinal(field) : this.#ordinal();
+    this.#write(field, encodeField(value, expiresAtMs, ordinal), exists);
     this.#reindexExpiry(field, oldExpiryMs, expiresAtMs);
     return isNew;
+  }
+
+  #ordinal(): number {
+    return this.isOrdered ? ordinalOf(this.tree) : NO_ORDINAL;
+  }
+
+  /** Returns the ordinal for a field that the caller has just sought. The cursor stays at that position. */
+  #newOrdinal(field: Uint8Array): number {
+    if (!this.isOrdered) return NO_ORDINAL;
+    if (this.#nextOrdinal > ORDINAL_MAX) {
+      this.#renumber();
+      this.seek(field);
+    }
+    this.#nextOrdinal += 1;
+    return this.#nextOrdinal - 1;
+  }
+
+  /** Closes the gaps that deleted fields have left among the ordinals. */
+  #renumber(): void {
+    const fields: Uint8Array[] = [];
+    this.eachField(() => fields.push(Uint8Array.from(this.tree.name)));
+    for (const [at, field] of fields.entries()) {
+      this.seek(field);
+      this.tree.replace(encodeField(this.fieldValue, this.expiresAtMs, FIRST_ORDINAL + at));
+    }
+    this.#nextOrdinal = FIRST_ORDINAL + fields.length;
   }
 
   /** Changes a field's expiry time. Call it after `has` has found the field. */
   setExpiry(field: Uint8Array, expiresAtMs: number): void {
     const oldExpiryMs = this.expiresAtMs;
     if (oldExpiryMs === expiresAtMs) return;
-    this.#write(field, this.fieldValue, expiresAtMs, true);
+    this.#write(field, encodeField(this.fieldValue, expiresAtMs, this.#ordinal()), true);
     this.#reindexExpiry(field, oldExpiryMs, expiresAtMs);
   }
 
-  #write(field: Uint8Array, value: Uint8Array, expiresAtMs: number, exists: boolean): void {
+  #write(field: Uint8Array, bytes: Uint8Array, exists: boolean): void {
     this.isChanged = true;
-    const bytes = encodeField(value, expiresAtMs);
     if (!exists) return this.insert(field, bytes);
     checkElementSize(this.context.level, field, bytes);
     this.tree.replace(bytes);
@@ -178,6 +237,7 @@ export class Hash extends Collection {
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
       this.buffered.nextExpiryMs = this.#ttlTree().seekAt(0) ? expiryAt(this.#ttlTree().key, 0) : 0;
+    this.buffered.typeData = encodeNextOrdinal(this.#nextOrdinal);
     super.save(expiresAtMs);
   }
 }

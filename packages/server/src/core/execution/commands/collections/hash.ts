@@ -16,6 +16,7 @@ import { ReplyError, toCheck } from "../abort.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import { setsFields } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
 import { NO_TTL } from "../expire-time.ts";
 import { isInt64, parseInt64, parseShortInteger, toNumberIfSafe } from "../integer-text.ts";
@@ -27,7 +28,8 @@ import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
 import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-fast-path.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
 import { Hash } from "./hash-slow-path.ts";
-import { scanChecks, scanMembers, scanOptions } from "./members.ts";
+import { scanAtOnce, scanChecks, scanMembers, scanOptions } from "./members.ts";
+import { type ReplyItems } from "./reply-items.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");
 const HASH_NOT_A_FLOAT = err("hash value is not a float");
@@ -123,6 +125,23 @@ function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Repl
   return bulk(bytes);
 }
 
+function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+  const options = scanOptions(args, "novalues");
+  const hash = Hash.find(context, slot, arg(args, 0));
+  const add = (items: ReplyItems): void => {
+    if (hash?.isLive !== true) return;
+    items.bulk(hash.tree.name);
+    if (!options.isNamesOnly) items.bulk(hash.fieldValue);
+  };
+  if (hash?.isOrdered !== true || options.cursor !== 0)
+    return scanMembers(hash, options, hash?.tree, (_, items) => add(items));
+  return scanAtOnce(context, options, (isMatch, items) =>
+    hash.eachField(() => {
+      if (isMatch(hash.tree.name)) add(items);
+    }),
+  );
+}
+
 export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
   {
     name: "hset",
@@ -137,7 +156,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
-    events: emits("hset"),
+    events: setsFields("hset"),
     check: checkFieldValuePairs("hset"),
     run: (context, slot, args) => integer(setFields(context, slot, args)),
   },
@@ -154,7 +173,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
-    events: emits("hset"),
+    events: setsFields("hset"),
     check: checkFieldValuePairs("hmset"),
     run(context, slot, args) {
       setFields(context, slot, args);
@@ -174,7 +193,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
-    events: emits("hset"),
+    events: setsFields("hset"),
     run(context, slot, args) {
       const hash = Hash.open(context, slot, arg(args, 0));
       if (hash.has(arg(args, 1))) return ZERO;
@@ -339,7 +358,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
-    events: emits("hincrby"),
+    events: setsFields("hincrby"),
     check: toCheck((args) => integerOf(arg(args, 2))),
     run: incrementBy,
   },
@@ -356,7 +375,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk"],
-    events: emits("hincrbyfloat"),
+    events: setsFields("hincrbyfloat"),
     check: toCheck((args) => decimalOf(arg(args, 2))),
     run: incrementByFloat,
   },
@@ -392,15 +411,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     ...scanChecks("novalues"),
-    run(context, slot, args) {
-      const options = scanOptions(args, "novalues");
-      const hash = Hash.find(context, slot, arg(args, 0));
-      return scanMembers(hash, options, hash?.tree, (tree, items) => {
-        if (hash?.isLive !== true) return;
-        // `tree.name` is the name of the field at the tree's cursor.
-        items.bulk(tree.name);
-        if (!options.isNamesOnly) items.bulk(hash.fieldValue);
-      });
-    },
+    run: scan,
   },
 ]);

@@ -136,21 +136,35 @@ export function scanMembers(
   return array([bulkText("0"), array(reply.items)]);
 }
 
+/**
+ * Runs a whole scan in one step, for a small collection that is not returned in hash order. No cursor ever refers to
+ * that order, so it does not matter if the collection grows. `addAll` adds the members whose names match.
+ */
+export function scanAtOnce(
+  context: CommandContext,
+  { pattern }: ScanOptions,
+  addAll: (isMatch: (name: Uint8Array) => boolean, items: ReplyItems) => void,
+): Reply {
+  const reply = new ReplyItems(context);
+  const glob = globOf(context, pattern);
+  addAll((name) => glob === undefined || matches(context, glob, name), reply);
+  if (glob !== undefined) context.charge(glob.steps);
+  return array([bulkText("0"), array(reply.items)]);
+}
+
 /** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
 export function scanWhole(
   collection: Collection | undefined,
-  { pattern }: ScanOptions,
+  options: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
   if (collection === undefined) return array([bulkText("0"), array([])]);
-  const reply = new ReplyItems(collection.context);
-  const glob = globOf(collection.context, pattern);
-  for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
-    if (glob === undefined || matches(collection.context, glob, tree.name)) visit(tree, reply);
-  }
-  if (glob !== undefined) collection.context.charge(glob.steps);
-  return array([bulkText("0"), array(reply.items)]);
+  return scanAtOnce(collection.context, options, (isMatch, items) => {
+    // Reading a long name is charged, so it is not read without a pattern.
+    for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next())
+      if (options.pattern === undefined || isMatch(tree.name)) visit(tree, items);
+  });
 }
 
 function cursorKey(cursor: number): Uint8Array {

@@ -187,6 +187,13 @@ export class Packer {
     } else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
   }
 
+  /** Writes an integer as a bulk string. */
+  integerText(value: number | bigint): void {
+    const text = String(value);
+    this.#addToSize(text.length);
+    this.#text(text);
+  }
+
   /** Writes a latin1 string. */
   #text(text: string): void {
     const { length } = text;

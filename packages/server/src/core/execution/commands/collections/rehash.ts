@@ -172,4 +172,5 @@ function copyFields(source: Collection, target: Collection): void {
     copied.insert(expiries.key, expiries.name, expiries.value);
   }
   target.buffered.nextExpiryMs = source.buffered.nextExpiryMs;
+  target.buffered.typeData = source.buffered.typeData;
 }

@@ -13,6 +13,7 @@ import { openCollection } from "./collection.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { boundOf, inOrderOf } from "./rehash.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { inSetOrder } from "./set-order.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
 import { openForOverwrite } from "./sorted-set-store.ts";
 import { HASH_BYTES, SET } from "./types.ts";
@@ -68,7 +69,7 @@ const combineAndReply =
     const found = new ReplyItems(context);
     const members = combine(setsOf(context, slot, args, operation), operation);
     for (let at = 0; at < members.count; at += 1) found.bulk(members.nameOf(at));
-    return { type: "set", items: found.items };
+    return { type: "set", items: inSetOrder(context, found.items) };
   };
 
 const combineAndStore =

@@ -1,4 +1,4 @@
-import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { bytesEqual, EMPTY_BYTES, latin1Bytes, type Slot } from "../../../base/index.ts";
 import { ElementBatch } from "../../../storage/btree/index.ts";
 import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
@@ -11,9 +11,10 @@ import { arg, throwSyntaxError } from "./arguments.ts";
 import { Collection, findCollection, openCollection, rowOf, saveAll } from "./collection.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
-import { eachRandom, parseInteger, popCount, scanChecks, scanMembers, scanOptions } from "./members.ts";
+import { eachRandom, parseInteger, popCount, scanAtOnce, scanChecks, scanMembers, scanOptions } from "./members.ts";
 import { packer } from "./packer.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { inSetOrder, sortedIntegersOf } from "./set-order.ts";
 import { HASH_BYTES, SET } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -89,7 +90,9 @@ function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin(context);
   if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
   const { tree } = reader;
-  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.name(tree);
+  const integers = sortedIntegersOf(context, tree);
+  if (integers !== undefined) for (const member of integers) packer.integerText(member);
+  else for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.name(tree);
   return packer.items("set", tree.count);
 }
 
@@ -114,7 +117,9 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   });
   tree.removeAll(removedMembers, removedMembers.sorted());
   if (removedMembers.count > 0) set.save();
-  return count === undefined ? (found.items[0] as Reply) : { type: "set", items: found.items };
+  return count === undefined
+    ? (found.items[0] as Reply)
+    : { type: "set", items: tree.count === 0 ? inSetOrder(context, found.items) : found.items };
 }
 
 function randomCount(args: Args): number | undefined {
@@ -128,7 +133,22 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
   eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.name));
-  return count === undefined ? (found.items[0] as Reply) : array(found.items);
+  if (count === undefined) return found.items[0] as Reply;
+  return array(count >= set.tree.count ? inSetOrder(context, found.items) : found.items);
+}
+
+function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+  const set = findCollection(context, slot, arg(args, 0), SET);
+  const options = scanOptions(args, "none");
+  // A scan that began while the set was larger goes on in hash order.
+  const integers = set !== undefined && options.cursor === 0 ? sortedIntegersOf(context, set.tree) : undefined;
+  if (integers === undefined) return scanMembers(set, options, set?.tree, (tree, items) => items.bulk(tree.name));
+  return scanAtOnce(context, options, (isMatch, items) => {
+    for (const value of integers) {
+      const member = latin1Bytes(String(value));
+      if (isMatch(member)) items.bulk(member);
+    }
+  });
 }
 
 export const setCommands: readonly CommandSpec[] = defineCommands("set", [
@@ -292,9 +312,6 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     ...scanChecks("none"),
-    run: (context, slot, args) => {
-      const set = findCollection(context, slot, arg(args, 0), SET);
-      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.name));
-    },
+    run: scan,
   },
 ]);

@@ -29,8 +29,9 @@ const APPENDED_LEAF_BYTES = 4000;
 const MEMBERS = { keyBytes: HASH_BYTES, leafBytes: RANDOM_LEAF_BYTES } as const;
 
 /**
- * The first tree holds the fields. A field's value starts with a header of up to 9 bytes for its TTL (`hash-field.ts`),
- * which always stays in the leaf. The second tree, the TTL tree, orders the fields that have a TTL by expiry time.
+ * The first tree holds the fields. A field's value starts with a header (`hash-field.ts`), which always stays in the
+ * leaf: a long field has no ordinal, so its header has at most 9 bytes. The second tree, the TTL tree, orders the
+ * fields that have a TTL by expiry time.
  */
 export const HASH: CollectionType = {
   kind: RowKind.hash,

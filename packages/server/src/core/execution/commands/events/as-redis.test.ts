@@ -105,6 +105,28 @@ describe.skipIf(valkeyVersion() === undefined)("the events are Valkey's", () => 
     ["conditions and MSETEX", optionsOfValkey.filter(isInFuture)],
   ])("%s", (_, commands) => compare("valkey-server", sequenceOf(commands)));
 
+  test("writes over expired fields", async () => {
+    const server = await RedisOracle.start("valkey-server");
+    onTestFinished(() => server.stop());
+    const [drain, rows] = [await listen(server), new RecordingRows()];
+    await server.asker.ask(["debug", "set-active-expire", "0"]);
+    for (const line of [
+      ...["hset", "hsetnx", "hincrby", "hincrbyfloat"].map((name) => `${name} h f 1`),
+      ...["keepttl", "fnx ex 100", "fxx", "pxat 1"].map((options) => `hsetex h ${options} fields 1 f 1`),
+      ...["hmset h f 1 g 1", "hset h other 2", "hdel h f"],
+    ]) {
+      for (const step of ["del h", "hset h other 1 f 1 g 1", "hpexpire h 1 fields 2 f g"]) {
+        await server.asker.ask(step.split(" "));
+        rows.eventsOf(step.split(" "));
+      }
+      rows.nowMs += 2;
+      await expect.poll(() => server.asker.ask(["hexists", "h", "f"]), { interval: 1 }).toBe("0");
+      await drain();
+      await server.asker.ask(line.split(" "));
+      expect(rows.eventsOf(line.split(" ")), line).toEqual(await drain());
+    }
+  });
+
   test("MSETEX with a time in the past", async () => {
     const server = await RedisOracle.start("valkey-server");
     onTestFinished(() => server.stop());

@@ -1,6 +1,7 @@
 /** The event rules of those commands on collections that fit none of the usual rules in `rules.ts`. */
 
 import { word } from "../keywords.ts";
+import { type EventName } from "./classes.ts";
 import { emitChange, emits, firstKeyOf, hasWord, NOTED } from "./rules.ts";
 import type { EventRule, KeyChange, RanCommand } from "./types.ts";
 
@@ -33,6 +34,13 @@ export const SMOVE: EventRule = (command) => {
 
 /** Only with INCR is the reply a score. */
 export const ZADD: EventRule = emits((command) => (command.reply.type === "double" ? "zincr" : "zadd"));
+
+/** The handler notes `hexpired` if it overwrites an expired field, and that event comes first. */
+export const setsFields =
+  (name: EventName): EventRule =>
+  (command) => {
+    for (const change of command.changes) emitChange(command, change, ...command.notes.map((note) => note.name), name);
+  };
 
 /** With a time in the past, the fields are set and expire at once, even in a key that then does not exist. */
 export const HSETEX: EventRule = (command) => {

@@ -90,11 +90,24 @@ function hashSource(hash: Hash): ValueSource {
     count += 1;
     if (hash.expiresAtMs !== 0) earliestMs = Math.min(earliestMs, hash.expiresAtMs);
   }
-  function* fields(): Generator<HashField> {
-    for (let exists = tree.seekAt(0); exists; exists = tree.next())
-      if (hash.isLive) yield { name: tree.name, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs };
-  }
-  return { type: "hash", count, earliestExpiryMs: Number.isFinite(earliestMs) ? earliestMs : 0, fields: fields() };
+  return {
+    type: "hash",
+    count,
+    earliestExpiryMs: Number.isFinite(earliestMs) ? earliestMs : 0,
+    fields: fieldsOf(hash),
+  };
+}
+
+function* fieldsOf(hash: Hash): Generator<HashField> {
+  const { tree } = hash;
+  const read = (): HashField => ({ name: tree.name, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs });
+  if (hash.isOrdered) {
+    const fields: HashField[] = [];
+    hash.eachField(() => {
+      if (hash.isLive) fields.push(read());
+    });
+    yield* fields;
+  } else for (let exists = tree.seekAt(0); exists; exists = tree.next()) if (hash.isLive) yield read();
 }
 
 function streamSource(stream: Stream): ValueSource {

@@ -1,12 +1,13 @@
 /** Reads the elements of a list, set or sorted set, and puts them into the order that SORT's options ask for. */
 
-import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { EMPTY_BYTES, latin1Bytes, type Slot } from "../../../base/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { ReplyError } from "../abort.ts";
 import { chargeForCopy } from "../collections/budget.ts";
 import { Collection, rowsOf } from "../collections/collection.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
+import { sortedIntegersOf } from "../collections/set-order.ts";
 import { eachFrom } from "../collections/sorted-set-ranks.ts";
 import { LIST, SET, SORTED_SET } from "../collections/types.ts";
 import { err, WRONG_TYPE } from "../errors.ts";
@@ -91,9 +92,18 @@ export function selectElements(context: CommandContext, slot: Slot, key: Uint8Ar
     const elements = readElements(source, offset, count, isDescending);
     return { elements, order: elements.insertionOrder() };
   }
+  // As in Redis, only a result that goes straight to a client has the order of a set of integers, and ignores DESC.
+  const mayUseSetOrder = !isSorting && options.target === undefined && context.isScript !== true;
+  const integers = mayUseSetOrder ? sortedIntegersOf(context, source.tree) : undefined;
+  if (integers !== undefined) {
+    const elements = new ElementBatch(0);
+    for (const value of integers.subarray(offset, offset + count))
+      elements.add(EMPTY_BYTES, latin1Bytes(String(value)));
+    return { elements, order: elements.insertionOrder() };
+  }
   // The sort is stable. For a descending order, both its input and its result are reversed, so ties keep their order.
   const elements = readElements(source, 0, source.tree.count, isDescending);
-  // A set has no order of its own, so it is sorted by name even if the options ask for no sorting.
+  // Any other set is sorted by name even if the options ask for no sorting.
   const order = (isSorting ? sortKeysOf(source, elements, options) : elements).sorted();
   return { elements, order: (isDescending ? order.reverse() : order).subarray(offset, offset + count) };
 }

@@ -91,7 +91,7 @@ export class RedisOracle {
   static async start(program = "redis-server"): Promise<RedisOracle> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-redis-"));
     const path = join(folder, "socket");
-    const options = { port: 0, unixsocket: path, save: "", appendonly: "no" };
+    const options = { port: 0, unixsocket: path, save: "", appendonly: "no", "enable-debug-command": "local" };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
     // SORT compares strings by the server's locale.
     const env = { ...globalThis.process.env, LC_ALL: "C" };
