@@ -1,4 +1,4 @@
-import { LEVEL_2, LEVELS, type Level } from "./level.ts";
+import { LEVEL_2, LEVEL_NEWEST, LEVELS, type Level } from "./level.ts";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_COMMAND_BYTES_MAX, PATTERN_BYTES_MAX } from "./limits.ts";
 import { NEWEST_RULES, type Rules, rulesAt } from "./rules.ts";
 
@@ -10,6 +10,7 @@ const MIB = 1024 * KIB;
  * be acceptable to nodes of older releases.
  */
 export interface RequestLimits {
+  readonly level: Level;
   /** The rules of the level, which decide the options and features that a client may use. */
   readonly rules: Rules;
   /** The arguments of one command, including its name. */
@@ -32,6 +33,7 @@ export interface RequestLimits {
 
 /** The limits of format levels 1 and 2, at which a command has to fit into one entry. They must never change. */
 export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
+  level: LEVEL_2,
   rules: rulesAt(LEVEL_2),
   argumentsMax: 16_384,
   argumentBytesMax: LEVEL_2_VALUE_BYTES_MAX,
@@ -51,6 +53,7 @@ export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
  * one step, which takes a few seconds.
  */
 export const REQUEST_LIMITS: RequestLimits = {
+  level: LEVEL_NEWEST,
   rules: NEWEST_RULES,
   argumentsMax: 1_100_000,
   argumentBytesMax: 128 * MIB,
@@ -64,9 +67,10 @@ export const REQUEST_LIMITS: RequestLimits = {
   watchedKeysMax: 250_000,
 };
 
-const LIMITS_BY_LEVEL: readonly RequestLimits[] = LEVELS.map(rulesAt).map((rules) => ({
-  ...(rules.hasLargeRequests ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS),
-  rules,
+const LIMITS_BY_LEVEL: readonly RequestLimits[] = LEVELS.map((level) => ({
+  ...(rulesAt(level).hasLargeRequests ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS),
+  level,
+  rules: rulesAt(level),
 }));
 
 export const requestLimitsAt = (level: Level): RequestLimits => LIMITS_BY_LEVEL[level - 1] ?? REQUEST_LIMITS;

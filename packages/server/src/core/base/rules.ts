@@ -113,6 +113,8 @@ const FIRST_LEVELS = {
   movesSlots: 3,
   /** The shards of a new cluster get the same hash seeds. */
   sharesHashSeeds: 3,
+  /** The cluster map can describe a recovery from a lost quorum. */
+  recoversLostQuorum: 3,
   /** A cluster that is created at this level starts with NEW_CLUSTER_SETTINGS. */
   hasNewClusterSettings: 3,
   /** A leader may serve reads under a lease. */

@@ -151,11 +151,12 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (excluded) =>
     levels.raise(levels.minPeerLevel, excluded),
   );
-  const upgrade = new Upgrade(base, levels);
+  const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });
   const coordinator: Coordinator = new Coordinator({
     ...base,
+    upgrade,
     requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),

@@ -1,4 +1,4 @@
-import { DATABASES, databaseOf, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import { DATABASES, databaseOf, type Level, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import type { ScannedKey } from "../../storage/store/index.ts";
@@ -13,6 +13,7 @@ import type { WholeKeyspace } from "./whole-keyspace.ts";
 interface Dependencies {
   readonly env: Env;
   readonly scripts: Pick<ScriptDependencies, "meter">;
+  currentLevel(): Level;
   readonly shards: Shards;
   readonly running: RunningRequest;
   readonly undo: UndoLog;
@@ -86,7 +87,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
     );
     this.#deps = deps;
     this.#databaseNumbers = databaseNumbers;
-    this.level = LEVEL_NEWEST;
+    this.level = deps.currentLevel();
   }
 
   /** Also records how the request's result depends on expiry. */

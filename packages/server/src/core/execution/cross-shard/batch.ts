@@ -2,6 +2,7 @@ import {
   assert,
   coverageProbe,
   type GroupId,
+  type Level,
   META_GROUP,
   twoPhaseCommitWorkOf,
   withMultiSlotFlag,
@@ -77,6 +78,8 @@ export interface BatchDependencies {
   readonly libraryCache: LibraryCache;
   /** The size to which `cache` may grow during a batch. */
   readonly cacheBytesMax: number;
+  /** The format level of the coordinator's group. A batch follows the rules of the level at which it began. */
+  currentLevel(): Level;
   readonly limits: CommandLimits;
   readonly scripts: ScriptDependencies;
   readonly valueIds: { next: number };

@@ -1,4 +1,12 @@
-import { coverageProbe, type GroupId, META_GROUP, type NodeId, SherdError, utf8Bytes } from "../../base/index.ts";
+import {
+  coverageProbe,
+  firstLevelOf,
+  type GroupId,
+  META_GROUP,
+  type NodeId,
+  SherdError,
+  utf8Bytes,
+} from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { type ErrorReply, errorReply } from "../../execution/commands/index.ts";
 import { type ClusterMap, isSuccessorOf, placementsOf } from "../../replication/cluster/index.ts";
@@ -200,10 +208,10 @@ export class RecoveryAgent implements RecoveryControl {
     return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);
   }
 
-  /** The new map needs the newest format level, so a recovery also finishes an upgrade. */
+  /** Releases without recovery cannot read the new map, so they are refused from now on. */
   #adopt(map: ClusterMap): void {
     const { levels, env, onMap } = this.#options;
-    levels.raise(levels.newest, map.recovery?.lost ?? []);
+    levels.raise(Math.max(levels.minPeerLevel, firstLevelOf("recoversLostQuorum")), map.recovery?.lost ?? []);
     onMap?.(map);
     env.log("warn", "the recovery from a lost quorum is decided", { recovery: map.recovery });
     this.#restart();

@@ -5,7 +5,6 @@ import {
   EMPTY_BYTES,
   type GroupId,
   index,
-  LEVEL_NEWEST,
   META_GROUP,
   NO_REPLICA,
   type ReplicaId,
@@ -19,12 +18,12 @@ import {
   SlotOwnership,
 } from "../../execution/state-machine/index.ts";
 import { EntryKind, type GroupStart } from "../../raft/index.ts";
-import { type ClusterMap, placementsOf, type Recovery, waitingMetaRows } from "../../replication/cluster/index.ts";
+import { placementsOf, type Recovery, waitingMetaRows } from "../../replication/cluster/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import type { RecoveredGroup } from "../../storage/wal/index.ts";
 import type { NodeOptions } from "../options.ts";
 
-type Options = Pick<NodeOptions, "self" | "map" | "log" | "store">;
+type Options = Pick<NodeOptions, "self" | "map" | "log" | "store" | "levels">;
 
 /**
  * Makes the replicas that the plan has chosen the only voters of their groups, and creates this node's replicas of the
@@ -59,7 +58,7 @@ export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId
     const hardState = { term: truncated.term, vote: NO_REPLICA, commit: truncated.index };
     logs.set(group, { group, hardState, truncated, termRuns: [], last: truncated.index });
     log.reset(group, truncated.index, truncated.term, hardState, () =>
-      store.createKeyspace(group, replica, firstRows(map, recovery, group, replica), () => createFrom(at + 1)),
+      store.createKeyspace(group, replica, firstRows(options, recovery, group, replica), () => createFrom(at + 1)),
     );
     log.startWrite();
   };
@@ -70,10 +69,15 @@ export function startRecovery(options: Options, done: (logs: ReadonlyMap<GroupId
  * Returns the rows of a recreated replica. Its log begins at the map's version, because the meta group uses log indexes
  * as map versions, and those must keep increasing.
  */
-function firstRows(map: ClusterMap, recovery: Recovery, group: GroupId, replica: ReplicaId): Map<string, Uint8Array> {
+function firstRows(
+  { map, levels }: Options,
+  recovery: Recovery,
+  group: GroupId,
+  replica: ReplicaId,
+): Map<string, Uint8Array> {
   const rows = new Map([
     ...(group === META_GROUP ? waitingMetaRows(map) : []),
-    ...newShardRows([replica], LEVEL_NEWEST),
+    ...newShardRows([replica], levels.minPeerLevel),
   ]);
   const put = (name: string, bytes: Uint8Array): void => void rows.set(name, bytes);
   const applied = AppliedState.read((name) => rows.get(name));

@@ -1,4 +1,12 @@
-import { type GroupId, groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } from "../../base/index.ts";
+import {
+  firstLevelOf,
+  type GroupId,
+  groupId,
+  type Level,
+  type NodeId,
+  replicaId,
+  utf8Bytes,
+} from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
@@ -93,8 +101,16 @@ export function placeNewShards(
 export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined =>
   placeNewShards(map, 1, isUp)?.[0];
 
-/** Returns the edited map, or the same map if the edit was based on another version or does not fit this one. */
-export function editMap(map: ClusterMap, edit: MapEdit, version: number): ClusterMap {
+/**
+ * Returns the edited map, or the same map if the edit was based on another version or does not fit this one. New shards
+ * start at `level`, which is that of the meta group.
+ */
+export function editMap(
+  map: ClusterMap,
+  edit: MapEdit,
+  version: number,
+  level: Level = firstLevelOf("hasCoordinator"),
+): ClusterMap {
   const { expected, newShard, newShards = [], settings, moved, reshard, lastBackupAtMs } = edit;
   if (edit.recovery !== undefined) return withRecoveryProgress(map, edit.recovery, version);
   if (moved !== undefined) {
@@ -109,7 +125,7 @@ export function editMap(map: ClusterMap, edit: MapEdit, version: number): Cluste
   ];
   if (added.some(({ nodes }) => nodes.some((node) => !map.nodes.has(node)))) return map;
   if (newShard?.isCoordinator === true && map.coordinator !== undefined) return map;
-  const grown = withShards(map, added, version);
+  const grown = withShards(map, added, version, level);
   if (!mayOwnSlots(grown, reshard?.target ?? [])) return map;
   return {
     ...grown,
@@ -125,14 +141,14 @@ function mayOwnSlots(map: ClusterMap, ranges: readonly SlotAssignment[]): boolea
   return ranges.every(({ group }) => group !== map.coordinator && groups.has(group));
 }
 
-function withShards(map: ClusterMap, added: readonly NewShard[], version: number): ClusterMap {
+function withShards(map: ClusterMap, added: readonly NewShard[], version: number, level: Level): ClusterMap {
   if (added.length === 0) return map;
   let { nextReplica } = membershipOf(map);
   const firstGroup = lastGroupOf(map) + 1;
   const shards = added.map(({ nodes }, at): ShardInfo => {
     const replicas = nodes.map((node, rank) => ({ replica: replicaId(nextReplica + rank), node }));
     nextReplica += nodes.length;
-    const creation = { version, voters: replicas.map(({ replica }) => replica), level: LEVEL_3 };
+    const creation = { version, voters: replicas.map(({ replica }) => replica), level };
     return { group: groupId(firstGroup + at), slots: [], replicas, epoch: 1, creation };
   });
   return {

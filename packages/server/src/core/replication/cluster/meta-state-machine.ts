@@ -85,7 +85,7 @@ export class MetaStateMachine extends KeylessStateMachine {
         reply = membersReply(map, changed);
         map = changed;
       } else if (opcode === Opcode.editMap) {
-        const changed = editMap(map, parseEdit(args[0]), entry.index);
+        const changed = editMap(map, parseEdit(args[0]), entry.index, this.#level.current);
         reply = editReply(map, changed);
         map = changed;
       } else if (opcode === Opcode.level) this.#level.raise(decodeLevel(args[0], `Meta group, index ${entry.index}`));

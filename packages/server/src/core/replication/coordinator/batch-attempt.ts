@@ -48,7 +48,8 @@ const LARGE_ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
  * How an attempt has ended.
  * - `prepared`: all participants have voted yes.
  * - `conflict`: another writer has changed something that the batch has read.
- * - `failed`: a shard has failed a message, or a client's session already has the reply to one of the requests.
+ * - `failed`: a shard has failed a message, the format level has risen, or a client's session already has the reply to
+ *   one of the requests.
  * - `tooLarge`: the rows that the batch reads exceed its memory.
  * - `tooSlow`: the batch's first request has needed too many rounds.
  * - `rejected`: a message of the batch can never succeed, for example because it is too large (see `rejection`).
@@ -130,6 +131,8 @@ export class BatchAttempt {
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";
       if (!isFetched) return this.rejection === undefined ? "failed" : "rejected";
+      // The shards follow the coordinator to a new level, so the fetched rows may be too new for this attempt's rules.
+      if (this.#deps.currentLevel() !== batch.context.level) return "failed";
       this.catchUpWithLogTime();
       if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.dropInvalidRequests();
       if (cache.bytes - bytesBefore < SMALL_ROUND_BYTES_MAX) smallRounds += 1;

@@ -90,6 +90,7 @@ export class BatchLoop {
       textCache: new ScriptTextCache(),
       libraryCache: {},
       cacheBytesMax: REMOTE_ROW_CACHE_BYTES + deps.batchBytesMax,
+      currentLevel: () => replica.stateMachine.level,
       limits: deps.commandLimits,
       scripts: deps.scripts(),
       valueIds: { next: decisions.nextValueId },
@@ -128,7 +129,7 @@ export class BatchLoop {
   }
 
   tick(): void {
-    this.#shards.resendFinishes();
+    this.#shards.tick();
     this.#proposal?.propose();
     this.#mapUpdater.update();
   }

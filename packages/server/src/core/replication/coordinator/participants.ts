@@ -21,6 +21,7 @@ import {
   versionOffsetOfEpoch,
 } from "../../execution/state-machine/index.ts";
 import { allShardsOf, type ClusterMap } from "../cluster/index.ts";
+import { LevelGate } from "./level-gate.ts";
 import { SlotTable } from "./slot-table.ts";
 import type { Task } from "./tasks.ts";
 import type { CoordinatorDependencies } from "./types.ts";
@@ -80,6 +81,7 @@ export class Participants implements Shards {
   /** Increases whenever a report or the table changes, or a shard goes down or comes back. */
   changeCount = 0;
   readonly #deps: CoordinatorDependencies;
+  readonly #gate: LevelGate;
   readonly #decisions: Decisions;
   readonly #onNewTable: () => void;
   readonly #byGroup: Map<GroupId, Participant> = new Map();
@@ -91,6 +93,7 @@ export class Participants implements Shards {
   /** The id `start` must be above the ids of all batches of earlier terms, and below those of this term. */
   constructor(deps: CoordinatorDependencies, decisions: Decisions, start: BatchId, onNewTable: () => void) {
     this.#deps = deps;
+    this.#gate = new LevelGate(deps);
     this.#decisions = decisions;
     this.#onNewTable = onNewTable;
     this.#lastEndedBatch = start;
@@ -292,7 +295,12 @@ export class Participants implements Shards {
     this.resendFinishes();
   }
 
-  /** Sends every pending `finish` that is not in flight. Call this on every tick, to retry those that have failed. */
+  tick(): void {
+    this.#gate.release();
+    this.resendFinishes();
+  }
+
+  /** Sends every pending `finish` that is not in flight, which retries those that have failed. */
   resendFinishes(): void {
     let unfinishedCommits: readonly BatchId[] | undefined;
     for (const [group, participant] of this.#byGroup) {
@@ -340,7 +348,7 @@ export class Participants implements Shards {
       env.requestIteration();
     };
     if (args.some(({ length }) => length > MESSAGE_BYTES_MAX)) return complete(MESSAGE_TOO_LARGE);
-    this.#deps.requests().route(group, { spec, args, slot, redirect: false, allowStale: false, complete }, args);
+    this.#gate.send(group, { spec, args, slot, redirect: false, allowStale: false, complete });
   }
 }
 

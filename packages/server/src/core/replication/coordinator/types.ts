@@ -23,6 +23,7 @@ export interface CoordinatorDependencies {
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
   /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
   readonly busyNodes?: { readonly timeoutExtensionMs: number };
+  readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;

@@ -54,6 +54,7 @@ class Side {
       self: idOf(name),
       links: { isUp: (node: NodeId) => this.up.has(node) },
       map: { current },
+      hints: () => ({ reportedLevelOf: () => LEVEL_1, send: () => undefined }),
       replicas: replicas as unknown as ReadonlyMap<GroupId, Replica>,
     };
     this.upgrade = new Upgrade(dependencies, new DirectoryLevels(recorded, (next) => this.saved.push(next), newest));

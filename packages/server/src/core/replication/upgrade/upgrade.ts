@@ -1,6 +1,7 @@
 import {
   ByteWriter,
   coverageProbe,
+  firstLevelOf,
   type GroupId,
   LEVEL_1,
   type Level,
@@ -10,7 +11,13 @@ import {
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
-import type { CurrentMap, DirectoryLevels, NodeInfo, NodeLevels } from "../cluster/index.ts";
+import {
+  type CurrentMap,
+  type DirectoryLevels,
+  type NodeInfo,
+  type NodeLevels,
+  shardInfoOf,
+} from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** The parts of the node that `Upgrade` depends on. */
@@ -19,6 +26,8 @@ export interface UpgradeDependencies {
   readonly links: Pick<PeerLinks, "isUp">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** This is a function because the hints are constructed later. */
+  hints(): { reportedLevelOf(group: GroupId): Level; send(): void };
   readonly env: Pick<Env, "random32" | "monotonicMs">;
 }
 
@@ -36,6 +45,9 @@ const MISSING_AFTER_MS = 3_000;
  * 2. A leader that knows that all directories are marked raises its group's level with a log entry. A level in effect
  *    in one group proves that all directories were marked, so the other groups follow without another check.
  *
+ * If the cluster has a coordinator, its group goes first. The coordinator thus never reads rows of a higher level than
+ * its own, and it waits for a shard that is still behind (`LevelGate`).
+ *
  * Nodes that were declared dead are ignored while they are down. If one returns with an older version, all peers refuse
  * it (`transport/levels.ts`). If it returns with this version, it marks its directory before it receives any message.
  */
@@ -46,6 +58,8 @@ export class Upgrade {
   readonly #reported: Map<NodeId, NodeLevels | undefined> = new Map();
   /** Replicas that have proposed a higher level and do not know the outcome yet. */
   readonly #proposed: Set<Replica> = new Set();
+  /** Whether the peers should hear of a raised level before the next periodic hints. */
+  #mustAnnounce = false;
   readonly #startedMs: number;
   #hashSeeds: readonly [number, number];
   /** When the link to each previously connected node last went down. */
@@ -60,7 +74,7 @@ export class Upgrade {
 
   /**
    * The seeds of the hash function that orders the members of hashes and sets. A shard stores them when this node
-   * raises it from level 1 to level 3.
+   * raises it from level 1. Later upgrades keep the seeds.
    *
    * Each node draws random seeds and keeps the lowest that it hears of. A level is raised only after all nodes have
    * reported, so all shards of a new cluster get the same seeds. Different seeds would be correct too, but slower for
@@ -98,9 +112,32 @@ export class Upgrade {
   /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
   levelOf(node: NodeId): Level | undefined {
     if (this.#reported.has(node)) return this.#reported.get(node)?.newest ?? LEVEL_1;
-    const { newest, recorded } = this.#directory;
-    // Nodes below `minPeerLevel` are refused when they connect.
-    return recorded.minPeerLevel >= newest ? newest : undefined;
+    const { newest, minPeerLevel } = this.#directory;
+    // Nodes below `minPeerLevel` are refused when they connect. That is enough unless it leaves open how the node
+    // expects a client's session to be encoded.
+    return minPeerLevel >= newest || rulesAt(minPeerLevel).flagsClientSessions ? minPeerLevel : undefined;
+  }
+
+  /** True unless the shard is known to have reached the level of the coordinator's group. */
+  isBehindCoordinator(group: GroupId): boolean {
+    const { map, replicas } = this.#deps;
+    const { coordinator } = map.current;
+    const wanted = (coordinator === undefined ? undefined : replicas.get(coordinator))?.stateMachine.level ?? LEVEL_1;
+    return (replicas.get(group)?.stateMachine.level ?? LEVEL_1) < wanted && this.#reportedLevelOf(group) < wanted;
+  }
+
+  /** The level of a group in a cluster with a coordinator, as far as the map and the leaders' hints show it. */
+  #reportedLevelOf(group: GroupId): Level {
+    const initial = shardInfoOf(this.#deps.map.current, group)?.creation?.level ?? firstLevelOf("hasCoordinator");
+    return Math.max(initial, this.#deps.hints().reportedLevelOf(group));
+  }
+
+  /** No other group may overtake the coordinator's. Only its leader counts, because a follower may apply sooner. */
+  #highestLevelFor(group: GroupId): Level {
+    const { coordinator } = this.#deps.map.current;
+    if (coordinator === undefined || coordinator === group) return this.#directory.newest;
+    const local = this.#deps.replicas.get(coordinator);
+    return local?.leads === true ? local.stateMachine.level : this.#reportedLevelOf(coordinator);
   }
 
   /** True if this node's directory and those of all nodes that have reported were created at this level or later. */
@@ -132,7 +169,7 @@ export class Upgrade {
    */
   finish(without: readonly string[], leaders: { leaderOf(group: GroupId): unknown }): string | undefined {
     const { self } = this.#deps;
-    const { nodes, shards } = this.#deps.map.current;
+    const { nodes, shards, coordinator } = this.#deps.map.current;
     const dead = [...nodes.values()].filter(({ name }) => without.includes(name));
     const unknownName = without.find((name) => !dead.some((node) => node.name === name));
     if (unknownName !== undefined) return `no node of the cluster is called ${unknownName}`;
@@ -144,7 +181,7 @@ export class Upgrade {
       const problem = node.id === self || dead.includes(node) ? undefined : this.#problemOf(node);
       if (problem !== undefined) return problem;
     }
-    for (const group of [META_GROUP, ...shards.map((shard) => shard.group)]) {
+    for (const group of [META_GROUP, ...shards.map((shard) => shard.group), coordinator ?? META_GROUP]) {
       if (leaders.leaderOf(group) === undefined) return `group ${group} has no leader: \`sherd status\` says more`;
     }
     this.#directory.raise(
@@ -213,11 +250,14 @@ export class Upgrade {
     const inForce = this.#inForce();
     // A directory that was created at this level learns from its groups that the level is in effect.
     if (inForce > directory.recorded.minPeerLevel) directory.raise(inForce, []);
+    if (this.#mustAnnounce) this.#deps.hints().send();
+    this.#mustAnnounce = false;
     let agreed: Level | undefined;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
       agreed ??= Math.max(this.#agreedLevel(), inForce);
-      if (replica.stateMachine.level < agreed) this.#raise(replica, agreed);
+      const level = Math.min(agreed, this.#highestLevelFor(replica.group));
+      if (replica.stateMachine.level < level) this.#raise(replica, level);
     }
   }
 
@@ -255,9 +295,11 @@ export class Upgrade {
     coverageProbe("upgrade: format level raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
-    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () =>
-      this.#proposed.delete(replica),
-    );
+    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () => {
+      this.#proposed.delete(replica);
+      // Cross-shard requests wait until the shards have followed the coordinator.
+      this.#mustAnnounce = this.#deps.map.current.coordinator !== undefined;
+    });
     replica.requests.submitWrite(request, request.args);
   }
 }

@@ -4,7 +4,7 @@
  * them, and CLOSE releases them.
  */
 
-import { DATABASES, type GroupId, LEVEL_NEWEST, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
+import { DATABASES, type GroupId, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -110,7 +110,9 @@ function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply
     ]),
   );
   const name = bulkText(`${id.term}-${id.counter}`);
-  return array([name, integer(timeMs), integer(LEVEL_NEWEST), array(described), bulkText(node.map.clusterId)]);
+  // This is the cluster's level, not this version's, so that older tools can read the rows until an upgrade is finished.
+  const { level } = node.requestLimits;
+  return array([name, integer(timeMs), integer(level), array(described), bulkText(node.map.clusterId)]);
 }
 
 /** The cluster ports of the nodes that have a replica of the shard, the leader's first. */

@@ -3,6 +3,8 @@ import {
   groupId,
   hashSlotOf,
   isInRange,
+  LEVEL_NEWEST,
+  type Level,
   latin1Bytes,
   SLOT_COUNT,
   type Slot,
@@ -95,7 +97,12 @@ export class TestCluster {
   readonly #replica: { term: number };
   #random = 0;
 
-  constructor(count: number, seedOf: (shard: number) => number = () => 1, batchBytesMax: number = 2 ** 28) {
+  constructor(
+    count: number,
+    seedOf: (shard: number) => number = () => 1,
+    batchBytesMax: number = 2 ** 28,
+    level: Level = LEVEL_NEWEST,
+  ) {
     const groups = Array.from({ length: count }, (_, at) => groupId(at + 1));
     const firstOwnerOf = (at: Slot): GroupId => groupId(1 + Math.floor((hashSlotOf(at) * count) / SLOT_COUNT));
     const first = (shard: number): number => Math.ceil((shard * SLOT_COUNT) / count);
@@ -106,8 +113,10 @@ export class TestCluster {
     }));
     this.map = { version: 0, shards, slotlessShards: [], coordinator: count + 1 } as unknown as ClusterMap;
     const currentMap = (): ClusterMap => this.map;
-    this.shards = groups.map((group) => new TestShard(group, firstOwnerOf, this.clock, seedOf(group), this.moveLimits));
-    const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1);
+    this.shards = groups.map(
+      (group) => new TestShard(group, firstOwnerOf, this.clock, seedOf(group), this.moveLimits, level),
+    );
+    const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1, undefined, level);
     this.own = own;
     const send = (group: GroupId, request: Request): void => void this.messages.push({ group, request });
     const replica = {
@@ -142,6 +151,9 @@ export class TestCluster {
         complete();
       },
       busyNodes: this.busyNodes,
+      upgrade: {
+        isBehindCoordinator: (group: GroupId) => (this.shards[group - 1] ?? own).machine.level < own.machine.level,
+      },
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
       moveLimits: this.moveLimits,

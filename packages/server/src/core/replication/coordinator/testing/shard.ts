@@ -1,4 +1,13 @@
-import { type GroupId, index, LEVEL_NEWEST, replicaId, type Slot, slot, term } from "../../../base/index.ts";
+import {
+  type GroupId,
+  index,
+  LEVEL_NEWEST,
+  type Level,
+  replicaId,
+  type Slot,
+  slot,
+  term,
+} from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { type CommandSpec, commandByOpcode, type Reply, type ShardOf } from "../../../execution/commands/index.ts";
 import { testLua } from "../../../execution/scripting/testing/lua.ts";
@@ -45,6 +54,7 @@ export class TestShard {
     clock: { readonly nowMs: number },
     seed: number,
     moveLimits: MoveLimits = MOVE_LIMITS,
+    level: Level = LEVEL_NEWEST,
   ) {
     this.#moveLimits = moveLimits;
     this.group = group;
@@ -52,7 +62,7 @@ export class TestShard {
     this.#clock = clock;
     this.#open();
     const seeds = new Uint8Array(Uint32Array.of(seed, seed * 7919).buffer);
-    this.apply(Opcode.level, slot(0), [encodeLevel(LEVEL_NEWEST), seeds]);
+    this.apply(Opcode.level, slot(0), [encodeLevel(level), seeds]);
   }
 
   #open(): void {
