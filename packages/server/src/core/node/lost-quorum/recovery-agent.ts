@@ -1,9 +1,9 @@
 import {
   coverageProbe,
-  firstLevelOf,
   type GroupId,
   META_GROUP,
   type NodeId,
+  rulesAt,
   SherdError,
   utf8Bytes,
 } from "../../base/index.ts";
@@ -208,10 +208,11 @@ export class RecoveryAgent implements RecoveryControl {
     return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);
   }
 
-  /** Releases without recovery cannot read the new map, so they are refused from now on. */
+  /** If the cluster's format level cannot describe a recovery, this also finishes the upgrade. */
   #adopt(map: ClusterMap): void {
     const { levels, env, onMap } = this.#options;
-    levels.raise(Math.max(levels.minPeerLevel, firstLevelOf("recoversLostQuorum")), map.recovery?.lost ?? []);
+    const level = rulesAt(levels.minPeerLevel).recoversLostQuorum ? levels.minPeerLevel : levels.newest;
+    levels.raise(level, map.recovery?.lost ?? []);
     onMap?.(map);
     env.log("warn", "the recovery from a lost quorum is decided", { recovery: map.recovery });
     this.#restart();

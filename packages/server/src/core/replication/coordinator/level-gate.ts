@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, LEADER_WAIT_MS } from "../../base/index.ts";
+import { type GroupId, LEADER_WAIT_MS } from "../../base/index.ts";
 import { errorReply } from "../../execution/commands/index.ts";
 import type { Request } from "../replica/index.ts";
 import type { CoordinatorDependencies } from "./types.ts";
@@ -30,7 +30,6 @@ export class LevelGate {
     const { env, upgrade } = this.#deps;
     if (this.#held.length > 0) this.release();
     if (!upgrade.isBehindCoordinator(group)) return this.#deps.requests().route(group, request, request.args);
-    coverageProbe("coordinator: message waits for a shard's level");
     this.#held.push({ group, request, untilMs: env.monotonicMs() + LEADER_WAIT_MS });
   }
 
