@@ -78,6 +78,13 @@ groups:
         annotations:
           summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
           description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
+      - alert: SherdExpirySuspended
+        expr: max by (job) (sherd_expiry_suspended_databases) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Keys of {{ $labels.job }} do not expire, because a migration is not finished
+          description: Run `sherd copy --finish`, or run `sherd import` again. If the migration was abandoned, send SHERD.EXPIRY RESUME.
       - alert: SherdBackupOld
         expr: min by (job) (sherd_last_backup_age_seconds) > 26 * 3600
         for: 15m

@@ -47,6 +47,7 @@ class FakeNode {
       delete: (_slot, key) => rows.delete(toLatin1(key)),
       change: () => undefined,
       isUnexpired: () => true,
+      expiryCutoffMs: () => 0,
       pages: { paging: { rowBytesMax: Number.POSITIVE_INFINITY } } as never,
       slotIn: (_database, slot) => slot,
       lastSwapOf: () => 0,

@@ -37,6 +37,7 @@ function withLocalClock(wallMs: () => number, run: NonNullable<CommandSpec["run"
       },
       change: (changes) => context.change(changes),
       isUnexpired: (expiresAtMs) => expiresAtMs === 0 || expiresAtMs > wallMs(),
+      expiryCutoffMs: (at) => context.expiryCutoffMs(at),
       pages: context.pages,
       accessCountOf: (key) => context.accessCountOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),

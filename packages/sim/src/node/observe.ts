@@ -204,7 +204,8 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       }
       context.change(moved);
     },
-    isUnexpired: (expiresAtMs) => context.isUnexpired(expiresAtMs),
+    isUnexpired: (expiresAtMs, at) => context.isUnexpired(expiresAtMs, at),
+    expiryCutoffMs: (at) => context.expiryCutoffMs(at),
     pages: watchPages(context.pages, rows),
     accessCountOf: (key) => context.accessCountOf(key),
     slotIn: (database, slot) => context.slotIn(database, slot),
@@ -223,6 +224,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     scripts: context.scripts,
     slices: context.slices,
     history: context.history,
+    suspension: context.suspension,
   };
 }
 

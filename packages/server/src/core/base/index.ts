@@ -39,6 +39,7 @@ export {
 export { cachedChecksum } from "./checksum-cache.ts";
 export { COVERAGE_PROBES, coverageProbe, observeCoverage } from "./coverage-probes.ts";
 export { crc32 } from "./crc32.ts";
+export * from "./database-set.ts";
 export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
 export { type ErrorCode, errorCatalogue, SherdError } from "./errors.ts";

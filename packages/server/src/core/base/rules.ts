@@ -129,6 +129,8 @@ const FIRST_LEVELS = {
   // Level 4: time
 
   // Level 4: expiry
+  /** A cross-shard batch can suspend and resume expiry in a database. */
+  suspendsExpiry: 4,
 
   // Level 4: replication and disk space
 

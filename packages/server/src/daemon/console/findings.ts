@@ -27,6 +27,10 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   behind: ["notice", "If the lag keeps growing, check the node's disk and CPU."],
   "node-unreachable": ["warning", "Check the network and the firewall between the nodes' peer ports."],
   "clock-off": ["warning", "Synchronize the host's clock, for example with NTP."],
+  "expiry-suspended": [
+    "warning",
+    "Finish the migration before clients write there. If it was abandoned, resume expiry.",
+  ],
   "disk-full": ["critical", "Free disk space, enlarge the disk, or delete keys."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],

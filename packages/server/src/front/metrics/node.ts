@@ -1,3 +1,4 @@
+import { databasesIn } from "../../core/base/index.ts";
 import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 
@@ -26,6 +27,11 @@ export const NODE: readonly MetricDefinition[] = [
   },
   gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are rejected.", ({ node }) =>
     Number(node.disk.full),
+  ),
+  gauge(
+    "sherd_expiry_suspended_databases",
+    "Databases in which expiry is suspended for a migration, according to this node's replicas.",
+    ({ node }) => databasesIn(node.expirySuspended).length,
   ),
   gauge("sherd_map_version", "Version of this node's copy of the cluster map.", ({ node }) => node.map.version),
   {

@@ -98,6 +98,10 @@ class Rows implements CommandContext {
   accessCountOf(): number {
     return 0;
   }
+  expiryCutoffMs(): number {
+    return this.nowMs;
+  }
+
   isUnexpired(): boolean {
     return true;
   }

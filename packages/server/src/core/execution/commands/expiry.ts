@@ -76,7 +76,7 @@ function expire(
   const momentMs = toExpiryMs(value, form, context.nowMs);
   if (momentMs === undefined) return invalidExpireTime(name);
   if (row === null || !holds(conditions, row.expiresAtMs, momentMs)) return ZERO;
-  if (momentMs <= context.nowMs) context.delete(slot, key);
+  if (momentMs <= context.expiryCutoffMs(slot)) context.delete(slot, key);
   else
     context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, momentMs, context.version, row.payload)));
   return ONE;
@@ -101,7 +101,7 @@ function getExpiry(form: ExpireForm): Handler {
     if (row === undefined) return ABORTED;
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;
-    const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
+    const timeMs = form.relative ? Math.max(0, row.expiresAtMs - context.nowMs) : row.expiresAtMs;
     // Rounds as Redis does, so that a TTL of 10 seconds is still reported as 10 a moment later.
     return { type: "integer", value: Math.round(timeMs / form.unitMs) };
   };

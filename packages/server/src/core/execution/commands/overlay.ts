@@ -169,8 +169,12 @@ export class Overlay implements TransactionRows {
     for (const { slot, key, row } of changes) this.#buffer(slot, key, row);
   }
 
-  isUnexpired(expiresAtMs: number): boolean {
-    return this.#base.isUnexpired(expiresAtMs);
+  expiryCutoffMs(slot: Slot): number {
+    return this.#base.expiryCutoffMs(slot);
+  }
+
+  isUnexpired(expiresAtMs: number, slot: Slot): boolean {
+    return this.#base.isUnexpired(expiresAtMs, slot);
   }
 
   slotIn(database: number, slot: Slot): Slot {

@@ -1,4 +1,4 @@
-import type { Paging, Slot } from "../../base/index.ts";
+import { type DatabaseSet, type Paging, type Slot } from "../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
 import type { Row, RowMetadata, ScannedKey } from "../../storage/store/index.ts";
 import type { Presence } from "./events/types.ts";
@@ -151,6 +151,13 @@ export interface CollectionPages {
   random(): number;
   /** Returns the secret seeds with which the fields and members of the slot's collections are hashed. */
   seedsOf(slot: Slot): readonly [number, number];
+}
+
+/** The databases in which nothing expires, by the numbers that clients use. */
+export interface ExpirySuspension {
+  readonly suspended: DatabaseSet;
+  /** Replaces the set in all shards, for the requests after this one. */
+  setSuspended(databases: DatabaseSet): void;
 }
 
 /** FLUSHALL, FLUSHDB and SWAPDB. Databases are identified by the numbers that clients use. */

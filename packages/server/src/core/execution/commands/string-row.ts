@@ -91,7 +91,7 @@ export function putString(
   payload: Uint8Array,
   expiresAtMs: number,
 ): void {
-  if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
+  if (expiresAtMs !== 0 && expiresAtMs <= context.expiryCutoffMs(slot)) context.delete(slot, key);
   else
     context.put(
       slot,

@@ -141,7 +141,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   }
   const value = bulkOf(context, slot, key, row);
   if (value === ABORTED || expiresAtMs === row.expiresAtMs) return value;
-  if (expiresAtMs !== NO_TTL && expiresAtMs <= context.nowMs) context.delete(slot, key);
+  if (expiresAtMs !== NO_TTL && expiresAtMs <= context.expiryCutoffMs(slot)) context.delete(slot, key);
   else
     context.put(
       slot,

@@ -20,6 +20,7 @@ import { counterCommands } from "./counter.ts";
 import { databaseCommands } from "./databases.ts";
 import { evalCommands, restrictedFunctions, restrictedScripts, scripts } from "./eval.ts";
 import { expiryCommands } from "./expiry.ts";
+import { suspensionCommands, suspensionSteps } from "./expiry-suspension.ts";
 import { functions } from "./functions.ts";
 import { genericCommands } from "./generic.ts";
 import { geoPointCommands } from "./geo/points.ts";
@@ -90,6 +91,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...aclCommands,
   ...operationsCommands,
   ...backupCommands,
+  ...suspensionCommands,
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,
@@ -121,6 +123,7 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
     restrictedFunctions,
     streamInternals,
     wholeKeyspace,
+    suspensionSteps,
     observing,
   ].flatMap((specs) => Object.values<CommandSpec>(specs));
   for (const spec of [...allCommands, ...subcommands, ...internal]) {

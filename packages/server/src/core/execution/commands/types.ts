@@ -11,7 +11,14 @@ import type { FamilyName } from "./families.ts";
 import type { ChannelSpec, DerivedKeys, KeyPositions, KeySpec, KeyUse } from "./key-specs.ts";
 import type { Library, LibraryStore } from "./libraries.ts";
 import type { Reply } from "./reply-types.ts";
-import type { CollectionPages, DatabaseChanges, KeyHistory, RowAccess, RowChange } from "./row-access.ts";
+import {
+  type CollectionPages,
+  type DatabaseChanges,
+  type ExpirySuspension,
+  type KeyHistory,
+  type RowAccess,
+  type RowChange,
+} from "./row-access.ts";
 import type { WorkLimits } from "./work-limits.ts";
 
 export * from "./cost-types.ts";
@@ -64,10 +71,17 @@ export interface CommandContext extends RowAccess, WorkLimits {
   readonly isScript?: boolean;
   /**
    * Returns true if a hash field with this expiry time has not expired. 0 means no TTL. A read must use this instead of
-   * comparing with `nowMs`: if the field has expired only by the leader's clock, the context holds the reply back until
+   * comparing times itself: if the field has expired only by the leader's clock, the context holds the reply back until
    * log time has caught up.
    */
-  isUnexpired(expiresAtMs: number): boolean;
+  isUnexpired(expiresAtMs: number, slot: Slot): boolean;
+  /**
+   * Expiry times up to this one have passed in the slot's database. It is `nowMs`, or 0 while expiry is suspended there.
+   * Handlers must compare expiry times with this, and use `nowMs` only to convert relative TTLs.
+   */
+  expiryCutoffMs(slot: Slot): number;
+  /** Suspends and resumes expiry. Only the coordinator has this, outside transactions and scripts. */
+  readonly suspension?: ExpirySuspension | undefined;
   /** Converts bytes to a string with one character per byte, using the platform's fast conversion. */
   latin1(bytes: Uint8Array): string;
   /** Records the command's keyspace notifications. Undefined unless this replica sends them. */

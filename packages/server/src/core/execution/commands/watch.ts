@@ -26,7 +26,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
   const row = context.get(slot, key);
   if (!row) return undefined;
   const firstMs = nextExpiryOf(row.payload);
-  if (context.isUnexpired(firstMs)) return firstMs;
+  if (context.isUnexpired(firstMs, slot)) return firstMs;
   try {
     return new Hash(context, slot, key, row).nextLiveExpiryMs;
   } catch (error) {
@@ -76,7 +76,10 @@ export function isUnchanged(
   slot: Slot,
   { watched, watchedUntilMs }: Transaction,
 ): boolean | undefined {
-  if (!context.isUnexpired(watchedUntilMs)) return false;
+  // The time does not tell which key it belongs to, so it counts unless expiry is suspended for all of them.
+  for (const { database } of watched)
+    if (!context.isUnexpired(watchedUntilMs, database === undefined ? slot : context.slotIn(database, slot)))
+      return false;
   let isKnown = true;
   for (const { key, version, database } of watched) {
     const at = database === undefined ? slot : context.slotIn(database, slot);

@@ -76,7 +76,14 @@ export function splitByShard(
   for (const [group, { reads, replyRequestIndexes, mayGrow, ...built }] of builders) {
     const scripts = batch.scripts.changesFor(group);
     const libraries = batch.libraries.updateFor(group);
-    const changes = { ...built, scripts, libraries, clearedDatabases: rows.clearedDatabases, swaps: context.swaps };
+    const changes = {
+      ...built,
+      scripts,
+      libraries,
+      clearedDatabases: rows.clearedDatabases,
+      swaps: context.swaps,
+      suspended: context.newSuspended,
+    };
     const takesPart = batch.wholeKeyspace.isLocked || reads.length + scripts.length + built.replies.length > 0;
     if (takesPart) parts.set(group, { reads, changes, replyRequestIndexes, mayGrow });
   }

@@ -1,8 +1,8 @@
-import { DATABASES, databaseOf, type Level, type Slot } from "../../base/index.ts";
+import { DATABASES, type DatabaseSet, databaseOf, type Level, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import type { ScannedKey } from "../../storage/store/index.ts";
-import type { DatabaseChanges, Scripts } from "../commands/index.ts";
+import { type DatabaseChanges, type ExpirySuspension, type Scripts } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { Databases, NO_WRITER, type PageBudget, RowContext, ShardPages } from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
@@ -68,8 +68,11 @@ class BatchPages extends ShardPages {
  * SWAPDB is recorded in a table of database numbers that starts as the identity in each batch. `BatchRows` therefore
  * always uses the database numbers that clients saw when the batch began.
  */
-export class BatchContext extends RowContext implements DatabaseChanges {
+export class BatchContext extends RowContext implements DatabaseChanges, ExpirySuspension {
   override readonly databases: DatabaseChanges = this;
+  readonly suspension: ExpirySuspension = this;
+  /** Set if the batch suspends or resumes expiry. */
+  newSuspended: DatabaseSet | undefined;
   readonly swaps: (readonly [number, number])[] = [];
   readonly #deps: Dependencies;
   readonly #databaseNumbers: Databases;
@@ -87,12 +90,14 @@ export class BatchContext extends RowContext implements DatabaseChanges {
     );
     this.#deps = deps;
     this.#databaseNumbers = databaseNumbers;
+    databaseNumbers.setSuspended(deps.shards.suspended);
     this.level = deps.currentLevel();
   }
 
   /** Also records how the request's result depends on expiry. */
-  override isUnexpired(expiresAtMs: number): boolean {
-    const isUnexpired = super.isUnexpired(expiresAtMs);
+  override isUnexpired(expiresAtMs: number, slot: Slot): boolean {
+    if (this.isExpirySuspended(slot)) return true;
+    const isUnexpired = super.isUnexpired(expiresAtMs, slot);
     const { running } = this.#deps;
     if (isUnexpired && expiresAtMs > 0) running.validUntilMs = Math.min(running.validUntilMs, expiresAtMs);
     if (!isUnexpired) running.writer = NO_WRITER;
@@ -106,7 +111,9 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   override keysOf(slot: Slot): readonly ScannedKey[] | undefined {
     if (!this.#chargeForWrittenKeys()) return undefined;
     const keys = this.#deps.wholeKeyspace.keysOf(databaseOf(slot));
-    return keys === null ? this.failOnLongKeys() : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+    return keys === null
+      ? this.failOnLongKeys()
+      : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs, slot));
   }
 
   clear(database: number | undefined): void {
@@ -129,6 +136,26 @@ export class BatchContext extends RowContext implements DatabaseChanges {
     exchange();
     this.#deps.undo.add(exchange);
     this.#deps.undo.push(this.swaps, [one, other]);
+  }
+
+  get suspended(): DatabaseSet {
+    return this.#deps.shards.suspended;
+  }
+
+  setSuspended(databases: DatabaseSet): void {
+    if (!this.#lockAllShardsForWrite()) return;
+    this.newSuspended = databases;
+    this.#deps.undo.add(() => {
+      this.newSuspended = undefined;
+    });
+  }
+
+  /**
+   * Whether later requests must wait for the next batch. WATCH can detect a SWAPDB only after the shards have applied
+   * it, and all requests of a batch judge expiry alike.
+   */
+  get endsBatch(): boolean {
+    return this.swaps.length > 0 || this.newSuspended !== undefined;
   }
 
   #lockAllShardsForWrite(): boolean {

@@ -197,8 +197,7 @@ export class CrossShardBatch {
       this.#running.needsConfirmedRows = isOftenStale && index === first;
       this.results.push(this.#runRequest(index));
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
-      // SWAPDB ends the batch, because WATCH can detect a swap only after the shards have applied it.
-      if (isFull || this.context.swaps.length > 0) this.requests.length = index + 1;
+      if (isFull || this.context.endsBatch) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
     this.#lookahead = Math.min(2 * this.#lookahead, LOOKAHEAD_MAX);

@@ -5,8 +5,10 @@ import {
   type ByteWriter,
   compareBytes,
   DATABASES,
+  type DatabaseSet,
   type GroupId,
   groupId,
+  NO_DATABASES,
   ShortInput,
   SLOT_COUNT,
   type Slot,
@@ -77,15 +79,23 @@ export interface ClusterSnapshot {
   /** The Unix time of that moment. Keys and fields that have expired by then are not part of the cluster snapshot. */
   readonly timeMs: number;
   readonly shards: readonly ShardSnapshot[];
+  /** The databases in which expiry was suspended, if there were any. */
+  readonly suspended?: DatabaseSet | undefined;
 }
 
-export const CLUSTER_SNAPSHOT_CODEC: Codec<ClusterSnapshot> = codec(
-  (out, { id, timeMs, shards }) => {
+export const CLUSTER_SNAPSHOT_CODEC: Codec<ClusterSnapshot> = codec<ClusterSnapshot>(
+  (out, { id, timeMs, shards, suspended = NO_DATABASES }) => {
     writeBatchId(out, id);
     out.u64(timeMs);
     writeList(out, shards, writeShard);
+    if (suspended !== NO_DATABASES) out.u16(suspended);
   },
-  (input) => ({ id: readBatchId(input), timeMs: input.u64(), shards: readList(input, readShard) }),
+  (input) => ({
+    id: readBatchId(input),
+    timeMs: input.u64(),
+    shards: readList(input, readShard),
+    suspended: input.remaining > 0 ? input.u16() : undefined,
+  }),
 );
 
 /** Selects either the keys in a range of slots, starting after a given key of the first slot, or a list of pages. */

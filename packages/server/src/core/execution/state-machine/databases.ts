@@ -2,8 +2,13 @@ import {
   ByteReader,
   ByteWriter,
   DATABASES,
+  type DatabaseSet,
   databaseOf,
+  databaseSetOf,
+  databasesIn,
+  hasDatabase,
   type Level,
+  NO_DATABASES,
   rulesAt,
   type Slot,
   withDatabaseNumber,
@@ -13,7 +18,8 @@ const ROW = "databases";
 
 /**
  * Maps logical databases, which have the numbers that clients use, to physical databases, under which the store keeps
- * the keys. The numbers are equal until SWAPDB exchanges two entries of this table, which moves no row.
+ * the keys. The numbers are equal until SWAPDB exchanges two entries of this table, which moves no row. The table also
+ * records in which databases expiry is suspended.
  */
 export class Databases {
   /** The physical number of each logical database. */
@@ -29,11 +35,15 @@ export class Databases {
    */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 
+  /** The physical databases in which expiry is suspended. In a SWAPDB, the suspension thus stays with the keys. */
+  #suspended: DatabaseSet = NO_DATABASES;
+
   load(row: Uint8Array | undefined): void {
     if (row === undefined) return;
     const input = new ByteReader(row);
     this.#numbers.set(input.take(DATABASES));
-    for (let number = 0; input.remaining > 0; number += 1) this.#lastSwaps[number] = input.u64();
+    for (let number = 0; number < DATABASES && input.remaining > 0; number += 1) this.#lastSwaps[number] = input.u64();
+    if (input.remaining > 0) this.#suspended = input.u16();
     this.#swapped = true;
   }
 
@@ -55,6 +65,21 @@ export class Databases {
     return this.#lastSwaps[physicalDatabase] as number;
   }
 
+  isExpirySuspended(physicalDatabase: number): boolean {
+    return hasDatabase(this.#suspended, physicalDatabase);
+  }
+
+  /** The logical databases in which expiry is suspended. */
+  get suspended(): DatabaseSet {
+    if (this.#suspended === NO_DATABASES) return NO_DATABASES;
+    return databaseSetOf(databasesIn(this.#suspended).map((physical) => this.#numbers.indexOf(physical)));
+  }
+
+  setSuspended(databases: DatabaseSet): void {
+    this.#suspended = databaseSetOf(databasesIn(databases).map((database) => this.physicalNumberOf(database)));
+    this.#dirty = true;
+  }
+
   swap(one: number, other: number, lsn: number, level: Level): void {
     if (rulesAt(level).watchesIndirectChanges && one !== other) {
       for (const database of [one, other]) this.#lastSwaps[this.physicalNumberOf(database)] = lsn;
@@ -71,7 +96,9 @@ export class Databases {
     this.#dirty = false;
     const out = new ByteWriter(DATABASES);
     out.bytes(this.#numbers);
-    if (this.#lastSwaps.some((lsn) => lsn > 0)) for (const lsn of this.#lastSwaps) out.u64(lsn);
+    const hasSuspended = this.#suspended !== NO_DATABASES;
+    if (hasSuspended || this.#lastSwaps.some((lsn) => lsn > 0)) for (const lsn of this.#lastSwaps) out.u64(lsn);
+    if (hasSuspended) out.u16(this.#suspended);
     put(ROW, out.copy());
   }
 

@@ -1,4 +1,4 @@
-import { InvariantViolation, type Level } from "../../base/index.ts";
+import { InvariantViolation, type Level, NO_DATABASES } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Keyspace, RowToFetch } from "../../storage/store/index.ts";
 import type { CommandSpec, Reply } from "../commands/index.ts";
@@ -11,6 +11,7 @@ const NO_KEYS: KeyspaceView = {
   keys: 0,
   expiringKeys: 0,
   hashesWithTtls: 0,
+  suspended: NO_DATABASES,
   keysInSlot: () => 0,
   database: () => ({ keys: 0, expiring: 0, number: 0 }),
   slotOfKey() {

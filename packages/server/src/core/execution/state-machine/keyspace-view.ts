@@ -1,4 +1,4 @@
-import { hashSlotOf, type Slot } from "../../base/index.ts";
+import { type DatabaseSet, hashSlotOf, type Slot } from "../../base/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { slotFor } from "../commands/index.ts";
 import type { Databases } from "./databases.ts";
@@ -27,6 +27,10 @@ export class ShardKeyspaceView implements KeyspaceView {
 
   get hashesWithTtls(): number {
     return this.#counts.hashesWithTtls;
+  }
+
+  get suspended(): DatabaseSet {
+    return this.#databases.suspended;
   }
 
   keysInSlot(slot: Slot): number {

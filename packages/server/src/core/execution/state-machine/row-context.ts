@@ -104,6 +104,10 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     return this.#databases.slotIn(database, slot);
   }
 
+  isExpirySuspended(slot: Slot): boolean {
+    return this.#databases.isExpirySuspended(databaseOf(slot));
+  }
+
   /** The version of the last SWAPDB of the slot's database. WATCH treats that SWAPDB as a write of every key. */
   lastSwapOf(slot: Slot): number {
     return this.#databases.lastSwapOf(databaseOf(slot));
@@ -132,7 +136,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     const oldRow = this.takeLastLookup(slot, key);
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command replaces is known");
     if (oldExpiresAtMs === NO_ROW) this.counts.change(slot, 1);
-    else if (this.hasExpired(oldExpiresAtMs)) this.expiredRemoved += 1;
+    else if (this.hasExpired(oldExpiresAtMs, slot)) this.expiredRemoved += 1;
     this.#countExpiring(slot, oldExpiresAtMs, row.expiresAtMs);
 
     // A value with pages or field TTLs is always stored with an expiry time, which is NEVER_MS if its key has no TTL
@@ -199,7 +203,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, 0);
     this.counts.change(slot, -1);
     this.#countExpiring(slot, oldExpiresAtMs, 0);
-    const hasExpired = this.hasExpired(oldExpiresAtMs);
+    const hasExpired = this.hasExpired(oldExpiresAtMs, slot);
     if (hasExpired) this.expiredRemoved += 1;
     this.history?.deleting(slot, key, hasExpired);
     this.keyspace.delete(slot, key);
@@ -214,7 +218,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
       this.recordMissingMetadata(slot, key);
       return false;
     }
-    if (row === null || !this.hasExpired(row.expiresAtMs)) return true;
+    if (row === null || !this.hasExpired(row.expiresAtMs, slot)) return true;
     if (!this.isReadyToReplace(slot, key)) return false;
     this.delete(slot, key);
     return true;

@@ -64,7 +64,7 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
  * A `Slot` holds a database number as well as a hash slot. `commandSlot` is the slot with which the command was
  * dispatched. If the command has keys in several hash slots, `slotFor` computes the slot of each key.
  */
-export class RowLookups extends CommandBudget implements PageBudget {
+export abstract class RowLookups extends CommandBudget implements PageBudget {
   /** The format level whose rules the command follows. For a read, it may be above the shard's own (`shardLevel`). */
   level: Level = LEVEL_1;
   /** Seeds the command's random numbers, as in SPOP. A write uses its LSN, so that all replicas agree. */
@@ -153,7 +153,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     this.#lastExpiresAtMs = undefined;
     this.lastRowAddress = this.keyspace.lastAddress;
     if (row === undefined) return this.#getUncached(slot, key);
-    if (row === null || !this.isUnexpired(row.expiresAtMs)) {
+    if (row === null || !this.isUnexpired(row.expiresAtMs, slot)) {
       this.keyMisses += 1;
       return null;
     }
@@ -173,7 +173,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
       this.missingRows.push(this.missingRows.length < FULL_ROW_FETCHES_MAX ? row : { ...row, metadataOnly: true });
       return undefined;
     }
-    if (metadata === null || !this.isUnexpired(metadata.expiresAtMs)) {
+    if (metadata === null || !this.isUnexpired(metadata.expiresAtMs, slot)) {
       this.keyMisses += 1;
       // An expired key counts as missing, but the command may go on to replace its row.
       return metadata === null || this.isReadyToReplace(slot, key) ? null : undefined;
@@ -193,7 +193,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
       return undefined;
     }
     if (row !== null && this.#missesRowToReplace(slot, key, row.expiresAtMs)) return undefined;
-    if (row !== null && this.isUnexpired(row.expiresAtMs)) {
+    if (row !== null && this.isUnexpired(row.expiresAtMs, slot)) {
       this.keyHits += 1;
       return withoutPlaceholderExpiry(row);
     }
@@ -214,7 +214,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
       return undefined;
     }
     if (this.#missesRowToReplace(slot, key, expiresAtMs)) return undefined;
-    const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
+    const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs, slot);
     if (exists) this.keyHits += 1;
     else this.keyMisses += 1;
     return exists;
@@ -223,14 +223,14 @@ export class RowLookups extends CommandBudget implements PageBudget {
   lengthOf(commandSlot: Slot, key: Uint8Array): number | undefined {
     const row = this.keyspace.metadata(slotFor(commandSlot, key), key);
     if (row === undefined) return undefined;
-    return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
+    return row !== null && this.isUnexpired(row.expiresAtMs, commandSlot) ? row.payload.length : 0;
   }
 
   presenceOf(commandSlot: Slot, key: Uint8Array): Presence | undefined {
     const expiresAtMs = this.keyspace.expiryOf(slotFor(commandSlot, key), key);
     if (expiresAtMs === undefined) return undefined;
     if (expiresAtMs === NO_ROW) return "absent";
-    return this.hasExpired(expiresAtMs) ? "expired" : "present";
+    return this.hasExpired(expiresAtMs, commandSlot) ? "expired" : "present";
   }
 
   accessCountOf(key: Uint8Array): number {
@@ -247,7 +247,7 @@ export class RowLookups extends CommandBudget implements PageBudget {
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     // Leave out expired keys, and the keys of slots that this shard does not own.
     return keys?.filter(
-      (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
+      (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs, slot),
     );
   }
 
@@ -258,20 +258,27 @@ export class RowLookups extends CommandBudget implements PageBudget {
 
   // --- Expiry
 
+  /** Whether nothing expires in the slot's database. */
+  abstract isExpirySuspended(slot: Slot): boolean;
+
+  expiryCutoffMs(slot: Slot): number {
+    return this.isExpirySuspended(slot) ? 0 : this.nowMs;
+  }
+
   /**
    * Checks an expiry time on which the command's reply depends. 0 means no TTL. If `nowMs` has reached the expiry time,
    * this sets `hasSeenExpiry`. If log time has not reached it yet, this sets `awaitsLogTime` too.
    */
-  isUnexpired(expiresAtMs: number): boolean {
-    if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
+  isUnexpired(expiresAtMs: number, slot: Slot): boolean {
+    if (expiresAtMs === 0 || expiresAtMs > this.nowMs || this.isExpirySuspended(slot)) return true;
     this.hasSeenExpiry = true;
     if (expiresAtMs > this.logTimeMs) this.awaitsLogTime = true;
     return false;
   }
 
   /** Checks an expiry time for bookkeeping. Unlike `isUnexpired`, it records nothing. */
-  protected hasExpired(expiresAtMs: number): boolean {
-    return expiresAtMs > 0 && expiresAtMs <= this.nowMs;
+  protected hasExpired(expiresAtMs: number, slot: Slot): boolean {
+    return expiresAtMs > 0 && expiresAtMs <= this.expiryCutoffMs(slot);
   }
 
   // --- What a later `put` or `delete` of the key needs

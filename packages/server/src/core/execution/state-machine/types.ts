@@ -1,4 +1,4 @@
-import type { Level, Paging, Slot } from "../../base/index.ts";
+import { type DatabaseSet, type Level, type Paging, type Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
@@ -67,6 +67,8 @@ export interface KeyspaceView {
   readonly expiringKeys: number;
   /** How many of `keys` are hashes in which a field has a TTL. */
   readonly hashesWithTtls: number;
+  /** The databases in which expiry is suspended. A shard without slots may have an outdated set. */
+  readonly suspended: DatabaseSet;
   keysInSlot(slot: Slot): number;
   database(number: number): DatabaseKeys;
   /** The hash slot of the key with this rank in slot order. The rank must be below the database's `keys`. */

@@ -1,9 +1,11 @@
 import {
   DATABASES,
+  type DatabaseSet,
   type DurationHistogram,
   firstLevelOf,
   type GroupId,
   META_GROUP,
+  NO_DATABASES,
   type NodeId,
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
@@ -148,6 +150,7 @@ export class StatusCollector {
       move: this.#moveTimer.state,
       lastBackupAtMs,
       lastBackupAgeMs: lastBackupAtMs === undefined ? undefined : Math.max(0, this.#deps.env.wallMs() - lastBackupAtMs),
+      expirySuspended: this.#expirySuspended(),
       atomicReads: this.atomicReads,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,
@@ -188,6 +191,14 @@ export class StatusCollector {
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,
       snapshots: replica.transfers.counts,
     };
+  }
+
+  #expirySuspended(): DatabaseSet {
+    const { map, replicas } = this.#deps;
+    return map.current.shards.reduce(
+      (set, { group }) => set | (replicas.get(group)?.stateMachine.keyspace.suspended ?? NO_DATABASES),
+      NO_DATABASES,
+    );
   }
 
   #leaderlessGroups(): GroupId[] {

@@ -1,4 +1,14 @@
-import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, SlotRange, Term } from "../../base/index.ts";
+import {
+  type DatabaseSet,
+  type DurationHistogram,
+  type GroupId,
+  type Index,
+  type Level,
+  type NodeId,
+  type ReplicaId,
+  type SlotRange,
+  type Term,
+} from "../../base/index.ts";
 import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
@@ -57,6 +67,8 @@ export interface NodeObservations {
   /** The Unix time of the data in the cluster's latest backup, and its age. Undefined if none is recorded. */
   readonly lastBackupAtMs: number | undefined;
   readonly lastBackupAgeMs: number | undefined;
+  /** The databases in which expiry is suspended, according to this node's replicas. */
+  readonly expirySuspended: DatabaseSet;
   readonly atomicReads: Readonly<AtomicReadCounts>;
   readonly wal: LogStats;
   readonly walRetainedBytes: number;
@@ -181,6 +193,7 @@ export interface Problem {
     | "behind"
     | "batch-stuck"
     | "move-stuck"
+    | "expiry-suspended"
     | "node-unreachable"
     | "clock-off"
     | "disk-full"

@@ -1,4 +1,4 @@
-import type { Level, NodeId } from "../../base/index.ts";
+import { databasesIn, type Level, type NodeId } from "../../base/index.ts";
 import type { NodeLevels } from "../../replication/cluster/index.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
@@ -80,6 +80,7 @@ export function statusNumbers(model: StatusModel): Record<string, number> {
     atomic_reads_total: atomicReads.reads,
     atomic_read_conflicts_total: atomicReads.conflicts,
     batch_locks_held_ms: Math.round(Math.max(0, ...model.replicas.map(({ locksHeldMs }) => locksHeldMs))),
+    expiry_suspended_databases: databasesIn(model.expirySuspended).length,
     raft_memory_bytes: model.raftMemoryBytes,
     log_retained_bytes: model.walRetainedBytes,
     store_memtable_bytes: store.memtableBytes,

@@ -1,4 +1,4 @@
-import { type GroupId, META_GROUP, rulesAt } from "../../base/index.ts";
+import { describeDatabases, type GroupId, META_GROUP, NO_DATABASES, rulesAt } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
@@ -58,7 +58,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
-  problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node));
+  problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   if (node.clock.isSkewed) {
@@ -148,6 +148,12 @@ function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: Rep
   const unreachable = peers.filter(({ node, up }) => !up && members.has(node)).map(({ name }) => name);
   if (unreachable.length > 0) return `will be rebuilt when ${listed(unreachable)} can be reached`;
   return "is being rebuilt from the other replicas, or is queued behind other rebuilds";
+}
+
+function expiryProblems({ expirySuspended }: NodeObservations): Problem[] {
+  if (expirySuspended === NO_DATABASES) return [];
+  const text = `expiry is suspended in ${describeDatabases(expirySuspended)} for a migration, so no key expires there until \`sherd copy --finish\`, the end of \`sherd import\`, or SHERD.EXPIRY RESUME`;
+  return [{ kind: "expiry-suspended", unready: false, text }];
 }
 
 function diskProblems({ full, freeBytes }: NodeObservations["disk"]): Problem[] {

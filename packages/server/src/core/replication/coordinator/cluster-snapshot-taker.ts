@@ -76,7 +76,7 @@ export class ClusterSnapshotTaker {
     shards.finish(groups, id);
     if (!coversAllSlots) return this.#abandon(groups, id);
     const timeMs = Math.max(startedMs, ...parts.map(({ logTimeMs }) => logTimeMs));
-    return bulk(CLUSTER_SNAPSHOT_CODEC.encode({ id, timeMs, shards: parts }));
+    return bulk(CLUSTER_SNAPSHOT_CODEC.encode({ id, timeMs, shards: parts, suspended: shards.suspended }));
   }
 
   /**

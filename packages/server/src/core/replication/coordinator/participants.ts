@@ -2,8 +2,10 @@ import {
   ASSEMBLED_BYTES_MAX,
   assert,
   coverageProbe,
+  type DatabaseSet,
   type GroupId,
   META_GROUP,
+  NO_DATABASES,
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
@@ -60,6 +62,8 @@ class Participant {
   isReachableAgain = false;
   /** Whether to ask for the shard's `SlotReport`. That is done with a `finish`, whose reply contains the report. */
   needsReport = false;
+  /** The databases in which the shard had suspended expiry at its last `finish`. Only a `finish` changes them. */
+  suspended: DatabaseSet = NO_DATABASES;
   contendedUntilMs: number = Number.NEGATIVE_INFINITY;
   diskFull: { readonly error: ErrorReply; readonly untilMs: number } | undefined;
 }
@@ -73,9 +77,10 @@ class Participant {
  * locks its predecessor has left, so it starts with a `finish` to every shard.
  */
 export class Participants implements Shards {
-  /** `all` and `table` change only in `refresh`, so they are stable during a batch. */
+  /** `all`, `table` and `suspended` change only in `refresh`, so they are stable during a batch. */
   all: readonly GroupId[] = [];
   table: SlotTable = new SlotTable([]);
+  suspended: DatabaseSet = NO_DATABASES;
   /** Each shard's latest report of the slots that it owns. */
   readonly reports: Map<GroupId, SlotReport> = new Map();
   /** Increases whenever a report or the table changes, or a shard goes down or comes back. */
@@ -122,6 +127,13 @@ export class Participants implements Shards {
       this.#isTableStale = true;
     }
     if (this.#isTableStale) this.#rebuildTable();
+    // A shard that is down may not have applied the latest change. The others agree, except after a lost quorum.
+    this.suspended = NO_DATABASES;
+    for (const group of this.all) if (!this.isDown(group)) this.suspended |= this.suspendedIn(group);
+  }
+
+  suspendedIn(group: GroupId): DatabaseSet {
+    return this.#participantOf(group).suspended;
   }
 
   /**
@@ -331,10 +343,11 @@ export class Participants implements Shards {
   }
 
   #onFinished(group: GroupId, participant: Participant, upTo: BatchId, bytes: Uint8Array): void {
-    const { applied, version, slots } = FINISH_REPLY_CODEC.decode(bytes);
+    const { applied, version, slots, suspended = NO_DATABASES } = FINISH_REPLY_CODEC.decode(bytes);
     const versionOf = (slot: Slot): number => version + versionOffsetOfEpoch(this.table.claimOf(slot)?.epoch ?? 1);
     if (compareBatchIds(applied, upTo) === 0) setVersions(participant.written, versionOf);
     participant.written = [];
+    participant.suspended = suspended;
     if (participant.pendingFinish === upTo) participant.pendingFinish = undefined;
     if (participant.isDown) this.changeCount += 1;
     participant.isReachableAgain = participant.isDown;

@@ -197,7 +197,9 @@ export class SlotTransfer implements TransferProgress {
       const prepare = { batch, timeMs, validUntilMs: Number.MAX_SAFE_INTEGER, reads: [], changes };
       return { group, spec: PREPARE, args: [PREPARE_CODEC.encode(prepare)] };
     };
-    const toDestination = prepareFor(this.to, destination);
+    // A shard without slots takes no part in suspending or resuming expiry, so it adopts the source's state.
+    const suspended = shards.suspendedIn(from) === shards.suspendedIn(this.to) ? undefined : shards.suspendedIn(from);
+    const toDestination = prepareFor(this.to, { ...destination, suspended });
     const [sourceVote, destinationVote] = yield* shards.sendAll([prepareFor(from, source), toDestination]);
     const isImported = yield* this.#copier.awaitImport();
     if (!isYes(sourceVote) || destinationVote === undefined) return false;

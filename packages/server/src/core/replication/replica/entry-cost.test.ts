@@ -105,7 +105,8 @@ class Counting implements CommandContext {
   accessCountOf: CommandContext["accessCountOf"] = (key) => this.#under.accessCountOf(key);
   exists: CommandContext["exists"] = (at, key) => this.#under.exists(at, key);
   delete: CommandContext["delete"] = (at, key) => this.#under.delete(at, key);
-  isUnexpired: CommandContext["isUnexpired"] = (expiresAtMs) => this.#under.isUnexpired(expiresAtMs);
+  isUnexpired: CommandContext["isUnexpired"] = (...args) => this.#under.isUnexpired(...args);
+  expiryCutoffMs: CommandContext["expiryCutoffMs"] = (slot) => this.#under.expiryCutoffMs(slot);
   slotIn: CommandContext["slotIn"] = (database, at) => this.#under.slotIn(database, at);
   lastSwapOf: CommandContext["lastSwapOf"] = (at) => this.#under.lastSwapOf(at);
   latin1: CommandContext["latin1"] = (bytes) => this.#under.latin1(bytes);

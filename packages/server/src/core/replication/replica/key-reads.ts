@@ -5,6 +5,7 @@ import {
   databaseOf,
   Glob,
   handlingWorkOf,
+  hasDatabase,
   hashSlotOf,
   KEY_BYTES_MAX,
   latin1,
@@ -61,6 +62,7 @@ interface ReadReplica {
 /** What a read needs to judge whether a key has expired. */
 interface Now {
   readonly logTimeMs: number;
+  /** It is 0 while expiry is suspended in the database. */
   readonly clockMs: number;
   /** The cross-shard batch that holds locks. It may still remove the TTL of a key that it saw before the expiry. */
   readonly lockingBatch: LockingBatch | undefined;
@@ -123,8 +125,9 @@ export class KeyReads {
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;
     const { logTimeMs } = stateMachine.applied;
-    const now: Now = { logTimeMs, clockMs: Math.max(logTimeMs, clockMs), lockingBatch: stateMachine.lockingBatch };
     const database = databaseOf(at);
+    const cutoffMs = hasDatabase(stateMachine.keyspace.suspended, database) ? 0 : Math.max(logTimeMs, clockMs);
+    const now: Now = { logTimeMs, clockMs: cutoffMs, lockingBatch: stateMachine.lockingBatch };
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#randomKey(database, now, done);
     else if (spec === SHARD_KEYS) done(this.#countShardKeys(database, args.length > 0), false);

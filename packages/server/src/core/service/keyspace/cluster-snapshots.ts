@@ -4,7 +4,7 @@
  * them, and CLOSE releases them.
  */
 
-import { DATABASES, type GroupId, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
+import { DATABASES, databasesIn, type GroupId, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -100,7 +100,7 @@ function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
   return asyncReply;
 }
 
-function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply {
+function describe(node: NodeApi, { id, timeMs, shards, suspended }: ClusterSnapshot): Reply {
   const described = shards.map(({ group, slots, keyCounts }) =>
     array([
       integer(group),
@@ -112,7 +112,8 @@ function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply
   const name = bulkText(`${id.term}-${id.counter}`);
   // This is the cluster's level, not this version's, so that older tools can read the rows until an upgrade is finished.
   const { level } = node.requestLimits;
-  return array([name, integer(timeMs), integer(level), array(described), bulkText(node.map.clusterId)]);
+  const items = [name, integer(timeMs), integer(level), array(described), bulkText(node.map.clusterId)];
+  return array(suspended === undefined ? items : [...items, array(databasesIn(suspended).map(integer))]);
 }
 
 /** The cluster ports of the nodes that have a replica of the shard, the leader's first. */

@@ -15,6 +15,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
 import { clearKeys, swapDatabases } from "./clear-and-swap.ts";
 import { clusterScan } from "./cluster-scan.ts";
+import { suspensionHandlers } from "./expiry-suspension.ts";
 import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
@@ -149,6 +150,7 @@ export function keyspaceHandlers(
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),
     ...slotStatsHandlers(node),
+    ...suspensionHandlers(node),
     swapdb: (args, client) => swapDatabases(args, client, node, operations),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };

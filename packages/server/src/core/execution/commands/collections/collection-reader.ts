@@ -19,7 +19,7 @@ export abstract class CollectionReader extends InPlaceCollection {
   /** The hash code of the member that was last passed to `seek`. */
   protected readonly hashCode: Uint8Array = new Uint8Array(HASH_BYTES);
   #context: CommandContext | undefined;
-  #slot: Slot = 0 as Slot;
+  protected keySlot: Slot = 0 as Slot;
 
   constructor(type: CollectionType) {
     super(type.shapes);
@@ -36,8 +36,8 @@ export abstract class CollectionReader extends InPlaceCollection {
     const row = rowOf(context, slot, key, this.type);
     if (row === null) return false;
     this.#context = context;
-    this.#slot = slotFor(slot, key);
-    this.open(row.payload, context.pages, this.#slot);
+    this.keySlot = slotFor(slot, key);
+    this.open(row.payload, context.pages, this.keySlot);
     return true;
   }
 
@@ -50,7 +50,7 @@ export abstract class CollectionReader extends InPlaceCollection {
    * Moves the cursor to a member, in a tree that is ordered by hash codes. Returns false if the member does not exist.
    */
   seek(member: Uint8Array, tree: Cursor = this.tree): boolean {
-    hashMember(member, this.hashCode, this.context.pages.seedsOf(this.#slot));
+    hashMember(member, this.hashCode, this.context.pages.seedsOf(this.keySlot));
     return tree.seek(this.hashCode, member);
   }
 

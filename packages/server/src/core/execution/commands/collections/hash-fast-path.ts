@@ -93,7 +93,9 @@ class FastHash extends InPlaceEditor {
   get isLive(): boolean {
     const { nextExpiryMs, context } = this;
     return (
-      nextExpiryMs === 0 || nextExpiryMs > context.nowMs || context.isUnexpired(expiryOfField(this.tree.valuePrefix))
+      nextExpiryMs === 0 ||
+      nextExpiryMs > context.nowMs ||
+      context.isUnexpired(expiryOfField(this.tree.valuePrefix), this.keySlot)
     );
   }
 

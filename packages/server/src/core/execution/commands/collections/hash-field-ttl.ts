@@ -94,10 +94,10 @@ function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: Fi
 
 /** Sets the expiry time of the field at the cursor. If that time has passed, removes the field and returns false. */
 function applyExpiry(hash: Hash, field: Uint8Array, expiryMs: number): boolean {
-  if (expiryMs > hash.context.nowMs) hash.setExpiry(field, expiryMs);
+  if (expiryMs > hash.expiryCutoffMs) hash.setExpiry(field, expiryMs);
   else hash.remove(field);
-  hash.noteEvent(expiryMs > hash.context.nowMs ? "hexpire" : "hexpired");
-  return expiryMs > hash.context.nowMs;
+  hash.noteEvent(expiryMs > hash.expiryCutoffMs ? "hexpire" : "hexpired");
+  return expiryMs > hash.expiryCutoffMs;
 }
 
 function expireOptions(args: Args): { readonly conditions: Conditions; readonly fields: Args } {
@@ -128,7 +128,9 @@ function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) =>
     eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ expiresAtMs }) => {
       if (expiresAtMs === 0) return NO_TTL;
-      return integer(Math.round((form.relative ? expiresAtMs - context.nowMs : expiresAtMs) / form.unitMs));
+      return integer(
+        Math.round((form.relative ? Math.max(0, expiresAtMs - context.nowMs) : expiresAtMs) / form.unitMs),
+      );
     });
 }
 
@@ -207,7 +209,7 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
     if (matching < fields.length) return ZERO;
   }
   forEachWithPrefetch(hash, fields, (field, at) => {
-    if (options.form !== undefined && expiryMs <= context.nowMs) {
+    if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) {
       if (hash.has(field)) hash.remove(field);
       return;
     }
@@ -217,7 +219,7 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   if (hash.isChanged) hash.save();
   hash.noteEvent("hset");
   if (options.form !== undefined) hash.noteEvent("hexpire");
-  if (options.form !== undefined && expiryMs <= context.nowMs) hash.noteEvent("hexpired");
+  if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) hash.noteEvent("hexpired");
   return ONE;
 }
 

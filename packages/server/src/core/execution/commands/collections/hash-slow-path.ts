@@ -73,10 +73,14 @@ export class Hash extends Collection {
     return row === null ? undefined : new Hash(context, slot, key, row);
   }
 
+  get expiryCutoffMs(): number {
+    return this.context.expiryCutoffMs(this.slot);
+  }
+
   /** True if the tree may contain expired fields. Otherwise, the expiry times of fields need not be checked. */
   get mayHaveExpiredFields(): boolean {
     const { nextExpiryMs } = this.buffered;
-    return nextExpiryMs !== 0 && nextExpiryMs <= this.context.nowMs;
+    return nextExpiryMs !== 0 && nextExpiryMs <= this.expiryCutoffMs;
   }
 
   /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
@@ -86,7 +90,7 @@ export class Hash extends Collection {
 
   /** True if the field at the cursor has not expired. */
   get isLive(): boolean {
-    return !this.mayHaveExpiredFields || this.context.isUnexpired(this.expiresAtMs);
+    return !this.mayHaveExpiredFields || this.context.isUnexpired(this.expiresAtMs, this.slot);
   }
 
   // --- The field at the cursor
@@ -182,7 +186,7 @@ export class Hash extends Collection {
     const expiries = this.#ttlTree();
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
-      if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_FIELDS_BYTES_MAX) break;
+      if (expiryAt(expiries.key, 0) > this.expiryCutoffMs || bytes > EXPIRED_FIELDS_BYTES_MAX) break;
       fields.push(expiries.name);
       bytes += expiries.name.length;
     }
@@ -202,7 +206,7 @@ export class Hash extends Collection {
   /** The earliest expiry time among the fields that have not expired yet, or 0 if none of them has a TTL. */
   get nextLiveExpiryMs(): number {
     const expiries = this.#ttlTree();
-    expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
+    expiries.seek(expiryKey(this.expiryCutoffMs + 1), EMPTY_BYTES);
     // `rank` is the number of elements before the cursor, and `seekAt(n)` moves to the element with rank n.
     const expiredCount = expiries.rank();
     if (expiredCount > 0 && expiries.seekAt(expiredCount - 1)) this.#noteExpired(expiryAt(expiries.key, 0));
@@ -214,14 +218,14 @@ export class Hash extends Collection {
    * until log time has reached that time. `isUnexpired` records this as a side effect, and its result is not needed.
    */
   #noteExpired(expiresAtMs: number): void {
-    this.context.isUnexpired(expiresAtMs);
+    this.context.isUnexpired(expiresAtMs, this.slot);
   }
 
   /** True if all fields have expired: each has a TTL, and the latest expiry time has passed. */
   get isFullyExpired(): boolean {
     const expiries = this.#ttlTree();
     const last = this.tree.count - 1;
-    return expiries.count > last && expiries.seekAt(last) && expiryAt(expiries.key, 0) <= this.context.nowMs;
+    return expiries.count > last && expiries.seekAt(last) && expiryAt(expiries.key, 0) <= this.expiryCutoffMs;
   }
 
   /**

@@ -172,7 +172,7 @@ class ValueBuilder implements ValueVisitor {
 
   field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     this.#count(1, name.length + value.length);
-    const isExpired = expiresAtMs !== 0 && expiresAtMs <= this.#context.nowMs;
+    const isExpired = expiresAtMs !== 0 && expiresAtMs <= this.#context.expiryCutoffMs(this.#slot);
     if (!(this.#value as Hash).set(name, value, isExpired ? 0 : expiresAtMs)) badFormat("a hash has a field twice");
     if (isExpired) this.#expired.push(name);
   }
@@ -239,7 +239,8 @@ class ValueBuilder implements ValueVisitor {
     if (this.#type === "string")
       return putString(context, this.#slot, this.#key, concatBytes(this.#pieces), expiresAtMs);
     const isEmpty = value.tree.count === 0 && this.#type !== "stream";
-    if (isEmpty || (expiresAtMs !== 0 && expiresAtMs <= context.nowMs)) context.delete(this.#slot, this.#key);
+    if (isEmpty || (expiresAtMs !== 0 && expiresAtMs <= context.expiryCutoffMs(this.#slot)))
+      context.delete(this.#slot, this.#key);
     else value.save(expiresAtMs);
     if (!value.tree.isLeaf) coverageProbe("restore: value with pages");
   }

@@ -94,6 +94,10 @@ export class Rows implements CommandContext {
     }
   }
 
+  expiryCutoffMs(): number {
+    return this.nowMs;
+  }
+
   isUnexpired(expiresAtMs: number): boolean {
     return expiresAtMs === 0 || expiresAtMs > this.nowMs;
   }

@@ -1,4 +1,4 @@
-import { coverageProbe, latin1Bytes, type Slot } from "../../../base/index.ts";
+import { coverageProbe, type DatabaseSet, latin1Bytes, NO_DATABASES, type Slot } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind, Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import type { ScheduledWork } from "../../admission/index.ts";
 import type { Reply } from "../../commands/index.ts";
@@ -38,6 +38,7 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 export interface ExpiryState {
   readonly keyspace: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
+  readonly databases: { readonly suspended: DatabaseSet };
   readonly notifier: Pick<KeyNotifier, "reportsExpiry" | "observer">;
   /**
    * The current expiry time of the key, or the earliest one of its fields. It is 0 or negative if there is nothing to
@@ -96,6 +97,8 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #unfinished: Expiry[] = [];
   /** Increases when the replica loses its leadership, so that callbacks from before that are ignored. */
   #leadership = 0;
+  /** The databases in which expiry was suspended at the last tick. */
+  #suspended: DatabaseSet = NO_DATABASES;
 
   constructor(node: JobServices, replica: JobReplica, state: ExpiryState, kind: ExpiryKind) {
     this.#kind = kind;
@@ -136,6 +139,10 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     if (!this.#hasTtls) this.#oldestMs = Number.POSITIVE_INFINITY;
     this.#invalidateCachesIfLate(nowMs);
     if (!this.#mayDelete) return;
+    const { suspended } = this.#state.databases;
+    // Sweeps pass over the keys of suspended databases, so the next one must go back for them.
+    if (suspended !== this.#suspended) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
+    this.#suspended = suspended;
     const hasListeners = this.#kind === "keys" && this.#state.notifier.reportsExpiry;
     if (hasListeners) this.#node.store.flushExpiredSoon();
     if (this.#busy) return;

@@ -10,7 +10,8 @@ import {
   OK,
   prefetchExpiredFields,
 } from "../../commands/index.ts";
-import type { ShardFeature, ShardState } from "../feature.ts";
+import { type CommandState } from "../command-state.ts";
+import type { ShardFeature } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**
@@ -20,16 +21,17 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
  * An operation's slot names the physical database, as the expiry indexes do. The operations skip slots that the shard
  * does not own. They refuse locked keys, which a later sweep finds again.
  */
-export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
+export function expiryFeature(state: CommandState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { keyspace, applied, counts, context, limits } = state;
   const expiryState: ExpiryState = {
     keyspace,
     counts,
+    databases: state.databases,
     get notifier() {
       return context.notifier;
     },
     expiryOf(kind, slot, key) {
-      if (state.ownership.excludes(slot)) return 0;
+      if (state.ownership.excludes(slot) || context.isExpirySuspended(slot)) return 0;
       if (kind === "keys") return keyspace.expiryOf(slot, key);
       const row = keyspace.get(slot, key, false);
       return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;

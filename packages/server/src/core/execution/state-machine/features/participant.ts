@@ -159,7 +159,14 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     if (compareBatchIds(upTo, participant.finished) > 0) participant.finished = upTo;
     participant.isDirty = true;
     const { applied, appliedVersion: version } = participant;
-    return bulk(FINISH_REPLY_CODEC.encode({ applied, version, slots: this.#state.ownership.report }));
+    return bulk(
+      FINISH_REPLY_CODEC.encode({
+        applied,
+        version,
+        slots: this.#state.ownership.report,
+        suspended: this.#state.databases.suspended,
+      }),
+    );
   }
 
   /**

@@ -32,6 +32,7 @@ export function applyChanges(state: CommandState, changes: ShardChanges, lsn: nu
   if (changes.acquisition !== undefined && state.ownership.report.owned.length === 0) texts.clear();
   for (const change of changes.scripts) applyScriptChange(texts, change);
   if (changes.libraries !== undefined) state.libraries.update(changes.libraries);
+  if (changes.suspended !== undefined) databases.setSuspended(changes.suspended);
   return true;
 }
 

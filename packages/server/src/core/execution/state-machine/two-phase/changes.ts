@@ -1,6 +1,14 @@
 /** The changes that a cross-shard batch or a move of slots makes to one shard, and their format. */
 
-import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type Slot } from "../../../base/index.ts";
+import {
+  type ByteReader,
+  type ByteWriter,
+  type DatabaseSet,
+  latin1,
+  latin1Bytes,
+  ShortInput,
+  type Slot,
+} from "../../../base/index.ts";
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
 import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
@@ -76,6 +84,8 @@ export interface ShardChanges {
   readonly release?: Release | undefined;
   readonly acquisition?: Acquisition | undefined;
   readonly libraries?: LibraryUpdate | undefined;
+  /** Replaces the set of databases in which expiry is suspended. A batch with this field has no swaps. */
+  readonly suspended?: DatabaseSet | undefined;
   /** For each of `rows`, the client that wrote it, or NO_WRITER if several did. The list may be empty. */
   readonly writers?: readonly WriterId[] | undefined;
   /** The keyspace notifications that the shard's leader sends when it applies the changes. */
@@ -92,6 +102,9 @@ export const NO_CHANGES: ShardChanges = {
 };
 
 const DELETED = 0;
+/** The bits that say which of the last fields are present. */
+const HAS_EVENTS = 1;
+const HAS_SUSPENDED = 2;
 const REPLY_PIECE_BYTES: number = 64 * 1024;
 
 function writeRow(out: ByteWriter, change: RowChange): void {
@@ -196,7 +209,18 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeOptional(out, changes.acquisition, writeAcquisition);
   writeOptional(out, changes.libraries, writeLibraryUpdate);
   writeOptional(out, changes.writers, writeWriters);
-  writeOptional(out, changes.events, writeKeyEvents);
+  const { events, suspended } = changes;
+  out.u8((events === undefined ? 0 : HAS_EVENTS) | (suspended === undefined ? 0 : HAS_SUSPENDED));
+  if (events !== undefined) writeKeyEvents(out, events);
+  if (suspended !== undefined) out.u16(suspended);
+}
+
+function readLastFields(input: ByteReader): Pick<ShardChanges, "events" | "suspended"> {
+  const present = input.u8();
+  return {
+    events: (present & HAS_EVENTS) === 0 ? undefined : readKeyEvents(input),
+    suspended: (present & HAS_SUSPENDED) === 0 ? undefined : input.u16(),
+  };
 }
 
 /** The result holds views of the input. */
@@ -211,5 +235,5 @@ export const readChanges = (input: ByteReader): ShardChanges => ({
   acquisition: readOptional(input, readAcquisition),
   libraries: readOptional(input, readLibraryUpdate),
   writers: readOptional(input, readWriters),
-  events: readOptional(input, readKeyEvents),
+  ...readLastFields(input),
 });

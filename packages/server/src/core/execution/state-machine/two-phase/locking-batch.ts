@@ -89,7 +89,7 @@ export class LockingBatch implements LockCheck {
   readonly #slots: Set<Slot> = new Set();
   readonly #keys: Map<string, KeyLock> = new Map();
   #isWholeShard = false;
-  /** The batch clears or swaps databases. */
+  /** The batch clears or swaps databases, or suspends or resumes expiry. */
   #changesAll = false;
   /** The operations that have built this state. Replaying them restores it. */
   readonly #records: (readonly [kind: number, bytes: Uint8Array])[] = [];
@@ -161,7 +161,8 @@ export class LockingBatch implements LockCheck {
     const { reads, changes } = prepare;
     for (const key of reads) this.#add(key, "read");
     for (const key of changes.rows) this.#add(key, "changed");
-    this.#changesAll = changes.clearedDatabases.length > 0 || changes.swaps.length > 0;
+    this.#changesAll =
+      changes.clearedDatabases.length > 0 || changes.swaps.length > 0 || changes.suspended !== undefined;
     this.prepared = prepare;
     this.#records.push([RecordKind.prepare, bytes]);
   }

@@ -7,9 +7,11 @@ import {
   type ByteReader,
   type ByteWriter,
   DATABASES,
+  type DatabaseSet,
   type GroupId,
   latin1,
   latin1Bytes,
+  NO_DATABASES,
   type SlotRange,
 } from "../../../base/index.ts";
 import type { ScannedKey } from "../../../storage/store/index.ts";
@@ -244,13 +246,21 @@ export interface FinishReply {
   readonly applied: BatchId;
   readonly version: number;
   readonly slots: SlotReport;
+  /** The databases in which expiry is suspended, if there are any. */
+  readonly suspended?: DatabaseSet | undefined;
 }
 
 export const FINISH_REPLY_CODEC: Codec<FinishReply> = codec<FinishReply>(
-  (out, { applied, version, slots }) => {
+  (out, { applied, version, slots, suspended = NO_DATABASES }) => {
     writeBatchId(out, applied);
     out.u64(version);
     writeSlotReport(out, slots);
+    if (suspended !== NO_DATABASES) out.u16(suspended);
   },
-  (input) => ({ applied: readBatchId(input), version: input.u64(), slots: readSlotReport(input) }),
+  (input) => ({
+    applied: readBatchId(input),
+    version: input.u64(),
+    slots: readSlotReport(input),
+    suspended: input.remaining > 0 ? input.u16() : undefined,
+  }),
 );

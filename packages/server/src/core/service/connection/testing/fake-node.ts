@@ -170,6 +170,7 @@ export class FakeNode implements NodeApi {
         }
       },
       isUnexpired: () => true,
+      expiryCutoffMs: () => 0,
       pages: new MapPages(),
       slotIn: withDatabaseNumber,
       lastSwapOf: () => 0,
