@@ -116,7 +116,6 @@ export class Recovery {
   attractLeader(): void {
     const key = "probe:traffic";
     const group = this.#handovers.ownerOf(slotOf(key));
-    // A node whose clock has jumped stays ineligible after the faults.
     const mayLead = ({ node }: SimHost): boolean => node?.components.eligibility.isIneligible === false;
     const host = this.#intactHosts().find((one) => mayLead(one) && one.node?.replicaOf(group)?.leads === false);
     if (host?.node === undefined || !clusterSettingsOf(host.node.map).leadersFollowTraffic) return;

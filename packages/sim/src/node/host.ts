@@ -256,6 +256,8 @@ export class SimHost {
   /** Ends all faults of the host. Lost data stays lost. */
   heal(): void {
     const { disk } = this;
+    this.setClockRate(1);
+    this.clocks.wallOffsetMs = 0;
     disk.failNext = { write: false, read: false };
     disk.slowFactor = 1;
     disk.capacityBytes = Number.POSITIVE_INFINITY;

@@ -4,7 +4,7 @@ import type { SherdError } from "../base/index.ts";
 export interface Env {
   /** Monotonic time in fractional milliseconds. It never goes back and is unrelated to the date. */
   monotonicMs(): number;
-  /** Milliseconds since 1970 on this host's clock, which may jump. */
+  /** Milliseconds since 1970 on this host's clock, which may jump. Expiry uses `Clock` instead. */
   wallMs(): number;
   /** 32 random bits. */
   random32(): number;

@@ -128,6 +128,8 @@ export interface NodeApi {
   finishUpgrade(without: readonly string[]): string | undefined;
   /** The steps of `sherd cluster recover`. */
   readonly recovery: RecoveryControl;
+  /** The time by which keys expire, in milliseconds since 1970, or undefined while the node does not know it. */
+  readonly timeMs?: number | undefined;
   /** Whether expired keys are deleted in the background. DEBUG SET-ACTIVE-EXPIRE sets this. */
   activeExpiry: boolean;
 

@@ -5,7 +5,7 @@ import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
 import type {
   BusyNodes,
-  ClockSkewMonitor,
+  ClusterClock,
   ExecutionLoad,
   LeaderEligibility,
   LeaderHints,
@@ -57,7 +57,7 @@ interface EventLoopDependencies {
   readonly movedSlots: MovedSlotRouter;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
-  readonly clockSkew: ClockSkewMonitor;
+  readonly clock: ClusterClock;
   readonly executionLoad: ExecutionLoad;
   readonly quiescence: Quiescence;
   readonly leadership: Leadership;
@@ -194,7 +194,7 @@ export class EventLoop {
 
   /** Does the periodic work of all components, such as checking their timeouts. */
   #processTick(): void {
-    const { env, log, store, admission, routing, hints, clockSkew, eligibility, leadership, mapChanges } = this.#deps;
+    const { env, log, store, admission, routing, hints, clock, eligibility, leadership, mapChanges } = this.#deps;
     const ticksSinceStart = this.#ticks.sinceStart;
     // The cluster map names one replica of each group as its preferred leader. At startup, that replica campaigns at
     // once, without waiting for an election timeout.
@@ -202,11 +202,10 @@ export class EventLoop {
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
+    // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
+    if (clock.tick(nowMs)) hints.send();
+    if (clock.isDisputed) leadership.transferAll();
     this.#tickReplicas(nowMs);
-    // A node whose clock is wrong must not lead, because its timestamps in the log would expire keys irreversibly. The
-    // clock is therefore checked on every tick. The leader hints tell the peers whether this node may lead.
-    if (clockSkew.changed(env)) hints.send();
-    if (clockSkew.reportedSkewed) leadership.transferAll();
     leadership.tick(ticksSinceStart, nowMs);
     log.setDiskNearlyFull(eligibility.diskFull);
     log.tick();

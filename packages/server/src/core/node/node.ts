@@ -199,6 +199,11 @@ export class Node implements NodeApi {
     return this.components.upgrade.finish(without, this.components.hints);
   }
 
+  get timeMs(): number | undefined {
+    const { clock } = this.components;
+    return clock.isKnown ? clock.timeMs() : undefined;
+  }
+
   get activeExpiry(): boolean {
     return this.components.host.activeExpiry;
   }

@@ -8,7 +8,7 @@ import {
   type Slot,
   utf8,
 } from "../base/index.ts";
-import type { Env, PeerLinks } from "../env/index.ts";
+import type { Clock, Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
@@ -47,6 +47,7 @@ const SCRIPT_LOG_LEVELS = ["debug", "info", "info", "warn"] as const;
 const SCRIPT_LOG_BYTES_MAX = 1_024;
 
 interface HostDependencies {
+  readonly clock: Clock;
   readonly links: PeerLinks;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
@@ -71,6 +72,7 @@ interface HostDependencies {
 /** Opens and closes the replicas of a node, and provides the services that they need from it (see `HostingNode`). */
 export class ReplicaHost implements HostingNode {
   readonly env: Env;
+  readonly clock: Clock;
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;
@@ -89,6 +91,7 @@ export class ReplicaHost implements HostingNode {
 
   constructor(options: NodeOptions, deps: HostDependencies) {
     this.env = options.env;
+    this.clock = deps.clock;
     this.raft = options.raft;
     this.log = options.log;
     this.store = options.store;

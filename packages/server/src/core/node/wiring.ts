@@ -3,6 +3,7 @@ import {
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
   META_GROUP,
+  type NodeId,
   RateLimitedLog,
   SESSION_IDLE_MS,
   type Slot,
@@ -10,11 +11,12 @@ import {
 import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
+import { membersOf } from "../replication/cluster/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
 import {
   BusyNodes,
   CatchUp,
-  ClockSkewMonitor,
+  ClusterClock,
   ExecutionLoad,
   LeaderEligibility,
   LeaderHints,
@@ -65,6 +67,7 @@ export interface NodeComponents {
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly upgrade: Upgrade;
   readonly recovery: RecoveryAgent;
+  readonly clock: ClusterClock;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
@@ -83,6 +86,17 @@ export interface NodeComponents {
   readonly collector: StatusCollector;
 }
 
+/**
+ * The nodes that vote in the meta group. A node needs a majority of them to become ready, so waiting for their clocks
+ * does not delay its start. The map does not tell voters from learners, but a replica that has caught up does.
+ */
+function metaVotersOf(map: LocalMap, meta: Replica | undefined): NodeId[] {
+  const voters = map.isCurrent ? (meta?.stateMachine.applied.confState.voters ?? []) : [];
+  return membersOf(map.current, META_GROUP)
+    .filter(({ replica }) => voters.length === 0 || voters.includes(replica))
+    .map(({ node }) => node);
+}
+
 /** The state and the services that depend on no other component. */
 function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolean) {
   const { self, env, raft, log, store, links } = options;
@@ -94,7 +108,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
-  const clockSkew = new ClockSkewMonitor();
+  const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)));
   return {
     self: self.id,
     name: self.name,
@@ -112,8 +126,8 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
-    clockSkew,
-    eligibility: new LeaderEligibility(clockSkew),
+    clock,
+    eligibility: new LeaderEligibility(clock),
     executionLoad: new ExecutionLoad(),
     catchUp: new CatchUp(),
     quiescence: new Quiescence(),

@@ -26,6 +26,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "catching-up": ["warning", "This ends by itself. Do not stop another node until then."],
   behind: ["notice", "If the lag keeps growing, check the node's disk and CPU."],
   "node-unreachable": ["warning", "Check the network and the firewall between the nodes' peer ports."],
+  "time-unknown": ["warning", "Synchronize the hosts' clocks, and start the nodes that are down."],
   "clock-off": ["warning", "Synchronize the host's clock, for example with NTP."],
   "expiry-suspended": [
     "warning",

@@ -70,8 +70,13 @@ export const NODE: readonly MetricDefinition[] = [
   },
   gauge(
     "sherd_clock_offset_seconds",
-    "This host's clock minus the median of the cluster's clocks. A node whose offset exceeds 5 s gives up leadership.",
+    "This host's clock minus the time on which a majority of the clocks agrees.",
     ({ node }) => node.clock.offsetMs / 1_000,
+  ),
+  gauge(
+    "sherd_time_known",
+    "1 if a majority of the clocks has agreed on the time since the node started.",
+    ({ node }) => Number(node.clock.isKnown),
   ),
   histogram("sherd_pass_duration_seconds", "Duration of event-loop iterations.", ({ node }) => node.iterations),
   gauge(

@@ -118,6 +118,7 @@ export {
 export { parseTimeoutMs } from "./timeouts.ts";
 export { CostAccumulator, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
 export { TransactionEncoder, type Watched } from "./transaction-format.ts";
+export { maySetTtl } from "./ttl-use.ts";
 export * from "./types.ts";
 export {
   arityFits,

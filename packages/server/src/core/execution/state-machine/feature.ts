@@ -1,5 +1,5 @@
 import { type Slot, slot as toSlot } from "../../base/index.ts";
-import type { Env } from "../../env/index.ts";
+import type { Clock, Env } from "../../env/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
 import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
@@ -80,7 +80,8 @@ export interface LeaderJob {
 
 /** What leader jobs use of their node. */
 export interface JobServices {
-  readonly env: Pick<Env, "wallMs" | "monotonicMs">;
+  readonly env: Pick<Env, "monotonicMs">;
+  readonly clock: Clock;
   readonly store: Store;
   readonly admission: AdmissionControl;
   /** Expired keys are deleted in the background, even if no command accesses them. */

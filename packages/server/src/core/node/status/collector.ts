@@ -15,7 +15,7 @@ import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/clu
 import type { Coordinator } from "../../replication/coordinator/index.ts";
 import {
   type CatchUp,
-  type ClockSkewMonitor,
+  type ClusterClock,
   databasesOf,
   type LeaderEligibility,
   type LeaderHints,
@@ -58,7 +58,7 @@ interface CollectorDependencies {
   readonly links: Pick<PeerLinks, "droppedMessages">;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
-  readonly clockSkew: ClockSkewMonitor;
+  readonly clock: ClusterClock;
   readonly catchUp: CatchUp;
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
@@ -118,7 +118,7 @@ export class StatusCollector {
   }
 
   #observe(): NodeObservations {
-    const { raft, log, store, map, replicas, hints, eligibility, clockSkew, upgrade, routing, host } = this.#deps;
+    const { raft, log, store, map, replicas, hints, eligibility, clock, upgrade, routing, host } = this.#deps;
     const { lastBackupAtMs } = map.current;
     const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
     return {
@@ -143,7 +143,7 @@ export class StatusCollector {
         upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
         upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
-      clock: { offsetMs: clockSkew.offsetMs, isSkewed: clockSkew.isSkewed },
+      clock: clock.state,
       iterations: this.#deps.loop.iterations,
       requests: routing.counts,
       coordinator: this.#deps.coordinator.counts,

@@ -13,6 +13,7 @@ import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts"
 import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
+import type { ClockState } from "../../replication/leadership/index.ts";
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
@@ -55,8 +56,7 @@ export interface NodeObservations {
   readonly awaitsCoordinator: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
-  /** `offsetMs` is this host's wall clock minus the median of the cluster's clocks. */
-  readonly clock: { readonly offsetMs: number; readonly isSkewed: boolean };
+  readonly clock: ClockState;
   /** The durations of event-loop iterations. */
   readonly iterations: DurationHistogram;
   readonly requests: RoutingCounts;
@@ -196,6 +196,7 @@ export interface Problem {
     | "expiry-suspended"
     | "node-unreachable"
     | "clock-off"
+    | "time-unknown"
     | "disk-full"
     | "disk-low"
     | "setting-ignored";

@@ -61,12 +61,7 @@ export function findProblems(node: NodeObservations): Problem[] {
   problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
-  if (node.clock.isSkewed) {
-    const seconds = Math.abs(node.clock.offsetMs / 1_000).toFixed(1);
-    const direction = node.clock.offsetMs > 0 ? "ahead of" : "behind";
-    const skew = `the clock is ${seconds} s ${direction} the other nodes' clocks`;
-    add("clock-off", false, `${skew}: this node does not lead until it is corrected`);
-  }
+  problems.push(...timeProblems(node));
   return [...problems, ...diskProblems(node.disk)];
 }
 
@@ -154,6 +149,26 @@ function expiryProblems({ expirySuspended }: NodeObservations): Problem[] {
   if (expirySuspended === NO_DATABASES) return [];
   const text = `expiry is suspended in ${describeDatabases(expirySuspended)} for a migration, so no key expires there until \`sherd copy --finish\`, the end of \`sherd import\`, or SHERD.EXPIRY RESUME`;
   return [{ kind: "expiry-suspended", unready: false, text }];
+}
+
+const secondsOf = (ms: number): string => `${Math.abs(ms / 1_000).toFixed(1)} s`;
+
+function timeProblems({ clock, map }: NodeObservations): Problem[] {
+  const problems: Problem[] = [];
+  if (clock.isSkewed) {
+    const skew = `${secondsOf(clock.offsetMs)} ${clock.offsetMs > 0 ? "ahead of" : "behind"}`;
+    const text = `the clock is ${skew} the cluster's time: this node ignores it until it is corrected`;
+    problems.push({ kind: "clock-off", unready: false, text });
+  }
+  if (clock.disagreeing.length > 0) {
+    const clocks = clock.disagreeing.map(
+      ({ node, offsetMs }) =>
+        `${map.nodes.get(node)?.name ?? node} is ${secondsOf(offsetMs)} ${offsetMs > 0 ? "ahead" : "behind"}`,
+    );
+    const text = `no majority of the clocks agrees (compared with this node, ${listed(clocks)}): where this node leads, keys do not expire, and relative TTLs and scripts are refused; correct the clocks`;
+    problems.push({ kind: "time-unknown", unready: false, text });
+  }
+  return problems;
 }
 
 function diskProblems({ full, freeBytes }: NodeObservations["disk"]): Problem[] {

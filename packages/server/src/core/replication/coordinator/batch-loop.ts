@@ -167,7 +167,7 @@ export class BatchLoop {
     const { env, busyNodes } = this.#deps;
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
-    const timeMs = Math.max(this.#timeMs, Math.floor(env.wallMs()));
+    const timeMs = Math.max(this.#timeMs, this.#deps.clock.timeMs());
     const options = { id, timeMs, locksFirst: this.#lastOutcome === "conflict", passMs: this.#passMs, busyNodes };
     const attempt = new BatchAttempt(this.#batchDeps, this.#shards, selected, options);
     this.#lastOutcome = yield* attempt.run();

@@ -67,7 +67,7 @@ export class ClusterSnapshotTaker {
     const groups = shards.all;
     if (shards.table.hasGaps || groups.some((group) => shards.isDown(group))) return UNAVAILABLE;
     const id = this.#services.nextId();
-    const startedMs = Math.floor(deps.env.wallMs());
+    const startedMs = deps.clock.timeMs();
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.take, id })];
     const replies = yield* shards.sendAll(groups.map((group) => ({ group, spec: CLUSTER_SNAPSHOT_STEP, args })));
     const parts = replies.flatMap((bytes) => (bytes === undefined ? [] : [SHARD_SNAPSHOT_CODEC.decode(bytes)]));

@@ -1,5 +1,5 @@
 import type { GroupId, RateLimitedLog, Slot } from "../../base/index.ts";
-import type { Env } from "../../env/index.ts";
+import type { Clock, Env } from "../../env/index.ts";
 import { type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
@@ -9,6 +9,7 @@ import type { MoveLimits, PendingRequest, Replica, Request } from "../replica/in
 /** What the coordinator needs of its node. */
 export interface CoordinatorDependencies {
   readonly env: Env;
+  readonly clock: Clock;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Returns the node's routing. This and `scripts` are functions because the coordinator is constructed first. */

@@ -18,7 +18,7 @@ import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../m
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
 import type { CatchUp } from "./catch-up.ts";
-import type { ClockSkewMonitor } from "./clock-skew.ts";
+import type { ClusterClock } from "./cluster-clock.ts";
 import type { ExecutionLoad } from "./execution-load.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
 import { HINT_TIMEOUT_MS, type Quiescence } from "./quiescence.ts";
@@ -60,7 +60,7 @@ export interface LeaderHintsDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly upgrade: Pick<Upgrade, "levels" | "hashSeeds">;
-  readonly clockSkew: ClockSkewMonitor;
+  readonly clock: ClusterClock;
   readonly eligibility: LeaderEligibility;
   readonly executionLoad: ExecutionLoad;
   readonly catchUp: CatchUp;
@@ -164,7 +164,7 @@ export class LeaderHints {
     this.#ineligible.delete(node);
     this.#overloaded.delete(node);
     this.#voteOnlyGroups.delete(node);
-    this.#deps.clockSkew.forget(node);
+    this.#deps.clock.forget(node);
     this.#deps.quiescence.forget(node);
     for (const replica of this.#deps.replicas.values()) {
       if (nodeOf(this.#deps.map.current, replica.group, replica.leader) === node)
@@ -241,10 +241,10 @@ export class LeaderHints {
     else this.#ineligible.delete(from);
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
-    if (hints.wallMs !== undefined) this.#deps.clockSkew.heard(from, hints.wallMs, this.#deps.env.wallMs());
     if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
     else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     const nowMs = this.#deps.env.monotonicMs();
+    if (hints.wallMs !== undefined) this.#deps.clock.heard(from, hints.wallMs, nowMs);
     this.#deps.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);
   }

@@ -3,6 +3,7 @@
  *
  * Invariants
  * - Hints may be lost or delayed, so correctness never depends on them.
+ * - The node's time steps only if a majority of the wall clocks agrees.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
  * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).
@@ -10,7 +11,7 @@
 
 export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";
 export { CatchUp } from "./catch-up.ts";
-export { ClockSkewMonitor } from "./clock-skew.ts";
+export { type ClockState, ClusterClock } from "./cluster-clock.ts";
 export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export { LeaderEligibility } from "./leader-eligibility.ts";

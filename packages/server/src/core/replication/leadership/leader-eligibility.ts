@@ -1,4 +1,4 @@
-import type { ClockSkewMonitor } from "./clock-skew.ts";
+import type { ClusterClock } from "./cluster-clock.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
 const SLOW_DISK_MS = 10_000;
@@ -15,9 +15,9 @@ export class LeaderEligibility {
    */
   #slowDisk = false;
   #slowUntilMs = 0;
-  readonly #clock: ClockSkewMonitor;
+  readonly #clock: Pick<ClusterClock, "isDisputed">;
 
-  constructor(clock: ClockSkewMonitor) {
+  constructor(clock: Pick<ClusterClock, "isDisputed">) {
     this.#clock = clock;
   }
 
@@ -32,6 +32,6 @@ export class LeaderEligibility {
 
   /** True if other nodes should lead instead of this one. */
   get isIneligible(): boolean {
-    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.reportedSkewed;
+    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.isDisputed;
   }
 }

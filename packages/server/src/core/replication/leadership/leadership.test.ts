@@ -3,7 +3,6 @@ import { type GroupId, groupId, type NodeId, nodeId, replicaId } from "../../bas
 import type { RaftCore } from "../../raft/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { ClockSkewMonitor } from "./clock-skew.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
 import { Leadership, type LeadershipDependencies } from "./leadership.ts";
 import { Traffic } from "./traffic.ts";
@@ -32,7 +31,7 @@ function preferred(leaves?: true, place = 0): World {
   const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
   const up = new Set<NodeId>();
   const campaigns: GroupId[] = [];
-  const eligibility = new LeaderEligibility(new ClockSkewMonitor());
+  const eligibility = new LeaderEligibility({ isDisputed: false });
   const members = nodes.map((node, at) => ({ node, replica: replicaId(at + 1), ...(at === 0 && { leaves }) }));
   const leadership = new Leadership({
     self: nodes[place] as NodeId,
@@ -151,7 +150,7 @@ test.each<[string, Work, boolean]>([
     raft: raft as unknown as RaftCore,
     map: { current: map as unknown as ClusterMap },
     replicas: new Map([[G, leader as unknown as Replica]]),
-    eligibility: new LeaderEligibility(new ClockSkewMonitor()),
+    eligibility: new LeaderEligibility({ isDisputed: false }),
     hints: steadyHints(() => true),
     traffic: new Traffic(),
   }).tick(0, 0);

@@ -199,7 +199,7 @@ class Leader {
     return counting;
   }
 
-  readonly #clocks = { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs };
+  readonly #clocks = { monotonicMs: () => this.#nowMs, timeMs: () => this.#nowMs };
 
   gather(...writes: readonly Write[]): void {
     for (const { spec, args, slot: at } of writes) {

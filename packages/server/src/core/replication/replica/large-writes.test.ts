@@ -25,7 +25,7 @@ class Leader {
   readonly proposals = new Proposals(() => 0, undefined, undefined, LIMITS);
   readonly replies: Reply[] = [];
   term: Term = BOOTSTRAP.term;
-  readonly #clocks = { monotonicMs: () => 0, wallMs: () => 1_000 };
+  readonly #clocks = { monotonicMs: () => 0, timeMs: () => 1_000 };
 
   submit(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader?: SessionHeader): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
@@ -191,13 +191,16 @@ test("a write that is given up is rerouted whole or fails without effect, and th
   leader.write(`append key ${VALUE}`);
   leader.commit(3);
   const replica = appliedBy(leader);
-  const jobs = replica.machine.leaderJobs({ env: replica.world.env, activeExpiry: false } as unknown as JobServices, {
-    canSubmit: true,
-    get isStaging() {
-      return leader.proposals.isStaging;
+  const jobs = replica.machine.leaderJobs(
+    { env: replica.world.env, clock: { isFarAhead: () => false }, activeExpiry: false } as unknown as JobServices,
+    {
+      canSubmit: true,
+      get isStaging() {
+        return leader.proposals.isStaging;
+      },
+      submitWrite: ({ spec, args }: InternalRequest) => leader.submit(spec, args),
     },
-    submitWrite: ({ spec, args }: InternalRequest) => leader.submit(spec, args),
-  });
+  );
   leader.proposals.expire(LIMITS.extraMs);
   for (const job of jobs) job.tick(0);
   expect([leader.replies, leader.proposals.commands, stagedRows(replica)]).toEqual([[], 0, 4]);

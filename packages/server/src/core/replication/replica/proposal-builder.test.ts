@@ -12,7 +12,7 @@ function add(builder: ProposalBuilder, line: string): void {
     args,
     {
       monotonicMs: () => 1,
-      wallMs: () => 1,
+      timeMs: () => 1,
     },
     // From level 3 on, a write at a large offset creates no large value.
     2,

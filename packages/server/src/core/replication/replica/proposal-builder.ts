@@ -1,5 +1,5 @@
 import { ENTRY_COST_MAX, type Index, type Level, rulesAt, type Term } from "../../base/index.ts";
-import type { Env } from "../../env/index.ts";
+import type { Clock, Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
 import {
   EntryDecoder,
@@ -132,13 +132,7 @@ export class Proposal implements ReplySink {
 }
 
 /** The clocks are read per proposal, not per write, because reading them takes as long as encoding a write. */
-export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
-
-/**
- * The leader's timestamp for an entry. The highest such timestamp that a replica has applied is called log time.
- * Replicas compare expiry times with log time, so all of them agree on what has expired.
- */
-export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
+export type Clocks = Pick<Env, "monotonicMs"> & Pick<Clock, "timeMs">;
 
 /** Estimates the cost of applying a command (see `estimatedCostOf`). It is called once, when the command arrives. */
 export type CostEstimator = (request: Request, args: readonly Uint8Array[], level: Level) => number;
@@ -194,7 +188,7 @@ export class ProposalBuilder {
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     const cost = this.#estimateCost(request, args, level);
-    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(logTimeOf(clocks));
+    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());
     this.#cost += cost;
     // `pipelineId` identifies the client's connection. Once a shard has escalated a write, it escalates the later
     // writes with the same id too, so that they stay in order.
@@ -210,7 +204,7 @@ export class ProposalBuilder {
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args, level);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
-      this.#finishProposal(logTimeOf(clocks));
+      this.#finishProposal(clocks.timeMs());
     }
   }
 

@@ -13,7 +13,7 @@ import {
 import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { LargeWrites } from "./large-writes.ts";
-import { type Clocks, logTimeOf, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
+import { type Clocks, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
 import type { PendingRequest, Request } from "./types.ts";
 import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
 
@@ -122,7 +122,7 @@ export class Proposals {
 
   /** Returns the entry to propose under this id. `canPropose` must be true. */
   next(proposalId: number, term: Term, clocks: Clocks): Uint8Array {
-    const logTimeMs = logTimeOf(clocks);
+    const logTimeMs = clocks.timeMs();
     const large = this.#largeWrites;
     const proposal = large.canPropose
       ? large.next(term, logTimeMs, clocks.monotonicMs())

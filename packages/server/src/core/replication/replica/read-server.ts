@@ -227,7 +227,7 @@ export class ReadServer {
   }
 
   #nowMs(): number {
-    return Math.floor(this.#node.env.wallMs());
+    return this.#node.clock.timeMs();
   }
 
   /**

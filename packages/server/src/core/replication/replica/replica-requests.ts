@@ -2,6 +2,7 @@ import { coverageProbe, type Index, META_GROUP, REQUEST_MS_MAX, type Term } from
 import type { Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
+import type { Clocks } from "./proposal-builder.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadIndexQueue } from "./read-index-queue.ts";
 import type { ReadLease } from "./read-lease.ts";
@@ -25,6 +26,7 @@ const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The rea
 export class ReplicaRequests {
   readonly proposals: Proposals;
   readonly #node: NodeServices;
+  readonly #clocks: Clocks;
   readonly #replica: ReplicaView;
   /** Reads that wait for their ReadIndex round, or for the state to reach its index. */
   readonly #readQueue: ReadIndexQueue = new ReadIndexQueue();
@@ -39,6 +41,7 @@ export class ReplicaRequests {
   constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
     this.#lease = lease;
     this.#node = node;
+    this.#clocks = { monotonicMs: () => node.env.monotonicMs(), timeMs: () => node.clock.timeMs() };
     this.#replica = replica;
     this.#readServer = new ReadServer(node, replica, this);
     // `largeRequests` sets the size from which a write counts as large and is split into parts. The simulator lowers
@@ -80,7 +83,7 @@ export class ReplicaRequests {
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
-    this.proposals.add(request, args, this.#node.env, this.#replica.stateMachine.level);
+    this.proposals.add(request, args, this.#clocks, this.#replica.stateMachine.level);
     this.#replica.wake();
   }
 
@@ -142,9 +145,9 @@ export class ReplicaRequests {
   }
 
   #propose(): void {
-    const { env, raft } = this.#node;
+    const { raft } = this.#node;
     const proposalId = this.#node.nextNumber();
-    raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, this.#replica.term, env));
+    raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, this.#replica.term, this.#clocks));
   }
 
   onProposed(proposalId: number, term: Term, index: Index): void {

@@ -99,6 +99,7 @@ class World {
       applied: () => {},
     };
     const dependencies = {
+      clock: { timeMs: () => this.nowMs, isFarAhead: () => false },
       env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {} },
       raft: raft as unknown as RaftCore,
       log: { pin: () => {}, release: () => {} },

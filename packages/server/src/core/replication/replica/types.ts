@@ -8,7 +8,7 @@ import {
   type Slot,
   type Term,
 } from "../../base/index.ts";
-import type { Env } from "../../env/index.ts";
+import type { Clock, Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import type { SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
@@ -97,6 +97,7 @@ export interface PendingRequest {
 /** The services of a node that the components of a replica use. */
 export interface NodeServices {
   readonly env: Env;
+  readonly clock: Clock;
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;

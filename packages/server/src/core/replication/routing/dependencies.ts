@@ -2,7 +2,7 @@ import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../bas
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
-import type { LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
+import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 
@@ -12,6 +12,7 @@ export interface RoutingDependencies {
   /** The node's name, for error messages. */
   readonly name: string;
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
+  readonly clock: Pick<ClusterClock, "isKnown" | "isSettling" | "isFarAhead">;
   readonly links: PeerLinks;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;

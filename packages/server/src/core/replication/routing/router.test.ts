@@ -23,7 +23,6 @@ import {
 } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
-import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
 import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
 import type { Replica, Request } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
@@ -86,7 +85,7 @@ beforeEach(() => {
   forwarded = [];
   done = [];
   proposed = [];
-  eligibility = new LeaderEligibility(new ClockSkewMonitor());
+  eligibility = new LeaderEligibility({ isDisputed: false });
   members = [1, 2, 3];
   busy = false;
   const map = {
@@ -112,6 +111,7 @@ beforeEach(() => {
     replicas,
     hints,
     eligibility,
+    clock: { isKnown: true, isFarAhead: () => false },
     coordinator: { handles: () => false },
     upgrade,
     largeRequests: LARGE_REQUEST_LIMITS,

@@ -28,6 +28,7 @@ import { ForwardedRequest, Refusal } from "./forward-receiver.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
+import { timeErrorFor } from "./time-errors.ts";
 
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const QUEUE_FULL: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
@@ -280,6 +281,7 @@ export class Router {
       ? coordinator.canSubmit
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
+    if (this.#dependencies.clock.isSettling && replica.group !== META_GROUP) return false;
     let refusal = leaderErrorFor(request, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if
@@ -288,6 +290,7 @@ export class Router {
       if (operatorAdvice === undefined) return false;
       refusal = levelTooLowError(operatorAdvice);
     }
+    refusal ??= timeErrorFor(this.#dependencies, request, args);
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
@@ -304,6 +307,8 @@ export class Router {
    */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
     if (request.sessionHeader === undefined) return request.complete(error);
+    // A client retries CLUSTERDOWN with the same sequence number, so its session must not store that error.
+    if (request.sessionHeader.isFromClient === true && error.kind === "CLUSTERDOWN") return request.complete(error);
     const { coordinator } = this.#dependencies;
     const refusal = new Refusal(request, request.sessionHeader, error);
     if (coordinator.handles(replica.group, refusal)) coordinator.submit(refusal, refusal.args, arrivedMs);

@@ -64,8 +64,8 @@ function role({ node }: AdminSources): Reply {
 }
 
 /** Replies with the Unix time in seconds, and the microseconds within that second. */
-function time({ serverInfo }: AdminSources): Reply {
-  const microseconds = Math.floor(serverInfo.wallMs() * 1000);
+function time({ node, serverInfo }: AdminSources): Reply {
+  const microseconds = Math.floor((node.timeMs ?? serverInfo.wallMs()) * 1000);
   return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
 }
 

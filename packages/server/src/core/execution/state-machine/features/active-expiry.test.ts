@@ -69,7 +69,7 @@ class World {
 
   constructor(admission?: AdmissionControl, what: ExpiryKind = "keys") {
     this.what = what;
-    const env = { wallMs: () => this.clockMs, monotonicMs: () => this.nowMs, requestIteration: () => {} };
+    const env = { monotonicMs: () => this.nowMs, requestIteration: () => {} };
     this.admission = admission ?? new AdmissionControl({ env, store: { memtableBytes: 0, flush: (done) => done() } });
     const findExpired = (
       _: Keyspace,
@@ -87,6 +87,7 @@ class World {
     const dependencies = {
       env,
       store: { findExpired, flushExpiredSoon: () => (this.flushesAsked += 1) },
+      clock: { timeMs: () => this.clockMs, isFarAhead: () => false },
       activeExpiry: true,
       admission: this.admission,
     };

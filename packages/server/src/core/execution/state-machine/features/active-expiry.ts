@@ -163,7 +163,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #invalidateCachesIfLate(nowMs: number): void {
     const { observer } = this.#state.notifier;
     if (observer === undefined || nowMs - this.#cachesInvalidatedMs < EXPIRY_UNREPORTED_MS_MAX) return;
-    if (this.#node.env.wallMs() - this.#oldestMs <= EXPIRY_UNREPORTED_MS_MAX) return;
+    if (this.#node.clock.timeMs() - this.#oldestMs <= EXPIRY_UNREPORTED_MS_MAX) return;
     coverageProbe("tracking: expiry is late");
     this.#cachesInvalidatedMs = nowMs;
     observer.allChanged();
@@ -185,7 +185,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
   #scanIndex(): void {
     const leadership = this.#leadership;
-    const untilMs = Math.floor(this.#node.env.wallMs());
+    const untilMs = this.#node.clock.timeMs();
     const { keyspace } = this.#state;
     this.#scannedUntilMs = untilMs;
     this.#node.store.findExpired(keyspace, this.#kind, this.#cursor ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
@@ -235,7 +235,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
    * which leaves hold the fields.
    */
   #filterAndPrefetch(batch: ExpiryBatch): void {
-    const clockMs = Math.floor(this.#node.env.wallMs());
+    const clockMs = this.#node.clock.timeMs();
     const expiries = this.#stillExpired(batch.expiries, clockMs);
     batch.expiries = expiries;
     this.#oldestMs = Math.min(...expiries.map(({ expiresAtMs }) => expiresAtMs));
@@ -263,8 +263,8 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     const batch = this.#batch;
     // The replica has lost its leadership since the batch was queued.
     if (batch === undefined) return true;
-    const { env, admission } = this.#node;
-    const isLate = env.wallMs() - (batch.expiries[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
+    const { clock, admission } = this.#node;
+    const isLate = clock.timeMs() - (batch.expiries[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
     if (!isLate && !admission.beginWrite(this, BATCH_WORK_BYTES)) return true;
     this.#batch = undefined;
     this.#proposeDeletions(batch, isLate ? 0 : BATCH_WORK_BYTES);

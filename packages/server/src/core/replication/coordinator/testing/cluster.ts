@@ -132,6 +132,7 @@ export class TestCluster {
     const now = (): number => this.clock.nowMs;
     const random32 = (): number => (this.#random += 1);
     this.coordinator = new Coordinator({
+      clock: { timeMs: () => Math.floor(now()), isFarAhead: () => false },
       env: { ...own.world.env, wallMs: now, monotonicMs: now, random32, requestIteration: () => undefined },
       map: {
         get current() {

@@ -122,7 +122,9 @@ export class ServingWorld {
       slotLoad: new SlotLoad(),
       env: {
         monotonicMs: () => this.iterationMs,
-        wallMs: () => {
+      },
+      clock: {
+        timeMs: () => {
           const nowMs = this.clockMs;
           this.clockMs += this.clockStepMs;
           return nowMs;

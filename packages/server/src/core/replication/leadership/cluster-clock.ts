@@ -1,0 +1,202 @@
+import type { NodeId } from "../../base/index.ts";
+import type { Clock, Env } from "../../env/index.ts";
+
+/** A node follows corrections of its wall clock up to this size. A larger step needs a majority. */
+const STEP_MS_MAX = 1_000;
+/** Clocks agree if they are at most this far apart. NTP keeps them within 100 ms. */
+export const CLOCK_OFFSET_MS_MAX = 5_000;
+/**
+ * A delayed message makes its sender's clock appear to be behind. A peer's clock can therefore contradict the local one
+ * only after its samples have been steady for STEADY_MS, which takes three leader hints. The hints that have queued up
+ * while this node was blocked arrive together, each with another delay, and so are never steady.
+ */
+const STEADY_MS = 900;
+const JITTER_MS_MAX = 250;
+/** A peer's sample counts for the time of four leader hints. */
+const SAMPLE_AGE_MS_MAX = 2_000;
+/** An agreement counts for this long, which bridges elections and slow links. */
+const AGREEMENT_AGE_MS_MAX = 10_000;
+/** After a start, requests wait this long for the clocks to agree. It is less than they may wait for a leader. */
+const SETTLE_MS = 2_000;
+
+/** In this file, the *base* of a clock is its reading minus the local monotonic clock. It changes when the clock steps. */
+interface Sample {
+  readonly baseMs: number;
+  readonly heardMs: number;
+  readonly steadySinceMs: number;
+}
+
+/** The lowest and the highest base among the clocks of a majority. */
+interface Agreement {
+  readonly lowMs: number;
+  readonly highMs: number;
+}
+
+export interface ClockState {
+  /** This host's wall clock minus the cluster's time. */
+  readonly offsetMs: number;
+  readonly isSkewed: boolean;
+  readonly isKnown: boolean;
+  /** Each peer's clock minus this host's. It is empty unless the time is unknown because the clocks disagree. */
+  readonly disagreeing: readonly { readonly node: NodeId; readonly offsetMs: number }[];
+}
+
+type ClockEnv = Pick<Env, "monotonicMs" | "wallMs" | "log">;
+
+/**
+ * The node's time: its monotonic clock plus a base on which a majority of the wall clocks agrees (docs/inside/time.md).
+ * Normally that is exactly the host's wall clock. Once the time is known, it stays known.
+ */
+export class ClusterClock implements Clock {
+  /** The time is unknown although a majority has reported its clocks. It changes only in `tick`. */
+  isDisputed = false;
+  readonly #self: NodeId;
+  readonly #env: ClockEnv;
+  readonly #voters: () => readonly NodeId[];
+  readonly #samples: Map<NodeId, Sample> = new Map();
+  readonly #startedMs: number;
+  #baseMs: number | undefined;
+  #agreement: Agreement | undefined;
+  #agreedMs = 0;
+  #majorityHeardMs: number | undefined;
+  #isAlone = false;
+  #wasSkewed = false;
+
+  /**
+   * A majority is counted among the connected nodes and `voters`, which count even while they are down. `voters` is
+   * empty while the node does not know its cluster.
+   */
+  constructor(self: NodeId, env: ClockEnv, voters: () => readonly NodeId[]) {
+    this.#self = self;
+    this.#env = env;
+    this.#voters = voters;
+    this.#startedMs = env.monotonicMs();
+    this.#compareClocks(this.#startedMs);
+  }
+
+  timeMs(): number {
+    if (this.#baseMs === undefined) return 0;
+    const nowMs = this.#env.monotonicMs();
+    const wallMs = this.#env.wallMs();
+    return Math.max(0, Math.floor(this.#follow(wallMs - nowMs) ? wallMs : nowMs + this.#baseMs));
+  }
+
+  isFarAhead(timeMs: number): boolean {
+    if (this.#agreement === undefined) return false;
+    const limitMs = this.#agreement.highMs + CLOCK_OFFSET_MS_MAX;
+    // This is called for every write. The first comparison nearly always decides, and reads no clock.
+    if (timeMs <= this.#agreedMs + limitMs) return false;
+    return timeMs > this.#env.monotonicMs() + limitMs && timeMs > this.timeMs() + CLOCK_OFFSET_MS_MAX;
+  }
+
+  get isKnown(): boolean {
+    return this.#baseMs !== undefined;
+  }
+
+  /** The time is unknown, but the clocks may be about to agree. */
+  get isSettling(): boolean {
+    return !this.isKnown && this.#env.monotonicMs() - (this.#majorityHeardMs ?? this.#startedMs) < SETTLE_MS;
+  }
+
+  /** Records a peer's wall clock at the time at which it sent a message that has arrived at the monotonic `nowMs`. */
+  heard(node: NodeId, wallMs: number, nowMs: number): void {
+    const baseMs = wallMs - nowMs;
+    const last = this.#samples.get(node);
+    const isSteady = last !== undefined && Math.abs(baseMs - last.baseMs) <= JITTER_MS_MAX;
+    this.#samples.set(node, { baseMs, heardMs: nowMs, steadySinceMs: isSteady ? last.steadySinceMs : nowMs });
+    if (!this.isKnown) this.#compareClocks(nowMs);
+  }
+
+  /** The link to the node is down. */
+  forget(node: NodeId): void {
+    this.#samples.delete(node);
+  }
+
+  /** Compares the clocks, and logs changes. Returns true if `isDisputed` has changed. */
+  tick(nowMs: number): boolean {
+    const offsetMs = Math.round(this.#offsetOf(this.#compareClocks(nowMs)));
+    const isSkewed = Math.abs(offsetMs) > CLOCK_OFFSET_MS_MAX;
+    if (isSkewed && !this.#wasSkewed)
+      this.#env.log("warn", "this host's clock differs from the cluster's time, so the node ignores it", { offsetMs });
+    if (!isSkewed && this.#wasSkewed) this.#env.log("info", "this host's clock agrees with the cluster's time again");
+    this.#wasSkewed = isSkewed;
+    const isDisputed = !this.isKnown && this.#majorityHeardMs !== undefined && !this.isSettling;
+    if (isDisputed === this.isDisputed) return false;
+    this.isDisputed = isDisputed;
+    if (isDisputed) this.#env.log("warn", "no majority of the clocks agrees, so this node does not know the time");
+    return true;
+  }
+
+  get state(): ClockState {
+    const ownMs = this.#env.wallMs() - this.#env.monotonicMs();
+    const offsetMs = this.#offsetOf(ownMs);
+    const peers = this.isDisputed ? [...this.#samples] : [];
+    return {
+      offsetMs,
+      isSkewed: Math.abs(offsetMs) > CLOCK_OFFSET_MS_MAX,
+      isKnown: this.isKnown,
+      disagreeing: peers.map(([node, { baseMs }]) => ({ node, offsetMs: baseMs - ownMs })),
+    };
+  }
+
+  #offsetOf(ownMs: number): number {
+    if (this.#baseMs === undefined || this.#isAlone) return 0;
+    if (!areClose(ownMs, this.#baseMs)) return ownMs - this.#baseMs;
+    return this.#agreement === undefined ? 0 : ownMs - nearestIn(this.#agreement, ownMs);
+  }
+
+  /** Adopts the base of the host's wall clock, unless that has stepped. */
+  #follow(ownMs: number): boolean {
+    const follows = this.#isAlone || (this.#baseMs !== undefined && areClose(ownMs, this.#baseMs));
+    if (follows) this.#baseMs = ownMs;
+    return follows;
+  }
+
+  /** Steps the node's time if a majority agrees on another. Returns the base of the host's wall clock. */
+  #compareClocks(nowMs: number): number {
+    const ownMs = this.#env.wallMs() - nowMs;
+    const voters = this.#voters();
+    if (voters.length === 0) return ownMs;
+    const absent = voters.filter((node) => node !== this.#self && !this.#samples.has(node)).length;
+    const majority = ((1 + this.#samples.size + absent) >> 1) + 1;
+    this.#isAlone = majority === 1;
+    this.#majorityHeardMs = 1 + this.#samples.size >= majority ? (this.#majorityHeardMs ?? nowMs) : undefined;
+    this.#follow(ownMs);
+    const bases = [ownMs];
+    for (const { baseMs, heardMs, steadySinceMs } of this.#samples.values()) {
+      const isReliable = areClose(baseMs, ownMs) || heardMs - steadySinceMs >= STEADY_MS;
+      if (isReliable && nowMs - heardMs <= SAMPLE_AGE_MS_MAX) bases.push(baseMs);
+    }
+    const agreement = closestAgreement(bases, majority);
+    if (agreement !== undefined) this.#adopt(agreement, ownMs, nowMs);
+    else if (nowMs - this.#agreedMs > AGREEMENT_AGE_MS_MAX) this.#agreement = undefined;
+    return ownMs;
+  }
+
+  #adopt(agreement: Agreement, ownMs: number, nowMs: number): void {
+    const oldMs = this.#baseMs;
+    this.#agreement = agreement;
+    this.#agreedMs = nowMs;
+    if (oldMs !== undefined && areClose(oldMs, nearestIn(agreement, oldMs))) return;
+    this.#baseMs = nearestIn(agreement, ownMs);
+    const stepMs = Math.round(this.#baseMs - (oldMs ?? this.#baseMs));
+    if (Math.abs(stepMs) > CLOCK_OFFSET_MS_MAX)
+      this.#env.log("warn", "a majority of the clocks has stepped, and this node's time follows them", { stepMs });
+  }
+}
+
+const areClose = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= STEP_MS_MAX;
+
+const nearestIn = ({ lowMs, highMs }: Agreement, baseMs: number): number => Math.min(Math.max(baseMs, lowMs), highMs);
+
+/** Finds the `majority` clocks that are closest together, if they agree. */
+function closestAgreement(bases: number[], majority: number): Agreement | undefined {
+  bases.sort((left, right) => left - right);
+  let best: Agreement | undefined;
+  for (let at = 0; at + majority <= bases.length; at += 1) {
+    const [lowMs, highMs] = [bases[at] as number, bases[at + majority - 1] as number];
+    if (highMs - lowMs <= (best === undefined ? CLOCK_OFFSET_MS_MAX : best.highMs - best.lowMs))
+      best = { lowMs, highMs };
+  }
+  return best;
+}
