@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ const DATA = fileURLToPath(new URL("data", import.meta.url));
 /**
  * `level-N.tar.gz` holds the data directory of a node that was killed, written by the release that docs/formats names
  * for the level, and a JSON file with what the node answered before. Some rows are in SSTables and some only in the
- * write-ahead log.
+ * write-ahead log. From level 3 on, it also holds a backup that the same release has made.
  */
 class OldDirectory {
   readonly path: string = mkdtempSync(join(tmpdir(), "sherd-formats-"));
@@ -55,12 +55,26 @@ class OldDirectory {
 
   async finishUpgrade(): Promise<void> {
     const finished = await sherd("cluster", "upgrade", "--finish", "--http-port", `${this.#httpPort}`);
-    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Format level 3 is enabled/) });
+    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Format level 4 is enabled/) });
   }
 
   check(): Promise<{ code: number | null; output: string }> {
     return sherd("check", "--data", join(this.path, "data", "node-1"));
   }
+}
+
+interface Answer {
+  readonly database: number;
+  readonly command: [string, ...string[]];
+  readonly reply: unknown;
+}
+
+async function expectAnswers(redis: Redis, answers: readonly Answer[]): Promise<void> {
+  for (const { database, command, reply } of answers) {
+    await redis.select(database);
+    expect(await redis.call(...command), command.join(" ")).toEqual(reply);
+  }
+  expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
 }
 
 test("a data directory of level 1 opens whole, and stays so when the upgrade is finished", async () => {
@@ -85,20 +99,12 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
 
 test("a data directory of level 2 opens whole, and its duplicate value id does no harm after the upgrade", async () => {
   const directory = new OldDirectory(2);
-  const answers =
-    directory.json<{ database: number; command: [string, ...string[]]; reply: unknown }[]>("answers.json");
   expect(await directory.check()).toMatchObject({
     code: 1,
     output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*upgrade --finish/),
   });
   const redis = await directory.start();
-  const expectDataIntact = async (): Promise<void> => {
-    for (const { database, command, reply } of answers) {
-      await redis.select(database);
-      expect(await redis.call(...command), command.join(" ")).toEqual(reply);
-    }
-    expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
-  };
+  const expectDataIntact = (): Promise<void> => expectAnswers(redis, directory.json("answers.json"));
   await expectDataIntact();
   await directory.finishUpgrade();
   await expectDataIntact();
@@ -110,4 +116,29 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
   await directory.stop();
   // No note precedes the summary, so no page has leaked.
   expect(await directory.check()).toMatchObject({ code: 0, output: expect.stringMatching(/^ok: /) });
+});
+
+test("a data directory of level 3 with moved slots opens whole, and the backup of that release restores it", async () => {
+  const directory = new OldDirectory(3);
+  const answers = directory.json<Answer[]>("answers.json");
+  const afterBackup: Answer = { database: 5, command: ["mget", "last:a", "last:b"], reply: ["1", "2"] };
+  const redis = await directory.start();
+  await expectAnswers(redis, [...answers, afterBackup]);
+  await directory.finishUpgrade();
+  await expectAnswers(redis, [...answers, afterBackup]);
+
+  await redis.flushall();
+  await redis.call("FUNCTION", "FLUSH");
+  await redis.call("ACL", "DELUSER", "reader");
+  const backups = join(directory.path, "backups");
+  const backup = join(backups, readdirSync(backups).find((name) => name.endsWith(".gz")) as string);
+  const imported = await sherd("import", backup, "--users", "--port", `${redis.options.port}`);
+  expect(imported, imported.output).toMatchObject({ code: 0 });
+  // A restored hash or set may have another order.
+  const inAnyOrder = answers.map((answer) =>
+    ["hkeys", "smembers"].includes(answer.command[0])
+      ? { ...answer, reply: expect.arrayContaining(answer.reply as string[]) }
+      : answer,
+  );
+  await expectAnswers(redis, inAnyOrder);
 });

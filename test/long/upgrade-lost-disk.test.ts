@@ -54,7 +54,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await load.everyShardWrites(SHARDS);
   await cluster.start("node-1");
   await waitUntilHealthy(cluster);
-  expect(await runClusterCommand(cluster, "upgrade")).toMatch(/Format level 3 is enabled/);
+  expect(await runClusterCommand(cluster, "upgrade")).toMatch(/Format level 4 is enabled/);
   await load.stop();
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);

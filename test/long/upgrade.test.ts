@@ -2,9 +2,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
+import { Asker } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { Counters } from "../harness/counters.ts";
-import { Load } from "../harness/load.ts";
+import { run } from "../harness/external-programs.ts";
+import { keysOfShards, Load } from "../harness/load.ts";
 import { historyHasRelease, type Release, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
 import { eventually } from "../harness/wait.ts";
@@ -20,6 +22,8 @@ class Upgrade {
   readonly counters: Counters;
   readonly rows: Rows;
   readonly #old: Set<string>;
+  /** The keys that `writeAcrossShards` has written. */
+  readonly #hashes: string[] = [];
 
   private constructor(cluster: TestCluster, old: Set<string>) {
     this.cluster = cluster;
@@ -66,6 +70,32 @@ class Upgrade {
     await Promise.all([this.counters.more(BETWEEN), this.load.everyShardWrites(SHARDS)]);
   }
 
+  /** Has the coordinator write a small hash into each shard, and reads all such hashes back. */
+  async writeAcrossShards(): Promise<void> {
+    const { host, respPort: port } = this.cluster.node("node-1");
+    const asker = await Asker.connect({ host, port });
+    const keys = keysOfShards(this.cluster.file, 1).map(({ key }) => `hash-${this.#hashes.length}:{${key}}`);
+    const script = "for _, key in ipairs(KEYS) do redis.call('hset', key, 'z', 1, 'a', 2, 'm', 3) end return #KEYS";
+    try {
+      expect(await asker.ask(["eval", script, `${keys.length}`, ...keys])).toBe(`${keys.length}`);
+      this.#hashes.push(...keys);
+      for (const key of this.#hashes) expect(await asker.ask(["hmget", key, "z", "a", "m"])).toBe('["1" "2" "3"]');
+    } finally {
+      asker.close();
+    }
+  }
+
+  /** Backs the cluster up with the command line of an old release. */
+  async backUp(release: Release): Promise<{ code: number | null; output: string }> {
+    const { host, respPort } = this.cluster.node("node-1");
+    const directory = join(this.cluster.dataOf("node-1"), "..", "backups");
+    return await run(
+      process.execPath,
+      [await releasedSherd(release), "backup", directory, "--host", host, "--port", `${respPort}`],
+      {},
+    );
+  }
+
   /** Runs `sherd cluster upgrade` with the new version. */
   ask(...args: string[]): Promise<{ code: number | null; output: string }> {
     return sherd("cluster", "upgrade", "--http-port", `${this.cluster.node("node-1").httpPort}`, ...args);
@@ -83,6 +113,7 @@ class Upgrade {
 const RELEASES = [
   { release: "0.1.0", tooOld: /start the version that the other nodes run on the same directory/ },
   { release: "0.2.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
+  { release: "0.3.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
 ] as const;
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
@@ -101,9 +132,21 @@ test.for(RELEASES)(
       output: expect.stringMatching(/node-2 runs an older version/),
     });
     await upgrade.restart("node-2", "new");
+    const hasCoordinator = release === "0.3.0";
+    if (hasCoordinator) await upgrade.writeAcrossShards();
+    await upgrade.restart("node-3", "new");
+    if (hasCoordinator) {
+      await upgrade.writeAcrossShards();
+      expect(await upgrade.backUp(release)).toMatchObject({
+        code: 0,
+        output: expect.stringContaining("a snapshot of"),
+      });
+    }
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
     await upgrade.restart("node-2", "old", "SIGKILL");
+    await upgrade.restart("node-3", "old");
+    if (hasCoordinator) await upgrade.writeAcrossShards();
     await upgrade.restart("node-1", "new", "SIGKILL");
     await upgrade.restart("node-2", "new");
     await upgrade.restart("node-3", "new");
@@ -116,9 +159,10 @@ test.for(RELEASES)(
     });
     expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
       code: 0,
-      output: expect.stringMatching(/Format level 3 is enabled/),
+      output: expect.stringMatching(/Format level 4 is enabled/),
     });
     await upgrade.serves();
+    await upgrade.writeAcrossShards();
 
     // A node that returns with the old version exits with advice and does no harm. With the new version it serves
     // again.
@@ -129,13 +173,13 @@ test.for(RELEASES)(
 
     // The old version refuses an upgraded directory and leaves it unchanged.
     const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
-    for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 3 });
+    for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 4 });
     await upgrade.counters.through("node-2");
     await cluster.terminate("node-1");
     const before = readFileSync(identities[0] as string, "utf8");
     upgrade.choose("node-1", "old");
     expect((await cluster.spawn("node-1").exited).code).toBe(3);
-    expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 3/);
+    expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json (says|has) format 4/);
     expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
     upgrade.choose("node-1", "new");
     await cluster.start("node-1");

@@ -43,6 +43,7 @@ export interface Profile {
    * If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end.
    */
   readonly startsNew: boolean;
+  readonly upgradesFrom: number | undefined;
   /** An operator moves slots. */
   readonly moves: boolean;
   /** An operator switches read leases on and off. */
@@ -113,6 +114,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     retryingClients,
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),
+    upgradesFrom: kind.upgradesFrom,
     startsNew: random.stream("starts new").chance(0.7),
     leases,
     hotKeys: 1 + random.below(6),

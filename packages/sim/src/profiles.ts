@@ -32,6 +32,8 @@ export interface ProfileKind {
   readonly compacting?: true;
   /** The share of runs in which ordinary writes are large enough to be forwarded and logged in parts. */
   readonly parts?: number;
+  /** Every run starts at this format level, and its clients keep working until the upgrade has taken effect. */
+  readonly upgradesFrom?: number;
   /** All limits of a node are tiny. */
   readonly tight?: true;
   /** The disks of a majority may be corrupted. */
@@ -176,6 +178,17 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     transactions: 0.5,
     retryingClients: { share: 0.8, count: 2 },
     moves: 1,
+  },
+  upgrade: {
+    what: "an upgrade from format level 3 during requests over several shards and moves of slots",
+    faults: ["disk slow", "crash", "cut", "slow link", "transfer leader"],
+    share: 0.5,
+    network: "any",
+    leveldb: 0.1,
+    everyMs: [1_000, 6_000],
+    transactions: 1,
+    moves: 0.7,
+    upgradesFrom: 3,
   },
   members: {
     what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",

@@ -159,10 +159,15 @@ class Run {
     const members = this.#profile.members && nodes === COPIES;
     const needsNewest = this.#hasTransactions || this.#hasMoves || this.#profile.leases;
     // Runs with membership changes start at the newest format level.
-    const newDirectoryLevels =
+    const drawnLevels =
       members || options.startsNew === true || (needsNewest && this.#profile.startsNew)
         ? NEW_DIRECTORY
         : RollingUpgrade.drawDirectoryLevels(this.#world.random);
+    const { upgradesFrom } = this.#profile;
+    const newDirectoryLevels =
+      upgradesFrom === undefined
+        ? drawnLevels
+        : { ...NEW_DIRECTORY, directoryLevel: upgradesFrom, createdLevel: upgradesFrom };
     const spares = members ? SPARES : 0;
     this.#cluster = new Cluster(this.#world, {
       ...this.#profile,
@@ -329,6 +334,7 @@ class Run {
   get #hasDoneEnough(): boolean {
     const { steps } = this.#options;
     if (this.#recorder.operations < steps || this.#world.nowMs < this.#profile.faultsMsMin) return false;
+    if (this.#profile.upgradesFrom !== undefined && this.#upgrade?.hasTakenEffect === false) return false;
     // The other clients could use up all steps before a new cluster has created its coordinator.
     const mayWait = this.#upgrade === undefined && this.#world.nowMs < TRANSACTIONS_WAIT_MS;
     return !mayWait || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;

@@ -10,12 +10,14 @@ const FORWARD_MS = [1_000, 12_000] as const;
 
 /**
  * A simulated rolling upgrade. In half of the runs, the data directories were created by an older release of format
- * level 1 or 2. The operator restarts the nodes one by one with the current release, sometimes downgrades one, and then
+ * level 1 or 2. The profile `upgrade` starts at level 3.
+ *
+ * The operator restarts the nodes one by one with the current release, sometimes downgrades one, and then
  * finishes the upgrade. The operator also makes mistakes: a node that was declared dead returns, or the older release
  * is started after the upgrade.
  *
  * The older release is simulated by the current code with a lower maximum format level. The run fails if such a node
- * receives anything above that level (`node/boot.ts`).
+ * receives anything above that level (`node/level-checker.ts`).
  */
 export class RollingUpgrade {
   readonly #world: World;
@@ -44,6 +46,14 @@ export class RollingUpgrade {
     return random.stream("second level").chance(0.5)
       ? { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 }
       : LEVEL_1_DIRECTORY;
+  }
+
+  /** True if some node has the newest level in all its replicas. */
+  get hasTakenEffect(): boolean {
+    return this.#hosts.some(({ node }) => {
+      const replicas = [...(node?.components.replicas.values() ?? [])];
+      return replicas.length > 0 && replicas.every(({ stateMachine }) => stateMachine.level === LEVEL_NEWEST);
+    });
   }
 
   start(): void {

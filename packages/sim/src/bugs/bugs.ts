@@ -8,7 +8,7 @@ import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
-import { levelMarkerUnsaved, levelOfNode } from "./level-bugs.ts";
+import { coordinatorAhead, levelMarkerUnsaved, levelOfNode } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
 import {
   diskAcknowledgesEarly,
@@ -110,6 +110,14 @@ export const bugs: readonly Bug[] = [
     make: () => levelMarkerUnsaved,
     profile: "crashes",
     foundBySeed: 19n,
+  },
+  {
+    name: "coordinator-ahead",
+    what: "the coordinator sends rows of a new format level to a shard that has not reached it",
+    make: () => coordinatorAhead,
+    profile: "upgrade",
+    commandNames: ["set", "multi"],
+    foundBySeed: 1n,
   },
   {
     name: "level-of-node",

@@ -18,3 +18,11 @@ export const levelOfNode: Sabotage = {
     return store;
   },
 };
+
+/** The coordinator does not wait for the shards to follow it to a new format level. */
+export const coordinatorAhead: Sabotage = {
+  node(node) {
+    node.components.upgrade.isBehindCoordinator = () => false;
+    return node;
+  },
+};

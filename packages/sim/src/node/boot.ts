@@ -26,9 +26,10 @@ import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
 import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
 import { faultyLinks } from "../network/index.ts";
-import { type Random, Violation } from "../world/index.ts";
+import { type Random } from "../world/index.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";
 import type { SimHostOptions } from "./host.ts";
+import { LevelChecker } from "./level-checker.ts";
 import { observeCommands, observeLinks } from "./observe.ts";
 import { observeRaft } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
@@ -257,11 +258,11 @@ export class Boot {
       };
       this.#after(Math.max(0, ms + random.between(-TICK_JITTER_MS, TICK_JITTER_MS)), ring);
     });
-    const { newest } = node.components.upgrade.levels;
+    const levels = new LevelChecker(world, node);
     env.pass = () => {
       node.components.loop.runIteration();
       clock.afterIteration();
-      checkLevels(node, newest);
+      levels.check();
       watcher.onIterationEnd(node);
     };
     world.trace.event(`${self.name} serves`);
@@ -290,19 +291,6 @@ export class Boot {
       if (full) world.coverage.count("disk nearly full");
       node.diskFull = full;
     });
-  }
-}
-
-/**
- * Fails the run if a node has a format level that its release does not support. A real one would stop or misread data.
- */
-function checkLevels(node: Node, newest: number): void {
-  for (const { stateMachine } of node.components.replicas.values()) {
-    if (stateMachine.level <= newest) continue;
-    throw new Violation(
-      "no release receives a format level that it cannot read",
-      `node ${node.id} supports format level ${newest}, but level ${stateMachine.level} is active`,
-    );
   }
 }
 

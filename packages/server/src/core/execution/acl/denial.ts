@@ -1,11 +1,11 @@
-import { KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
+import { latin1, latin1Bytes, REQUEST_LIMITS, type RequestLimits, utf8 } from "../../base/index.ts";
 import {
   arityFits,
   type CommandSpec,
   channelsOf,
-  checkArguments,
   type ErrorReply,
   err,
+  isWellFormedUpTo,
   keysOf,
 } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
@@ -26,24 +26,24 @@ export const isAlwaysAllowed = (spec: CommandSpec): boolean => spec.flags.includ
 /**
  * Returns why the user may not run the command, or undefined if it is allowed. `spec` is that of the subcommand, if
  * there is one. `args` are the client's arguments without the command name. A malformed command passes this check,
- * because it gets its own error reply and never runs. A name longer than `nameBytesMax` matches no pattern.
+ * because it gets its own error reply and never runs. A name longer than `limits` allow matches no pattern.
  */
 export function denialOf(
   user: User,
   spec: CommandSpec,
   args: readonly Uint8Array[],
-  nameBytesMax: number = KEY_BYTES_MAX,
+  limits: RequestLimits = REQUEST_LIMITS,
 ): Denial | undefined {
   if (!user.commands.has(spec) && !isAlwaysAllowed(spec)) return { reason: "command", object: spec.name };
   if (!arityFits(spec, args.length)) return undefined;
   if (user.keys !== undefined) {
-    const key = deniedKey(user.keys, spec, args, nameBytesMax);
+    const key = deniedKey(user.keys, spec, args, limits);
     if (key !== undefined) return { reason: "key", object: key };
-    const derived = derivedKeysDenial(user.keys, spec, args, nameBytesMax);
+    const derived = derivedKeysDenial(user.keys, spec, args, limits);
     if (derived !== undefined) return derived;
   }
   if (user.channels !== undefined) {
-    const channel = deniedChannel(user.channels, spec, args, nameBytesMax);
+    const channel = deniedChannel(user.channels, spec, args, limits.keyBytesMax);
     if (channel !== undefined) return { reason: "channel", object: channel };
   }
   return undefined;
@@ -53,11 +53,11 @@ function deniedKey(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,
   args: readonly Uint8Array[],
-  nameBytesMax: number,
+  { keyBytesMax: nameBytesMax, level }: RequestLimits,
 ): string | undefined {
   if (spec.keysIn !== undefined) {
     // The key positions are known only for arguments that `check` accepts.
-    if (checkArguments(spec, args) !== undefined) return undefined;
+    if (!isWellFormedUpTo(level, spec, args)) return undefined;
   } else if (spec.keys.first === 0) {
     return undefined;
   }
@@ -78,9 +78,9 @@ function derivedKeysDenial(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,
   args: readonly Uint8Array[],
-  nameBytesMax: number,
+  { keyBytesMax: nameBytesMax, level }: RequestLimits,
 ): Denial | undefined {
-  if (spec.derivedKeysIn === undefined || checkArguments(spec, args) !== undefined) return undefined;
+  if (spec.derivedKeysIn === undefined || !isWellFormedUpTo(level, spec, args)) return undefined;
   const [first] = spec.derivedKeysIn(args);
   if (first === undefined || patterns.some(({ text, read }) => read && text === "*")) return undefined;
   return {

@@ -58,7 +58,7 @@ export { FAMILIES, type Family } from "./families.ts";
 export { functionDump, functionStats, functions, LIBRARY_NOT_FOUND, repetitionArgument } from "./functions.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { word } from "./keywords.ts";
-export { existsAt, fitsLevel, levelOf } from "./level.ts";
+export { existsAt, fitsLevel, isWellFormedUpTo, levelOf } from "./level.ts";
 export * as level1 from "./level-1/index.ts";
 export {
   FUNCTION_FLAGS,

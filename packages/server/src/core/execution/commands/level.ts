@@ -4,6 +4,7 @@ import {
   hasMultiSlotFlag,
   isLargeRequest,
   LARGE_REQUEST_LIMITS,
+  LEVEL_1,
   LEVEL_2_REQUEST_LIMITS,
   LEVEL_NEWEST,
   type Level,
@@ -51,6 +52,12 @@ function levelOfOneCommand({ level, levelWith, check }: CommandSpec, args: reado
 
 /** True if the command exists at the level. */
 export const existsAt = (level: Level, spec: CommandSpec): boolean => spec.level <= level;
+
+/** True if the rules of the level, or of a lower one, accept the command's arguments. */
+export function isWellFormedUpTo(level: Level, { check }: CommandSpec, args: readonly Uint8Array[]): boolean {
+  for (let at = level; at >= LEVEL_1; at -= 1) if (check?.(args, rulesAt(at)) === undefined) return true;
+  return false;
+}
 
 /** True if a log entry at the level may contain the command. */
 export const fitsLevel = (level: Level, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean =>

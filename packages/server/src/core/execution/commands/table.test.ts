@@ -6,7 +6,7 @@ const named = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
 const internal = commandsByOpcode.filter(({ family }) => family === "internal");
 
 /** The highest format level that a release has written. */
-const RELEASED_LEVEL = 2;
+const RELEASED_LEVEL = 3;
 
 test("the opcodes of released levels never change, and a new command does not claim such a level", () => {
   const released = [...named, ...internal]

@@ -352,7 +352,7 @@ const DENIED: Readonly<Record<"command" | "key" | "channel", ErrorReply>> = {
 
 function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[], level: Level): ErrorReply | undefined {
   if (isAlwaysAllowed(spec)) return undefined;
-  const denial = denialOf(user, spec, args, requestLimitsAt(level).keyBytesMax);
+  const denial = denialOf(user, spec, args, requestLimitsAt(level));
   return denial && DENIED[denial.reason];
 }
 

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { EntryDecoder } from "./entry.ts";
-import { replay } from "./testing/replay.ts";
+import { firstDifference, replay } from "./testing/replay.ts";
 import type { ShardLimits } from "./types.ts";
 
 /**
@@ -16,20 +15,8 @@ const golden = JSON.parse(
 ) as { entries: string[]; runs: { limits: ShardLimits; hashes: string[] }[] };
 const entries = golden.entries.map((data) => new Uint8Array(Buffer.from(data, "latin1")));
 
-function describe(at: number): string {
-  const decoder = new EntryDecoder();
-  decoder.open(entries[at] as Uint8Array, "golden");
-  const commands: string[] = [];
-  while (decoder.next()) {
-    const { opcode, args } = decoder.command;
-    commands.push(`${opcode} ${args.map((arg) => Buffer.from(arg.subarray(0, 60)).toString("latin1")).join(" ")}`);
-  }
-  return `entry ${at}: ${commands.join("; ").slice(0, 2_000)}`;
-}
-
 test.each(golden.runs)("a log of release 0.2.0 gives the same replies and rows as it did there ($limits)", (run) => {
   const hashes = replay(entries, run.limits);
-  const first = hashes.findIndex((hash, at) => hash !== run.hashes[at]);
-  expect(first < 0 ? undefined : describe(first)).toBeUndefined();
+  expect(firstDifference(entries, hashes, run.hashes)).toBeUndefined();
   expect(hashes.length).toBeGreaterThan(1_000);
 });

@@ -1,13 +1,17 @@
 import { createHash } from "node:crypto";
-import { ByteWriter, groupId, index, replicaId } from "../../../base/index.ts";
+import { ByteWriter, groupId, hashSlotOf, index, replicaId, SLOT_COUNT, type Slot } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, EntryKind } from "../../../raft/index.ts";
+import { readAllKeys } from "../../../replication/replica/all-keys.ts";
 import { prefixStart } from "../../../storage/store/engine-format.ts";
-import type { Keyspace, Pins } from "../../../storage/store/index.ts";
+import type { Keyspace, Pins, ScannedKey } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
-import { commandByOpcode, type Reply } from "../../commands/index.ts";
+import { type CommandSpec, commandByOpcode, type Reply } from "../../commands/index.ts";
 import { testLua } from "../../scripting/testing/lua.ts";
 import { initialSystemRows } from "../applied.ts";
+import type { CommandBudget } from "../command-budget.ts";
+import { EntryDecoder } from "../entry.ts";
+import { isClientCommand } from "../opcodes.ts";
 import { encodeReply } from "../reply.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
@@ -17,18 +21,41 @@ const ROWS_EVERY = 50;
 /** Keys, pages, system rows and the two expiry indexes (docs/formats/store.md). */
 const REPLICATED_CLASSES: readonly number[] = [0x01, 0x02, 0x40, 0x42, 0x43];
 
+export interface ReplayOptions {
+  /** The shard that the log belongs to, and the number of shards that the slots were first divided among. */
+  readonly group?: number;
+  readonly shards?: number;
+  /** Also hashes what the last command of each entry has left of its limits. The log must start with a SET. */
+  readonly hashesCharges?: boolean;
+}
+
 /**
  * Applies the entries of a shard's log to a new replica. Returns a short hash for each entry: of its replies, and at
  * intervals of all stored rows.
  */
-export function replay(entries: readonly Uint8Array[], limits: ShardLimits): string[] {
+export function replay(entries: readonly Uint8Array[], limits: ShardLimits, options: ReplayOptions = {}): string[] {
+  const { group = 1, shards = 1, hashesCharges = false } = options;
   const world = new World();
-  const store = world.open(1 << 20);
+  const store = world.open(1 << 20, undefined, { blockWords: 8_192 });
   const keyspace = world.get<Keyspace>((done) =>
-    store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
+    store.createKeyspace(groupId(group), replicaId(1), initialSystemRows([replicaId(1)]), done),
   );
-  const dependencies = { lua: testLua, shardOf: () => groupId(1), onEffect: () => undefined };
-  const machine = new ShardStateMachine(world.env, keyspace, commandByOpcode, undefined, limits, dependencies);
+  // All commands of a shard share one context, which only a handler gets to see.
+  let budget: CommandBudget | undefined;
+  const commandOf = (opcode: number): CommandSpec | undefined => {
+    const spec = commandByOpcode(opcode);
+    if (!hashesCharges || budget !== undefined || spec?.name !== "set") return spec;
+    return {
+      ...spec,
+      run(context, slot, args) {
+        budget = context as unknown as CommandBudget;
+        return spec.run!(context, slot, args);
+      },
+    };
+  };
+  const shardOf = (slot: Slot) => groupId(1 + Math.floor((hashSlotOf(slot) * shards) / SLOT_COUNT));
+  const dependencies = { lua: testLua, shardOf, onEffect: () => undefined };
+  const machine = new ShardStateMachine(world.env, keyspace, commandOf, undefined, limits, dependencies);
   const ignore = (): void => undefined;
   keyspace.setOwner({
     hasRows: true,
@@ -46,12 +73,21 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
     const sink = { reply: (_: number, reply: Reply) => encodeReply(out, reply) };
     const pins: Pins[] = [];
     for (let result = machine.apply(entry, sink); result.kind === "cacheMiss"; result = machine.apply(entry, sink)) {
-      const { rows } = result;
-      pins.push(world.get<Pins>((arrived) => keyspace.fetch(rows, arrived)));
+      const { rows, databaseToList: database } = result;
+      if (database === undefined) pins.push(world.get<Pins>((arrived) => keyspace.fetch(rows, arrived)));
+      else {
+        const listing = { database, withExpiries: true, isOver: () => false };
+        machine.provideKeyList(
+          database,
+          world.get<readonly ScannedKey[]>((done) => readAllKeys(store, keyspace, listing, done)),
+        );
+      }
     }
     keyspace.setAppliedIndex(entry.index);
     for (const each of pins) each.release();
     const hash = createHash("sha256").update(out.view());
+    if (budget !== undefined && commandsOf(data).every(({ opcode }) => isClientCommand(opcode)))
+      hash.update(`${budget.lookupsLeft} ${budget.valuesLeft} ${budget.workLeft}`);
     if ((at + 1) % ROWS_EVERY === 0 || at === entries.length - 1) {
       world.done((done) => store.flush(done));
       world.runUntilIdle();
@@ -59,6 +95,36 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
     }
     return hash.digest("hex").slice(0, 6);
   });
+}
+
+function commandsOf(data: Uint8Array): { opcode: number; text: string }[] {
+  const decoder = new EntryDecoder();
+  decoder.open(data, "golden");
+  const commands = [];
+  while (decoder.next()) {
+    const { opcode, args } = decoder.command;
+    commands.push({
+      opcode,
+      text: args
+        .slice(0, 20)
+        .map((arg) => Buffer.from(arg.subarray(0, 120)).toString("latin1"))
+        .join(" "),
+    });
+  }
+  return commands;
+}
+
+/** Describes the first entry whose hash is not the expected one. */
+export function firstDifference(
+  entries: readonly Uint8Array[],
+  hashes: readonly string[],
+  expected: readonly string[],
+): string | undefined {
+  const at = expected.findIndex((hash, position) => hash !== hashes[position]);
+  if (at < 0) return undefined;
+  const commands = commandsOf(entries[at] as Uint8Array).map(({ opcode, text }) => `${opcode} ${text}`);
+  const rows = (at + 1) % ROWS_EVERY === 0 ? ", or the rows written before it" : "";
+  return `entry ${at}${rows}: ${commands.join("; ").slice(0, 2_000)}`;
 }
 
 /** The keys are returned without the id of their keyspace, which each node chooses for itself. */

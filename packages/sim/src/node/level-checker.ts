@@ -1,0 +1,68 @@
+import { type GroupId, LEVEL_1, type Level } from "sherd/core/base";
+import { isFromCoordinator } from "sherd/core/execution/state-machine";
+import type { Node } from "sherd/core/node";
+import { shardInfoOf } from "sherd/core/replication/cluster";
+import { Violation, type World } from "../world/index.ts";
+
+/** For each run, the highest format level that any replica of each group has had. */
+const reachedByRun = new WeakMap<World, Map<GroupId, Level>>();
+
+/** Checks the format levels of one process's replicas, and those of the shards that its coordinator sends to. */
+export class LevelChecker {
+  readonly #node: Node;
+  readonly #newest: Level;
+  readonly #reached: Map<GroupId, Level>;
+
+  constructor(world: World, node: Node) {
+    const { routing, hints, upgrade } = node.components;
+    this.#node = node;
+    this.#newest = upgrade.levels.newest;
+    this.#reached = reachedByRun.get(world) ?? new Map();
+    reachedByRun.set(world, this.#reached);
+    const route = routing.route.bind(routing);
+    routing.route = (group, request, args) => {
+      if (request.returnToSender === undefined && isFromCoordinator(request.spec.opcode)) this.#checkMessageTo(group);
+      route(group, request, args);
+    };
+    // The process may crash between reporting a level and the end of its iteration.
+    const send = hints.send.bind(hints);
+    hints.send = () => {
+      this.check();
+      send();
+    };
+  }
+
+  check(): void {
+    const { id, components } = this.#node;
+    for (const { group, stateMachine } of components.replicas.values()) {
+      const { level } = stateMachine;
+      if (level > (this.#reached.get(group) ?? LEVEL_1)) this.#reached.set(group, level);
+      // A real release would stop or misread data.
+      if (level > this.#newest) {
+        throw new Violation(
+          "no release receives a format level that it cannot read",
+          `node ${id} supports format level ${this.#newest}, but level ${level} is active`,
+        );
+      }
+    }
+  }
+
+  #levelOf(group: GroupId): Level {
+    return this.#reached.get(group) ?? shardInfoOf(this.#node.map, group)?.creation?.level ?? LEVEL_1;
+  }
+
+  #checkMessageTo(shard: GroupId): void {
+    const { map } = this.#node;
+    // A recovery creates groups at the node's level, and its repair copies no rows.
+    if (map.coordinator === undefined || map.recovery !== undefined || shardInfoOf(map, shard) === undefined) return;
+    this.check();
+    const level = this.#levelOf(shard);
+    const own = this.#node.replicaOf(map.coordinator)?.stateMachine.level ?? LEVEL_1;
+    // A deposed coordinator may lag behind its group, but cannot commit.
+    if (level >= own && level <= this.#levelOf(map.coordinator)) return;
+    throw new Violation(
+      "the coordinator uses only shards of its own format level",
+      `the coordinator has level ${own}, and shard ${shard} has level ${level}`,
+    );
+  }
+}
