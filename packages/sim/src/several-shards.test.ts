@@ -1,5 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { groupId, LEVEL_2, latin1Bytes, META_GROUP, observeCoverage } from "sherd/core/base";
+import { groupId, LEVEL_2, LEVEL_3, LEVEL_4, latin1Bytes, META_GROUP, observeCoverage } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -89,6 +89,25 @@ describe("the coordinator's shard", () => {
     expect(new Client(scenario, 2).ask("config get ordered-pipelines atomic-multi*")).toBe(
       '["atomic-multi-key-commands" "yes" "ordered-pipelines" "yes"]',
     );
+  });
+
+  test("raises its level before the shards, and serves requests meanwhile", () => {
+    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: LEVEL_3, createdLevel: LEVEL_3 });
+    const { hosts } = scenario.cluster;
+    const client = new Client(scenario, 0);
+    const levels = (): number[] => hosts[0]!.node!.status().groups.map(({ level }) => level);
+    expect(new Set(levels())).toEqual(new Set([LEVEL_3]));
+    expect(client.ask("sherd.snapshot open")).toMatch(/^\["[\d-]+" \d+ 3 /);
+    expect(new RollingUpgrade(scenario.world, hosts, false).ask(hosts[0]!, [])).toBe(true);
+    // `LevelChecker` checks every message of the coordinator.
+    const untilMs = scenario.world.nowMs + 3_000;
+    while (levels().includes(LEVEL_3) && scenario.world.nowMs < untilMs) {
+      const sentMs = scenario.world.nowMs;
+      expect(client.ask("mset a 1 b 2 c 3")).toBe("OK");
+      expect(scenario.world.nowMs - sentMs).toBeLessThan(500);
+    }
+    expect(new Set(levels())).toEqual(new Set([LEVEL_4]));
+    expect(client.ask("sherd.snapshot open")).toMatch(/^\["[\d-]+" \d+ 4 /);
   });
 
   test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {

@@ -62,7 +62,7 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
 }
 
 test("upgrade shows each node's format level and what blocks the upgrade", async () => {
-  const { flags } = await cluster([3, 1, 2]);
+  const { flags } = await cluster([4, 1, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
   expect(out).toMatch(/^node-1 +ready +3 +1$/m);
@@ -73,7 +73,7 @@ test("upgrade shows each node's format level and what blocks the upgrade", async
 });
 
 test("--finish sends the lost nodes to one node, and waits until the level is enabled", async () => {
-  const { flags, asked } = await cluster([2, 3, 3]);
+  const { flags, asked } = await cluster([2, 4, 4]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
   expect([code, out.split("\n").at(-2)]).toEqual([0, "Format level 4 is enabled. No node can be downgraded."]);
@@ -82,7 +82,7 @@ test("--finish sends the lost nodes to one node, and waits until the level is en
 });
 
 test("--finish prints the node's reason for a rejection", async () => {
-  const { flags } = await cluster([3, 3, 3], "-ERR node-3 cannot be reached");
+  const { flags } = await cluster([4, 4, 4], "-ERR node-3 cannot be reached");
   expect(await runCli(register, [...flags, "--finish"])).toEqual({
     code: 1,
     out: "",
@@ -95,7 +95,7 @@ test.each([
   [false, /^Nothing was changed: the cluster map has no quorum/],
   [true, /^Nothing was changed: (?!.*quorum)/],
 ])("LOADING is explained as a missing quorum unless the map has a leader (%s)", async (hasLeaders, message) => {
-  const { flags } = await cluster([3, 3, 3], "-LOADING the node has not loaded the ACL users", hasLeaders);
+  const { flags } = await cluster([4, 4, 4], "-LOADING the node has not loaded the ACL users", hasLeaders);
   const { code, err } = await runCli(register, ["cluster", "drain", "node-2", ...flags.slice(2)]);
   expect([code, err]).toEqual([1, expect.stringMatching(message)]);
 });

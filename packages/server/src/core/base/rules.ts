@@ -85,7 +85,7 @@ const FIRST_LEVELS = {
   // Level 3: scripts
   /** Scripts run on the build of Lua that has the higher limits. */
   usesSecondLuaBuild: 3,
-  /** Scripts know the names of commands that release 0.2.0 lacks. */
+  /** Scripts know the names of the commands that release 0.3.0 added. */
   scriptsKnowLaterCommands: 3,
   /** Scripts may call FLUSHDB and FLUSHALL. */
   scriptsMayFlush: 3,

@@ -38,7 +38,7 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
   cluster.pass(1_000);
   expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
   expect(c.refusal).toMatch(
-    /^Refused by [ab]: the cluster was upgraded to level 3, and node c .* start the version that the other nodes run/,
+    /^Refused by [ab]: the cluster was upgraded to level 4, and node c .* start the version that the other nodes run/,
   );
   expect(a.events.filter((event) => event === "up c")).toHaveLength(1);
 
@@ -75,6 +75,6 @@ test("a node whose peers are of a later version learns from them that it is too 
   startAll(all);
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
-  expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 3/);
+  expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 4/);
   expect(b.recorded.directoryLevel).toBe(LEVEL_1);
 });

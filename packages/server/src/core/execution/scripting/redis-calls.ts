@@ -46,7 +46,7 @@ import {
 import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
 import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
-import { commandKnownAt } from "./level-2-commands.ts";
+import { commandKnownAt } from "./known-commands.ts";
 import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX } from "./limits.ts";
 import type { CallHandler } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";

@@ -12,7 +12,7 @@ import {
 } from "../../base/index.ts";
 import { LARGE_REPLY_LIMITS } from "../admission/reply-memory.ts";
 import { allCommands } from "../commands/index.ts";
-import { commandKnownAt } from "../scripting/level-2-commands.ts";
+import { commandKnownAt } from "../scripting/known-commands.ts";
 import { LUA_OF_LEVEL_3 } from "../scripting/limits.ts";
 import { CLIENT_SESSION_LIMITS } from "./client-sessions.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";

@@ -23,39 +23,38 @@ function submit(cluster: TestCluster, line: string): string[] {
   return replies;
 }
 
-/** Only a set that was written at level 4 is in numeric order. */
-const MEMBERS = "1 2 3 4 5 6";
+/** Only a hash that was written at level 4 is in insertion order. */
+const FIELDS = "1 v 2 v 3 v 4 v 5 v 6 v";
 const IN_ORDER = '["1" "2" "3" "4" "5" "6"]';
 
 test("a batch follows the coordinator's level, and raising a level keeps the hash seeds", () => {
   const [cluster, ...shards] = atLevel3();
-  cluster.run(`sadd a ${MEMBERS}`);
-  expect(cluster.direct("smembers a")).not.toBe(IN_ORDER);
+  cluster.run(`hset a ${FIELDS}`);
+  expect(cluster.direct("hkeys a")).not.toBe(IN_ORDER);
   raise(cluster, cluster.own, ...shards);
-  expect(cluster.direct(`sadd a ${MEMBERS}`)).toBe("0");
-  cluster.run(`sadd b ${MEMBERS}`);
-  expect(cluster.direct("smembers b")).toBe(IN_ORDER);
+  expect(cluster.direct(`hset a ${FIELDS}`)).toBe("0");
+  cluster.run(`hset b ${FIELDS}`);
+  expect(cluster.direct("hkeys b")).toBe(IN_ORDER);
 });
 
 test("a batch starts again if the level rises while it fetches rows", () => {
   const [cluster, ...shards] = atLevel3();
-  cluster.direct(`sadd b ${MEMBERS}`);
-  submit(cluster, "sunionstore a b");
+  submit(cluster, `hset a ${FIELDS}`);
   cluster.runUntilIdle(FETCH);
   raise(cluster, cluster.own, ...shards);
-  expect(cluster.direct("smembers a")).toBe(IN_ORDER);
+  expect(cluster.direct("hkeys a")).toBe(IN_ORDER);
 });
 
 test("a batch waits for a shard that is below the coordinator's level", () => {
   const [cluster, first, second] = atLevel3();
   raise(cluster, cluster.own, first);
-  cluster.direct(`sadd b ${MEMBERS}`);
+  cluster.direct(`hset b ${FIELDS}`);
   const replies = submit(cluster, "rename b a");
   cluster.runUntilIdle();
   expect(replies).toEqual([]);
   raise(cluster, second);
   expect(replies).toEqual(["OK"]);
-  expect(cluster.direct("smembers a")).toBe(IN_ORDER);
+  expect(cluster.direct("hkeys a")).toBe(IN_ORDER);
 });
 
 test("a shard that stays behind counts as down, and does not hold up the others", () => {
@@ -72,12 +71,12 @@ test("a shard that stays behind counts as down, and does not hold up the others"
 test("slots do not move to a shard of a lower level", () => {
   const [cluster, first, second] = atLevel3();
   raise(cluster, cluster.own, first);
-  cluster.direct(`sadd b ${MEMBERS}`);
+  cluster.direct(`hset b ${FIELDS}`);
   const before = second.machine.applied.index;
   cluster.reshard([{ from: 0, to: 16_383, group: groupId(2) }]);
   cluster.runUntilIdle();
   expect(second.machine.applied.index).toBe(before);
   raise(cluster, second);
   cluster.finishMoves();
-  expect(cluster.direct("smembers b")).toBe(IN_ORDER);
+  expect(cluster.direct("hkeys b")).toBe(IN_ORDER);
 });

@@ -212,7 +212,7 @@ test("during an upgrade, each obstacle is reported in order", () => {
 
 const LEVEL_2_DIRECTORY: RecordedLevels = { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 };
 
-test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 only when the operator finishes", () => {
+test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and the newest level only when the operator finishes", () => {
   const [a, b] = [new Side("a", NEW_DIRECTORY), new Side("b", NEW_DIRECTORY)];
   talk(a, b, new Side("c", LEVEL_2_DIRECTORY, LEVEL_2));
   expect(a.upgrade.obstacleTo(LEVEL_2)).toBeUndefined();
@@ -227,7 +227,7 @@ test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toHaveLength(GROUPS.length);
-  a.apply(LEVEL_3);
+  a.apply();
 });
 
 test("a node that an earlier upgrade left out has to be left out again", () => {

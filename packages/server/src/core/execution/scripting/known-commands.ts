@@ -1,4 +1,4 @@
-import { type Level, rulesAt } from "../../base/index.ts";
+import { type Level, NEWEST_RULES, type Rule, rulesAt } from "../../base/index.ts";
 import { type CommandSpec, commandByName } from "../commands/index.ts";
 
 /** The commands of release 0.2.0. This list must never change. */
@@ -22,13 +22,18 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
   zunionstore`.split(/\s+/),
 );
 
+/** The commands that release 0.3.0 lacks, each with the rule that introduces it. */
+const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([["sherd.expiry", "suspendsExpiry"]]);
+
 /**
- * Looks up a command that a script calls. A script can observe which commands exist, so an entry of format level 2 must
- * find only the commands of that release.
+ * Looks up a command that a script calls. A script can observe which commands exist, so an entry of a released format
+ * level must find only the commands of that release.
  */
 export function commandKnownAt(level: Level, name: Uint8Array): CommandSpec | undefined {
   const spec = commandByName(name);
-  return spec === undefined || rulesAt(level).scriptsKnowLaterCommands || NAMES_OF_LEVEL_2.has(spec.name)
+  const rules = rulesAt(level);
+  if (spec === undefined || rules === NEWEST_RULES) return spec;
+  return NAMES_OF_LEVEL_2.has(spec.name) || rules[LATER_COMMANDS.get(spec.name) ?? "scriptsKnowLaterCommands"]
     ? spec
     : undefined;
 }
