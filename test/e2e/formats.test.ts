@@ -118,9 +118,17 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
   expect(await directory.check()).toMatchObject({ code: 0, output: expect.stringMatching(/^ok: /) });
 });
 
+/** Small sets of integers are sorted when they are read, and a restored hash gets a new order. */
+const inAnyOrder = (name: string, answers: readonly Answer[]): Answer[] =>
+  answers.map((answer) => {
+    const sorted = (items: unknown): string => (items as string[]).toSorted().join();
+    const isSame = (items: unknown): boolean => sorted(items) === sorted(answer.reply);
+    return answer.command[0] === name ? { ...answer, reply: expect.toSatisfy(isSame) } : answer;
+  });
+
 test("a data directory of level 3 with moved slots opens whole, and the backup of that release restores it", async () => {
   const directory = new OldDirectory(3);
-  const answers = directory.json<Answer[]>("answers.json");
+  const answers = inAnyOrder("smembers", directory.json("answers.json"));
   const afterBackup: Answer = { database: 5, command: ["mget", "last:a", "last:b"], reply: ["1", "2"] };
   const redis = await directory.start();
   await expectAnswers(redis, [...answers, afterBackup]);
@@ -134,11 +142,5 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   const backup = join(backups, readdirSync(backups).find((name) => name.endsWith(".gz")) as string);
   const imported = await sherd("import", backup, "--users", "--port", `${redis.options.port}`);
   expect(imported, imported.output).toMatchObject({ code: 0 });
-  // A restored hash or set may have another order.
-  const inAnyOrder = answers.map((answer) =>
-    ["hkeys", "smembers"].includes(answer.command[0])
-      ? { ...answer, reply: expect.arrayContaining(answer.reply as string[]) }
-      : answer,
-  );
-  await expectAnswers(redis, inAnyOrder);
+  await expectAnswers(redis, inAnyOrder("hkeys", answers));
 });

@@ -65,7 +65,7 @@ test("upgrade shows each node's format level and what blocks the upgrade", async
   const { flags } = await cluster([4, 1, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
-  expect(out).toMatch(/^node-1 +ready +3 +1$/m);
+  expect(out).toMatch(/^node-1 +ready +4 +1$/m);
   expect(out).toMatch(/^node-2 +ready +1 +1$/m);
   expect(out).toMatch(
     /\nnode-2: runs an older version of sherd: restart it with this version\nnode-3: runs an older version/,
