@@ -97,6 +97,7 @@ class BenchNode implements RaftEvents {
   onEntriesNeeded(): void {}
   onSnapshotNeeded(): void {}
   onConfState(): void {}
+  onLogFinding(): void {}
 }
 
 /** Delivers messages until none is in flight. */

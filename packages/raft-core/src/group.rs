@@ -12,9 +12,10 @@ use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
 use crate::config::{raft_config, Settings};
 use crate::guards;
+use crate::history::{HistoryCheck, Verdict};
 use crate::host;
 use crate::inbound;
-use crate::output::{DropReason, Events, ReadyParts};
+use crate::output::{DropReason, Events, Finding, ReadyParts};
 use crate::payloads::payload_length;
 use crate::storage::{GroupStart, GroupStorage};
 
@@ -73,6 +74,7 @@ pub struct Group {
     /// it has no state machine to serve requests from. The value matters only to a leader: it is the number of ticks
     /// that are left for a leadership transfer before the leader steps down.
     vote_only: Option<usize>,
+    history: HistoryCheck,
     /// Whether the group is in `Node::touched`, the list of groups to check for a Ready.
     pub touched: bool,
 }
@@ -110,6 +112,7 @@ impl Group {
             installing_snapshots: VecDeque::new(),
             fetching: Vec::new(),
             vote_only: None,
+            history: HistoryCheck::default(),
             touched: false,
         }
     }
@@ -251,9 +254,12 @@ impl Group {
 
     // --- messages
 
-    pub fn step(&mut self, message: Message) -> StepResult {
+    pub fn step(&mut self, message: Message, events: &mut Events) -> StepResult {
         if !inbound::is_valid(&self.raw_node.raft, &message) {
             return StepResult::Malformed;
+        }
+        if !self.agrees_with_history(&message, events) {
+            return StepResult::Valid;
         }
         let is_timeout_now = message.msg_type == MessageType::MsgTimeoutNow as i32;
         let is_vote_response = message.msg_type == MessageType::MsgRequestVoteResponse as i32;
@@ -272,6 +278,22 @@ impl Group {
         // membership change.
         let _ = self.raw_node.step(message);
         StepResult::Valid
+    }
+
+    /// Reports what `history.rs` finds. Returns false if raft-rs must not see the message.
+    fn agrees_with_history(&mut self, message: &Message, events: &mut Events) -> bool {
+        let raft = &self.raw_node.raft;
+        let verdict = self.history.check(raft, message);
+        match verdict {
+            Verdict::Consistent | Verdict::Doubtful => {}
+            Verdict::Forgotten(index) => events.log_finding(self.id, Finding::Forgotten, message, index, &[]),
+            Verdict::Diverged => events.log_finding(self.id, Finding::Diverged, message, raft.raft_log.committed, &[]),
+            Verdict::Compare(entry) => {
+                let entries = std::slice::from_ref(entry);
+                events.log_finding(self.id, Finding::Compare, message, raft.raft_log.committed, entries)
+            }
+        }
+        matches!(verdict, Verdict::Consistent | Verdict::Compare(_))
     }
 
     pub fn report_unreachable(&mut self, peer: u64) {

@@ -26,10 +26,9 @@ pub fn is_valid(raft: &Raft<GroupStorage>, m: &Message) -> bool {
             MessageType::MsgAppend => is_valid_append(m),
             MessageType::MsgAppendResponse => is_valid_append_response(raft, m),
             MessageType::MsgSnapshot => is_valid_snapshot(m),
-            // A heartbeat's commit index is at most the index that this follower has acknowledged. If the log is
-            // shorter, it has lost entries.
-            MessageType::MsgHeartbeat => m.commit <= raft.raft_log.last_index(),
-            MessageType::MsgHeartbeatResponse
+            // `history.rs` checks a heartbeat's commit index.
+            MessageType::MsgHeartbeat
+            | MessageType::MsgHeartbeatResponse
             | MessageType::MsgRequestVote
             | MessageType::MsgRequestVoteResponse
             | MessageType::MsgRequestPreVote

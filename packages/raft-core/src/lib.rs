@@ -15,6 +15,7 @@ mod commands;
 mod config;
 mod group;
 mod guards;
+mod history;
 mod host;
 mod inbound;
 mod memory;

@@ -249,7 +249,9 @@ impl Node {
             self.incoming_bytes += bytes;
         }
         let mut malformed = false;
-        self.with_group(id, events, |group, _| malformed = matches!(group.step(message), StepResult::Malformed));
+        self.with_group(id, events, |group, events| {
+            malformed = matches!(group.step(message, events), StepResult::Malformed)
+        });
         if malformed {
             self.messages_malformed = self.messages_malformed.wrapping_add(1);
         }

@@ -17,6 +17,7 @@ const ENTRIES_NEEDED: u8 = 9;
 const SNAPSHOT_NEEDED: u8 = 10;
 const CONF_STATE: u8 = 11;
 const PAYLOADS_RELEASED: u8 = 12;
+const LOG_FINDING: u8 = 13;
 
 /// A flag in a message's type, which means that the message has placeholders. The host must replace them with their
 /// payloads before it sends the message (see `payloads.rs`).
@@ -35,6 +36,13 @@ pub enum DropReason {
     ChangePending = 3,
     UnknownGroup = 4,
     InvalidChange = 5,
+}
+
+/// What `history.rs` has found. The numbers match `FINDING_KINDS` in the host's `events.ts`.
+pub enum Finding {
+    Forgotten = 0,
+    Diverged = 1,
+    Compare = 2,
 }
 
 /// The parts of a Ready that the host must persist, and the messages that it may send only afterwards.
@@ -152,6 +160,15 @@ impl<'a> Events<'a> {
     pub fn conf_state(&mut self, group: u32, state: &ConfState) {
         self.begin(CONF_STATE, group);
         self.out.conf_state(state);
+    }
+
+    pub fn log_finding(&mut self, group: u32, kind: Finding, message: &Message, index: u64, entries: &[Entry]) {
+        self.begin(LOG_FINDING, group);
+        self.out.u8(kind as u8);
+        self.out.u64(message.from);
+        self.out.u64(message.term);
+        self.out.u64(index);
+        self.out.entries(entries);
     }
 
     /// Tells the host that no entry refers to these external payloads any more.

@@ -217,6 +217,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
   },
+  "old-copy": {
+    what: "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
     faults: [...CORRUPTION, "crash", "crash all", "isolate", "shutdown"],

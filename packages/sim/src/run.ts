@@ -17,6 +17,7 @@ import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
 import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
+import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
 import { Resharding } from "./resharding.ts";
@@ -105,20 +106,21 @@ const isFinal = ({ client }: Operation): boolean => client === FINAL;
 export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
-    return options.profile === LOST_QUORUM ? runLostQuorum(options) : new Run(options).result();
+    if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
+    return options.profile === LOST_QUORUM ? runScripted(options, playLostQuorum) : new Run(options).result();
   } finally {
     restore?.();
     observeCoverage(undefined);
   }
 }
 
-/** Such a run draws its numbers of nodes and shards from the seed, and has its own faults. */
-function runLostQuorum(options: RunOptions): RunResult {
+/** Such a run chooses its numbers of nodes and shards, and has its own faults. */
+function runScripted(options: RunOptions, play: (world: World, options: RunOptions) => number): RunResult {
   const world = new World(options.seed, options.print);
   observeCoverage((name) => world.coverage.count(`${PROBE_PREFIX}${name}`));
   let [operations, violation]: [number, Violation | undefined] = [0, undefined];
   try {
-    operations = playLostQuorum(world, options);
+    operations = play(world, options);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     violation = error;

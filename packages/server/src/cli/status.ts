@@ -24,7 +24,7 @@ export interface StatusOptions extends TlsOptions, CredentialOptions {
 
 export function register(program: Command): void {
   addStatusOptions(program.command("status"))
-    .description("show nodes, shards, leaders, lag and problems; exits with 1 if a shard has no leader")
+    .description("show nodes, shards, leaders, lag and problems; exits with 1 if a shard has no leader or has diverged")
     .option("--json", "print JSON")
     .action((options: StatusOptions & { readonly json?: boolean }) =>
       runSubcommand(async () => {
@@ -32,10 +32,13 @@ export function register(program: Command): void {
         process.stdout.write(
           options.json === true ? `${JSON.stringify(status, undefined, 2)}\n` : formatStatus(status),
         );
-        return status.ok ? EXIT.ok : EXIT.no;
+        return status.ok && divergedNodes(status).length === 0 ? EXIT.ok : EXIT.no;
       }),
     );
 }
+
+const divergedNodes = ({ nodes }: ClusterStatus): string[] =>
+  nodes.filter(({ problems }) => problems.some(({ kind }) => kind === "replica-diverged")).map(({ name }) => name);
 
 const HTTP_PORT_DEFAULT = 7080;
 const NO_PORT_OPTION = `error: this command has no option '--port'. Pass the node's HTTP port (${HTTP_PORT_DEFAULT} by default) as --http-port.`;
@@ -117,6 +120,9 @@ export function formatStatus(status: ClusterStatus): string {
     ]),
     "",
     verdict,
+    ...divergedNodes(status).map(
+      (name) => `WARNING: ${name} has committed writes that the leader lacks. Export its data before you replace it.`,
+    ),
     ...(status.ok || status.nodes.every(({ state }) => state !== "unreachable") ? [] : [RECOVERY_ADVICE]),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),

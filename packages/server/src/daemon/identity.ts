@@ -16,7 +16,13 @@ import {
   nodeId,
   SherdError,
 } from "../core/base/index.ts";
-import { type ClusterMap, emptyMap, NEW_DIRECTORY, type RecordedLevels } from "../core/replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  emptyMap,
+  NEW_DIRECTORY,
+  OUTDATED,
+  type RecordedLevels,
+} from "../core/replication/cluster/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";
@@ -28,8 +34,6 @@ export const LOCK_DIRECTORY = "lock";
 export const BOOTSTRAPPED = "bootstrapped";
 /** This file marks that the node was removed from its cluster and should not be restarted. */
 export const REMOVED = "removed";
-/** This file marks that the cluster has refused the directory as an outdated copy. */
-export const OUTDATED = "outdated";
 const IDENTITY_FILE = "identity.json";
 
 /** The identity of a data directory, stored in `identity.json`. */

@@ -4,6 +4,7 @@ import { MAP_CONFLICT, type MembersChange } from "sherd/core/replication/cluster
 import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/replication/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { oldCopyBugs } from "./old-copy-bugs.ts";
 import { recoveryBugs } from "./recovery-bugs.ts";
 
 /** The name of the file in which `SavedMap` stores the cluster map. */
@@ -262,4 +263,5 @@ export const memberBugs: readonly Bug[] = [
     foundBySeed: 1n,
   },
   ...recoveryBugs,
+  ...oldCopyBugs,
 ];

@@ -36,7 +36,7 @@ export class LevelStorage implements Storage {
   readonly #disk: SimDisk;
   readonly #options: DatabaseOptions;
   readonly #random: Random;
-  readonly #files: EngineFiles = new EngineFiles();
+  #files: EngineFiles = new EngineFiles();
   /** The running process. */
   #host: EngineHost | undefined;
 
@@ -86,6 +86,13 @@ export class LevelStorage implements Storage {
 
   loseRows(random: Random): boolean {
     return this.#files.flipBit(random, ".ldb");
+  }
+
+  copy(): () => void {
+    const files = this.#files.copy();
+    return () => {
+      this.#files = files;
+    };
   }
 
   clear(): void {

@@ -71,6 +71,11 @@ export class MemoryEngine implements Engine {
     return { rows, tables: this.#tables };
   }
 
+  /** Returns a copy of the durable rows, while the engine goes on. */
+  copy(): MemoryImage {
+    return { rows: new Map(this.#rows) };
+  }
+
   watch(watcher: EngineWatcher): void {
     this.#watcher = watcher;
     this.#compact();

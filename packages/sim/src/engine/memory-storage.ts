@@ -57,6 +57,13 @@ export class MemoryStorage implements Storage {
     return this.#engine?.loseRows(() => random.u32(), LOST_ROWS_MAX) ?? false;
   }
 
+  copy(): () => void {
+    const image = this.#engine?.copy() ?? this.#image;
+    return () => {
+      this.#image = image;
+    };
+  }
+
   clear(): void {
     this.#image = undefined;
   }

@@ -47,6 +47,8 @@ export interface Storage {
    * or if the engine needs a running process for this and has none.
    */
   loseRows(random: Random): boolean;
+  /** Copies the stored data. The result restores the copy, once, while no process is running. */
+  copy(): () => void;
   /** Discards all data, as with a new disk. No process may be running. */
   clear(): void;
 }

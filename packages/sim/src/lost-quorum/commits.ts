@@ -2,14 +2,12 @@ import { crc32, type GroupId } from "sherd/core/base";
 import type { AppliedPosition } from "sherd/core/execution/state-machine";
 import { Role } from "sherd/core/raft";
 import { isMoreAdvanced } from "sherd/core/replication/recovery";
-import type { NodeWatcher } from "../node/index.ts";
+import { NO_CHECKS, type NodeWatcher } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 
 interface Commit extends AppliedPosition {
   readonly atMs: number;
 }
-
-const ignore = (): void => {};
 
 /** Records when each entry was committed. A recovery reuses indexes, but never with the same term. */
 export class Commits {
@@ -34,6 +32,7 @@ export class Commits {
 
   watch(name: string): NodeWatcher {
     return {
+      ...NO_CHECKS,
       onRole: (group, role, _leader, term) => {
         this.#world.trace.event(`${name} group ${group}: role ${role}, term ${term}`);
         if (role === Role.leader) this.#agree("at most one leader per term", `group ${group}, term ${term}`, name);
@@ -50,20 +49,6 @@ export class Commits {
             commits.push({ index, term, atMs: this.#world.nowMs });
         }
       },
-      watchLog: (log) => log,
-      onRead: () => ignore,
-      onOpen: ignore,
-      onConfChange: ignore,
-      onConfState: ignore,
-      onReady: ignore,
-      onDropped: ignore,
-      onRoundBegun: ignore,
-      onRoundConfirmed: ignore,
-      onEffect: ignore,
-      onSent: ignore,
-      onIterationEnd: ignore,
-      onProcessEnd: ignore,
-      onImage: ignore,
     };
   }
 

@@ -19,6 +19,7 @@ import {
   DirectoryLevels,
   mayBootstrap,
   type NodeInfo,
+  OUTDATED,
   type RecordedLevels,
   SavedMap,
 } from "sherd/core/replication/cluster";
@@ -131,6 +132,7 @@ export class Boot {
   #open(parts: Parts): void {
     const { process, disk, network, joinState } = this.#options;
     const { self, log } = parts;
+    if (disk.readFile(OUTDATED) !== undefined) throw new SherdError("SHERD_DATA_OLDER_COPY", "It was refused before.");
     const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
     if (bootstrapped && log.created) throw new SherdError("SHERD_LOG_GAP", `The log of ${self.name} is gone.`);
     const { host, peerPort } = self.addresses;

@@ -244,6 +244,18 @@ export class SimHost {
     this.#storage.clear();
   }
 
+  /** Takes a volume snapshot, also of a running node. The result restores it, once, while no process is running. */
+  copyDisk(): () => void {
+    const files = this.disk.paths().map((path) => [path, this.disk.bytes(path).slice()] as const);
+    const restoreEngine = this.#storage.copy();
+    return () => {
+      this.emptyDisk();
+      this.mayHaveLostData = true;
+      for (const [path, bytes] of files) this.disk.put(path, bytes);
+      restoreEngine();
+    };
+  }
+
   /** Changes the rate of both clocks without making either jump. */
   setClockRate(rate: number): void {
     const { clocks } = this;

@@ -12,4 +12,12 @@ export { SimHost, type Sizes } from "./host.ts";
 export { replaceMethods } from "./observed-raft.ts";
 export type { CrashKind, SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
-export { ESCALATED, LSNS_PER_ENTRY, type Lsn, type NodeWatcher, type RowChange, storedRow } from "./watcher.ts";
+export {
+  ESCALATED,
+  LSNS_PER_ENTRY,
+  type Lsn,
+  NO_CHECKS,
+  type NodeWatcher,
+  type RowChange,
+  storedRow,
+} from "./watcher.ts";

@@ -4,6 +4,7 @@ import type {
   DropReason,
   Entry,
   GroupStart,
+  LogFinding,
   OutMessage,
   RaftCore,
   RaftEvents,
@@ -75,6 +76,10 @@ class ObservedEvents implements RaftEvents {
 
   onEntriesNeeded(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
     this.#events.onEntriesNeeded(group, peer, from, to, bytesMax);
+  }
+
+  onLogFinding(group: GroupId, finding: LogFinding): void {
+    this.#events.onLogFinding(group, finding);
   }
 
   onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void {

@@ -53,3 +53,25 @@ export interface NodeWatcher extends RaftWatcher {
   /** A process has opened its WAL. Returns the wrapper that the node must use. */
   watchLog(log: Log): Log;
 }
+
+const ignore = (): void => {};
+
+/** A watcher for runs in which the replicas need not agree. */
+export const NO_CHECKS: NodeWatcher = {
+  onRole: ignore,
+  onCommitted: ignore,
+  watchLog: (log) => log,
+  onRead: () => ignore,
+  onOpen: ignore,
+  onConfChange: ignore,
+  onConfState: ignore,
+  onReady: ignore,
+  onDropped: ignore,
+  onRoundBegun: ignore,
+  onRoundConfirmed: ignore,
+  onEffect: ignore,
+  onSent: ignore,
+  onIterationEnd: ignore,
+  onProcessEnd: ignore,
+  onImage: ignore,
+};

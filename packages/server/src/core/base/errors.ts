@@ -45,6 +45,8 @@ export const errorCatalogue = {
   SHERD_ROW_DAMAGED:
     "A row's checksum does not match. Leave the node running: it rebuilds the replica from the other nodes, which serve the shard meanwhile.",
   SHERD_ENGINE_FAILED: "The storage engine failed and the node has stopped. Check the disk, then start the node again.",
+  SHERD_REPLICA_DIVERGED:
+    "The group's history has split, probably because another node was restored from an old copy. This node may have the only copy of acknowledged writes, and keeps its files. Stop it, save its data with `sherd export FILE --data DIRECTORY`, and then replace it (docs/run/operations.md, Volume snapshots).",
   SHERD_REPLICA_REMOVED: "The replica has moved to another node. No action is needed.",
   // --- Applying log entries
   SHERD_STACK_TOO_SMALL:

@@ -22,6 +22,7 @@ import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { type MovedSlotRouter } from "./moved-slot-router.ts";
@@ -51,6 +52,7 @@ interface EventLoopDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly scheduler: ReplicaScheduler;
   readonly host: ReplicaHost;
+  readonly history: HistoryGuard;
   readonly reconciler: ReplicaReconciler;
   readonly routing: Routing;
   readonly coordinator: Coordinator;
@@ -209,6 +211,7 @@ export class EventLoop {
     leadership.tick(ticksSinceStart, nowMs);
     log.setDiskNearlyFull(eligibility.diskFull);
     log.tick();
+    this.#deps.history.tick();
     store.tick();
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();

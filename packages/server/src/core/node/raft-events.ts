@@ -1,10 +1,21 @@
 import { EMPTY_BYTES, type GroupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { ConfState, DropReason, Entry, OutMessage, RaftCore, RaftEvents, Ready, Role } from "../raft/index.ts";
+import type {
+  ConfState,
+  DropReason,
+  Entry,
+  LogFinding,
+  OutMessage,
+  RaftCore,
+  RaftEvents,
+  Ready,
+  Role,
+} from "../raft/index.ts";
 import { type CurrentMap, nodeOf } from "../replication/cluster/index.ts";
 import { encodeRaft } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
+import type { HistoryGuard } from "./history-guard.ts";
 import type { PersistQueue } from "./persist-queue.ts";
 
 /**
@@ -19,6 +30,7 @@ export interface RaftEventsDependencies {
   readonly log: Log;
   readonly links: PeerLinks;
   readonly map: CurrentMap;
+  readonly history: HistoryGuard;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Has the same keys as `replicas`. */
   readonly persistQueues: ReadonlyMap<GroupId, PersistQueue>;
@@ -81,7 +93,9 @@ export class RaftEventRouter implements RaftEvents {
   }
 
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {
-    this.#deps.replicas.get(group)?.onRole(role, leader, term);
+    const replica = this.#deps.replicas.get(group);
+    // An earlier event of the same call into the Raft core may have stopped the replica.
+    if (replica?.stopped === undefined) replica?.onRole(role, leader, term);
   }
 
   onEntriesNeeded(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
@@ -94,6 +108,11 @@ export class RaftEventRouter implements RaftEvents {
 
   onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void {
     this.#deps.replicas.get(group)?.onSnapshotNeeded(peer, atLeast);
+  }
+
+  onLogFinding(group: GroupId, finding: LogFinding): void {
+    const replica = this.#deps.replicas.get(group);
+    if (replica !== undefined && replica.stopped === undefined) this.#deps.history.onFinding(replica, finding);
   }
 
   onConfState(group: GroupId, confState: ConfState): void {

@@ -34,6 +34,7 @@ import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
+import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist-queue.ts";
@@ -56,6 +57,7 @@ interface HostDependencies {
   readonly replicas: Map<GroupId, Replica>;
   readonly persistQueues: Map<GroupId, PersistQueue>;
   readonly raftEvents: RaftEvents;
+  readonly history: HistoryGuard;
   readonly scheduler: ReplicaScheduler;
   readonly numbers: UniqueNumbers;
   readonly routing: Routing;
@@ -116,6 +118,7 @@ export class ReplicaHost implements HostingNode {
     persistQueues.set(keyspace.group, persistQueue);
     this.raft.open(start);
     replica.opened();
+    this.#deps.history.onOpened(replica);
     this.env.requestIteration();
   }
 

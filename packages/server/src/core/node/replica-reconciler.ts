@@ -145,6 +145,7 @@ export class ReplicaReconciler {
    * rows would be taken for corruption.
    */
   #remove(replica: Replica): void {
+    if (replica.hasDiverged) return;
     const { log, store, env } = this.#deps;
     const { group, keyspace } = replica;
     this.#inProgress.add(group);

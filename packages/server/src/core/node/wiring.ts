@@ -35,6 +35,7 @@ import { LocalMap } from "./cluster-map/local-map.ts";
 import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { EventLoop } from "./event-loop.ts";
+import { HistoryGuard } from "./history-guard.ts";
 import { KeyChangeLinks } from "./key-changes/index.ts";
 import { LogEvents } from "./log-events.ts";
 import { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
@@ -125,6 +126,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     numbers,
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
+    history: new HistoryGuard(options, map),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     clock,
     eligibility: new LeaderEligibility(clock),

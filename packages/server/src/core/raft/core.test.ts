@@ -41,6 +41,7 @@ class Recorder implements RaftEvents {
   onEntriesNeeded = this.#keep("onEntriesNeeded");
   onSnapshotNeeded = this.#keep("onSnapshotNeeded");
   onConfState = this.#keep("onConfState");
+  onLogFinding = this.#keep("onLogFinding");
 
   #keep(name: keyof RaftEvents) {
     return (...args: unknown[]): void => void this.calls.push([name, ...args]);

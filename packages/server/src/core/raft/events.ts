@@ -10,7 +10,17 @@ import {
 } from "../base/index.ts";
 import type { CoreOutput } from "./instance.ts";
 import type { PayloadStore } from "./payload-store.ts";
-import type { ConfState, DropReason, Entry, EntryKind, OutMessage, PeerProgress, RaftEvents, Role } from "./types.ts";
+import type {
+  ConfState,
+  DropReason,
+  Entry,
+  EntryKind,
+  LogFinding,
+  OutMessage,
+  PeerProgress,
+  RaftEvents,
+  Role,
+} from "./types.ts";
 
 const EventKind = {
   proposed: 1,
@@ -25,6 +35,7 @@ const EventKind = {
   snapshotNeeded: 10,
   confState: 11,
   payloadsReleased: 12,
+  logFinding: 13,
 } as const;
 
 /** A flag in an entry's kind or a message's type, which means that a payload is in the `PayloadStore`. */
@@ -35,6 +46,7 @@ const ReadyFlag = { hardState: 1, snapshot: 2, mustSync: 4 } as const;
 const TWO_32 = 0x1_0000_0000;
 const NO_ENTRIES: readonly Entry[] = [];
 const NO_MESSAGES: readonly OutMessage[] = [];
+const FINDING_KINDS = ["forgotten", "diverged", "compare"] as const;
 const PROGRESS_STATES = ["probe", "replicate", "snapshot"] as const;
 
 /** The header that precedes the events in the output of `exec`. */
@@ -134,6 +146,9 @@ export class EventReader {
       case EventKind.confState:
         events.onConfState(group, this.#confState());
         return;
+      case EventKind.logFinding:
+        events.onLogFinding(group, this.#logFinding());
+        return;
       case EventKind.payloadsReleased:
         for (let left = this.#u32(); left > 0; left -= 1) this.#payloads.drop(this.#u64());
         return;
@@ -170,6 +185,13 @@ export class EventReader {
     const entries = this.#entries();
     const mustSync = (flags & ReadyFlag.mustSync) !== 0;
     events.onReady({ group, number, hardState, entries, snapshot, mustSync, messagesAfterPersist: this.#messages() });
+  }
+
+  #logFinding(): LogFinding {
+    const kind = FINDING_KINDS[this.#u8()];
+    assert(kind !== undefined, "a finding has a known kind");
+    const leader = this.#u64() as ReplicaId;
+    return { kind, leader, term: this.#u64() as Term, index: this.#u64() as Index, entries: this.#entries() };
   }
 
   #messages(): readonly OutMessage[] {

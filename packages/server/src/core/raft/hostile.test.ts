@@ -155,6 +155,7 @@ const silent = {
   onEntriesNeeded: nothing,
   onSnapshotNeeded: nothing,
   onConfState: nothing,
+  onLogFinding: nothing,
 };
 
 test("random bytes are dropped and counted", () => {

@@ -124,6 +124,20 @@ export interface OutMessage {
   readonly parts?: readonly Uint8Array[];
 }
 
+/** The result of comparing a leader's message with this replica's log. */
+export interface LogFinding {
+  /**
+   * - `forgotten`: this replica has acknowledged the entries up to `index`, and no longer has them.
+   * - `diverged`: the leader lacks some of the entries that this replica has committed, which end at `index`.
+   * - `compare`: the same is true if `entries` differ from the durable entries that have their indexes.
+   */
+  readonly kind: "forgotten" | "diverged" | "compare";
+  readonly leader: ReplicaId;
+  readonly term: Term;
+  readonly index: Index;
+  readonly entries: readonly Entry[];
+}
+
 export interface RaftEvents {
   /** The proposal was appended to the log. It is not committed yet, and another leader may still overwrite it. */
   onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void;
@@ -159,6 +173,8 @@ export interface RaftEvents {
   onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void;
   /** Follows every `applyConfChange`. The configuration is unchanged if the entry was invalid for it. */
   onConfState(group: GroupId, confState: ConfState): void;
+  /** Comes before the Ready with any response to the message, so that the caller can stop the replica in time. */
+  onLogFinding(group: GroupId, finding: LogFinding): void;
 }
 
 /** The replication progress of one peer, as the leader tracks it. */

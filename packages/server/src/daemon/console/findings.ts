@@ -18,6 +18,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "no-leader": ["warning", "An election takes about a second. If this lasts, check the network between the nodes."],
   recovering: ["critical", "If this lasts, run `sherd cluster recover` again."],
   "no-coordinator": ["notice", "This ends by itself once all nodes are running."],
+  "replica-diverged": ["critical", "Keep this node's directory. Stop the node, export its data, and then replace it."],
   "replica-stopped": ["critical", "Read the node's diagnostic log, remove the cause, and restart the node."],
   "replica-damaged": [
     "warning",

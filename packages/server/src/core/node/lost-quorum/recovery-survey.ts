@@ -33,8 +33,8 @@ export function surveyReplica(log: Log, replica: Replica, commit: Index, isHalte
   const { applied } = stateMachine;
   const last = index(Math.max(log.last(group), applied.index));
   const hasRows = corruption === undefined && applied.index > 0;
-  // A replica that has stopped with its rows runs again after the restart.
-  const canVote = corruption === undefined || stopped === undefined;
+  // A replica that has stopped with its rows runs again after the restart, unless it has diverged.
+  const canVote = (corruption === undefined || stopped === undefined) && !replica.hasDiverged;
   return {
     group,
     replica: replica.id,

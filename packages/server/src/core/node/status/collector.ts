@@ -184,6 +184,7 @@ export class StatusCollector {
       keys: stateMachine.keyspace.keys,
       behind: catchUp.entriesBehind(replica),
       stopped: replica.stopped?.message,
+      hasDiverged: replica.hasDiverged,
       damaged: replica.corruption?.message,
       isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),
       locksHeldMs: this.#lockTimer.heldMs(replica),

@@ -152,6 +152,8 @@ export interface GroupStatus {
 }
 
 export interface ReplicaState extends GroupStatus {
+  /** See `Replica.hasDiverged`. */
+  readonly hasDiverged?: boolean;
   readonly isCoordinator: boolean;
   /** True if the replica is still a learner, or has not caught up with its leader. */
   readonly isCatchingUp: boolean;
@@ -188,6 +190,7 @@ export interface Problem {
     | "no-leader"
     | "no-coordinator"
     | "replica-stopped"
+    | "replica-diverged"
     | "replica-damaged"
     | "catching-up"
     | "behind"

@@ -52,7 +52,8 @@ export function findProblems(node: NodeObservations): Problem[] {
   for (const replica of node.replicas) {
     const { group, stopped, damaged } = replica;
     if (stopped !== undefined) {
-      add("replica-stopped", true, `the replica of ${describeGroups(node.map, [group])} has stopped: ${stopped}`);
+      const kind = replica.hasDiverged === true ? "replica-diverged" : "replica-stopped";
+      add(kind, true, `the replica of ${describeGroups(node.map, [group])} has stopped: ${stopped}`);
     } else if (damaged !== undefined) {
       const what = `the replica of ${describeGroups(node.map, [group])} is corrupt, so it votes but serves no requests`;
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);

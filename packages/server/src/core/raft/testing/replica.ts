@@ -20,6 +20,7 @@ import {
   type Entry,
   EntryKind,
   type HardState,
+  type LogFinding,
   type OutMessage,
   RAFT_CORE_OPTIONS,
   type RaftCore,
@@ -232,6 +233,10 @@ export class Replica implements RaftEvents {
   onConfState(_group: GroupId, confState: ConfState): void {
     this.machine = { ...this.machine, confState };
     this.#observer.note(this, `members ${describeConfState(confState)}`);
+  }
+
+  onLogFinding(_group: GroupId, { kind, leader, term, index }: LogFinding): void {
+    if (kind !== "compare") this.#observer.note(this, `has ${kind}: index ${index}, leader ${leader}, term ${term}`);
   }
 
   onReady(ready: Ready): void {

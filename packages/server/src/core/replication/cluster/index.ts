@@ -71,6 +71,7 @@ export {
   replaceNode,
   undrainNode,
 } from "./operator-commands.ts";
+export { OUTDATED } from "./outdated.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, hasOrderedPipelines, NEW_CLUSTER_SETTINGS } from "./settings.ts";

@@ -116,6 +116,11 @@ export class Replica implements ReplicaView, StateEvents {
     return this.stopped === undefined && this.corruption === undefined;
   }
 
+  /** The replica has stopped because it has committed entries that its leader lacks. Its data must be kept. */
+  get hasDiverged(): boolean {
+    return this.stopped?.code === "SHERD_REPLICA_DIVERGED";
+  }
+
   get leads(): boolean {
     return this.role === Role.leader && this.serves;
   }

@@ -1,0 +1,45 @@
+import { HistoryGuard } from "sherd/core/node";
+import type { LogFinding } from "sherd/core/raft";
+import type { Sabotage } from "../node/index.ts";
+import { OLD_COPY } from "../old-copy.ts";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const ignoring = (kind: LogFinding["kind"]): Sabotage =>
+  patched(HistoryGuard, ({ onFinding }) => ({
+    onFinding(replica, finding) {
+      if (finding.kind !== kind) onFinding.call(this, replica, finding);
+    },
+  }));
+
+/** Bugs in the handling of a node that was restored from an old copy. */
+export const oldCopyBugs: readonly Bug[] = [
+  {
+    name: "old-copy-accepted",
+    what: "a node goes on although a heartbeat shows that it has lost acknowledged entries",
+    make: () => ignoring("forgotten"),
+    profile: OLD_COPY,
+    foundBySeed: 5n,
+  },
+  {
+    name: "split-ignored",
+    what: "a replica goes on although its leader lacks committed entries",
+    make: () => ignoring("diverged"),
+    profile: OLD_COPY,
+    foundBySeed: 1n,
+  },
+  {
+    name: "split-in-one-term-ignored",
+    what: "entries with the same index and term are assumed to be equal after a vote was forgotten",
+    make: () => ignoring("compare"),
+    profile: OLD_COPY,
+    foundBySeed: 4n,
+  },
+  {
+    name: "split-forgotten",
+    what: "a diverged replica runs again after a restart",
+    make: () => patched(HistoryGuard, () => ({ onOpened: () => {} })),
+    profile: OLD_COPY,
+    foundBySeed: 2n,
+  },
+];
