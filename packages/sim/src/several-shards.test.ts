@@ -380,3 +380,61 @@ test("increments that send their WATCH during a handover of the slot are not los
   // The old shard must have escalated a WATCH, or the scenario proves nothing.
   expect(escalatedWatches).toBeGreaterThan(0);
 });
+
+describe("while a slot moves", () => {
+  const slot = slotOfKey(latin1Bytes("a"));
+
+  /** Starts to move the key a from shard 3 to shard 1. */
+  function startMove(scenario: Scenario): void {
+    const { node, process } = scenario.cluster.hosts[0]!;
+    const order = { kind: "range", range: { from: slot, to: slot }, to: groupId(1) } as const;
+    process?.run(() => {
+      node?.reshard({ order, bytesPerSecond: 1e9 }, () => {});
+      node?.requestIteration();
+    });
+  }
+
+  function awaitHandover(scenario: Scenario): void {
+    const isPrepared = ({ node }: SimHost): boolean =>
+      node?.replicaOf(groupId(3))?.stateMachine.lockingBatch?.prepared !== undefined;
+    scenario.waitUntil("the handover", () => scenario.cluster.hosts.some(isPrepared));
+  }
+
+  const BASE = 2 ** 40;
+  const open = (client: Client): string => client.ask(`sherd.open a ${BASE}`).replace(/\D/g, "");
+  const firstUse = (client: Client, session: string): string =>
+    client.ask(`sherd.once ${session} ${BASE + 1} ${BASE + 1} set a 1`);
+
+  test("a session that is opened after the handover has copied the sessions works", () => {
+    const scenario = threeShards();
+    const client = new Client(scenario, 0);
+    startMove(scenario);
+    awaitHandover(scenario);
+    expect(firstUse(client, open(client))).toMatch(/OK$/);
+  });
+
+  test("a session of the new owner works through a node that still routes to the old one", () => {
+    const scenario = threeShards();
+    startMove(scenario);
+    scenario.runFor(1_000);
+    const session = open(new Client(scenario, 0));
+    vi.spyOn(scenario.cluster.hosts[1]!.node!.components.map, "shardOf").mockReturnValue(groupId(3));
+    expect(firstUse(new Client(scenario, 1), session)).toMatch(/OK$/);
+  });
+
+  test("blocking commands across shards are answered after all nodes were killed in the handover", () => {
+    const scenario = threeShards();
+    const { hosts } = scenario.cluster;
+    new Client(scenario, 0).ask("rpush a job job");
+    startMove(scenario);
+    awaitHandover(scenario);
+    for (const host of hosts) host.process?.crash("process");
+    for (const host of hosts) host.start();
+    scenario.waitUntil("the start", () => hosts.every(({ node }) => node?.mapIsCurrent));
+    const clients = ["blmove a c left right 2.5", "brpop a c 2.5"].map((line, at) =>
+      new Client(scenario, at).send(line),
+    );
+    scenario.runFor(2_500);
+    for (const { replies } of clients) expect(replies[0]).toContain("job");
+  });
+});

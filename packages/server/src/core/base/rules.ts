@@ -133,6 +133,8 @@ const FIRST_LEVELS = {
   suspendsExpiry: 4,
 
   // Level 4: replication and disk space
+  /** Only a slot's owner opens a client session for it, or says that a session is unknown. */
+  leavesSessionsToSlotOwner: 4,
 
   // Level 4: commands
   /** Small hashes return their fields in insertion order, and small sets of integers are in numeric order. */

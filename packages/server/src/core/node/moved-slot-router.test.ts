@@ -30,7 +30,7 @@ function nodeWithOldMap() {
   });
   const replies: Reply[] = [];
   const complete = (reply: Reply): void => void replies.push(reply);
-  follower.readKeys({ spec: SLOT_KEYS, args: [], slot: slot(150), redirect: false, allowStale: false, complete });
+  follower.routeToOwner({ spec: SLOT_KEYS, args: [], slot: slot(150), redirect: false, allowStale: false, complete });
   return { map, replicas, clock, follower, replies };
 }
 

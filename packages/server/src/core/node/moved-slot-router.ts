@@ -26,8 +26,8 @@ export class MovedSlotRouter {
   readonly #deps: MovedSlotRouterDependencies;
   /** The ownership reports that have been passed to the map. A replica creates a new report when its slots change. */
   readonly #seen: WeakSet<SlotReport> = new WeakSet();
-  /** The reads that wait for the next tick. Each belongs to a command of a client, which limits their number. */
-  #waitingReads: { readonly request: Request; readonly untilMs: number }[] = [];
+  /** The requests that wait for the next tick. Each belongs to a command of a client, which limits their number. */
+  #waiting: { readonly request: Request; readonly untilMs: number }[] = [];
 
   constructor(deps: MovedSlotRouterDependencies) {
     this.#deps = deps;
@@ -48,16 +48,15 @@ export class MovedSlotRouter {
   }
 
   /**
-   * Routes a read that lists or counts the keys of slots. If the slots have moved, their old shard replies with
-   * NEEDS_COORDINATOR. The coordinator cannot run these reads, so the read is routed again on every tick until
-   * `untilMs`.
+   * Routes a request that the coordinator cannot run, such as a read that lists the keys of slots. If the slots have
+   * moved, their old shard replies with NEEDS_COORDINATOR. The request is then routed again on every tick until `untilMs`.
    */
-  readKeys(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
+  routeToOwner(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
     const { env, map, routing } = this.#deps;
     const complete = (reply: Reply): void => {
       if (!needsCoordinator(reply)) return request.complete(reply);
       coverageProbe("move: read of keys waits for the map");
-      if (env.monotonicMs() < untilMs) this.#waitingReads.push({ request, untilMs });
+      if (env.monotonicMs() < untilMs) this.#waiting.push({ request, untilMs });
       else request.complete(OWNER_UNKNOWN);
     };
     const group = map.shardOf(request.slot);
@@ -65,8 +64,14 @@ export class MovedSlotRouter {
     else routing.route(group, { ...request, complete }, request.args);
   }
 
+  /** Opens a client's session in the shard that owns the slot, after any handover that is in progress. */
+  openSession(request: Request): void {
+    const { spec, args, slot, redirect } = request;
+    this.routeToOwner({ spec, args, slot, redirect, allowStale: false, complete: (reply) => request.complete(reply) });
+  }
+
   tick(): void {
-    if (this.#waitingReads.length === 0) return;
-    for (const { request, untilMs } of this.#waitingReads.splice(0)) this.readKeys(request, untilMs);
+    if (this.#waiting.length === 0) return;
+    for (const { request, untilMs } of this.#waiting.splice(0)) this.routeToOwner(request, untilMs);
   }
 }

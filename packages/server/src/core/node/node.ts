@@ -10,7 +10,7 @@ import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { errorReply, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
-import { isSlotRead } from "../execution/state-machine/index.ts";
+import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -115,7 +115,8 @@ export class Node implements NodeApi {
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const { map, routing, movedSlots } = this.components;
     // A read of whole slots, such as a step of SCAN, has its own router, which retries it if the slots have just moved.
-    if (isSlotRead(request.spec.opcode)) return movedSlots.readKeys(request);
+    if (isSlotRead(request.spec.opcode)) return movedSlots.routeToOwner(request);
+    if (request.spec === CLIENT_SESSION_OPEN && request.shard === undefined) return movedSlots.openSession(request);
     // `shard` is set if the request is for one particular shard, whichever slots that shard owns.
     const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);

@@ -32,7 +32,7 @@ export interface Command {
   /** An additional check of the arguments, which the service requires. */
   readonly check?: ((args: readonly Uint8Array[]) => ErrorReply | undefined) | undefined;
   /** Returns the session and the sequence number under which the shard deduplicates retries of this command. */
-  readonly sessionHeaderFor?: ((shard: GroupId, haveSlotsMoved: boolean) => SessionHeader | ErrorReply) | undefined;
+  readonly sessionHeaderFor?: ((shard: GroupId, maySlotsHaveMoved: boolean) => SessionHeader | ErrorReply) | undefined;
 }
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
@@ -88,7 +88,9 @@ export class CommandWork {
     let sessionHeader: SessionHeader | undefined;
     if (isWrite && sessionHeaderFor !== undefined) {
       const shard = this.#node.shardOf(slot);
-      const found = shard === undefined ? SLOT_NOT_SERVED : sessionHeaderFor(shard, this.#node.ownerChanges > 0);
+      // This node may learn of a handover only after the write has reached the new owner.
+      const mayHaveMoved = this.#node.ownerChanges > 0 || this.#node.map.reshard !== undefined;
+      const found = shard === undefined ? SLOT_NOT_SERVED : sessionHeaderFor(shard, mayHaveMoved);
       if ("type" in found) return found;
       sessionHeader = found;
     }

@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
-import { CLIENT_SESSION_WINDOW, groupId } from "../../../core/base/index.ts";
+import { CLIENT_SESSION_WINDOW, groupId, hasMultiSlotFlag } from "../../../core/base/index.ts";
 import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
 import { errorReply, type Reply, slotOfKey } from "../../../core/execution/commands/index.ts";
 import {
@@ -208,6 +208,15 @@ test("a session works on a shard that gets slots, whether it was opened before o
   expect(world.opened.map(({ shard }) => shard)).toEqual([1, 2, 3, 1, 2, 3, 4]);
   const bases = [0, 3].map((at) => decodeSessionNumber(world.opened[at]!.args[0]!));
   expect(world.writes.map(({ sessionHeader }) => sessionHeader?.session)).toEqual(bases.map(sessionIdOfBase));
+});
+
+test("during a move, a write names its session so that a new owner finds it, also before this node knows that owner", async () => {
+  const world = await World.start();
+  const target = [{ from: 3_000, to: 3_999, group: groupId(4) }];
+  world.node.map = { ...world.node.map, coordinator: groupId(5), reshard: { target, bytesPerSecond: 1, slots: 0 } };
+  await world.client.call("Delete", { key: FIRST, once: { session: await world.session(), number: 1, done_below: 1 } });
+  expect(world.opened.map(({ slot }) => hasMultiSlotFlag(slot))).toEqual([true, true, true, true]);
+  expect(world.writes[0]?.sessionHeader?.session).toBe(sessionIdOfBase(decodeSessionNumber(world.opened[0]!.args[0]!)));
 });
 
 test("invalid session tokens and sequence numbers are rejected", async () => {

@@ -1,5 +1,13 @@
-import { CLIENT_SESSION_WINDOW, type GroupId, type Slot } from "../../../core/base/index.ts";
-import { bulk, type ErrorReply, err, errorReply, OK, type Reply } from "../../../core/execution/commands/index.ts";
+import { CLIENT_SESSION_WINDOW, type GroupId, type Slot, withMultiSlotFlag } from "../../../core/base/index.ts";
+import {
+  bulk,
+  type ErrorReply,
+  err,
+  errorReply,
+  NEEDS_COORDINATOR,
+  OK,
+  type Reply,
+} from "../../../core/execution/commands/index.ts";
 import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
@@ -31,7 +39,7 @@ const NO_SHARD = err("the cluster has no shards yet; try again");
 /** Returns a function that gives the write's session and sequence number on a shard, or undefined without `once`. */
 export function sessionHeaderOf(once: Once | null): Command["sessionHeaderFor"] {
   if (once === null) return undefined;
-  return (shard, haveSlotsMoved): SessionHeader | ErrorReply => {
+  return (shard, maySlotsHaveMoved): SessionHeader | ErrorReply => {
     const token = Token.read(once.session);
     if (token === undefined) return NO_SESSION;
     const [number, below] = [Number(once.number), Number(once.done_below)];
@@ -39,7 +47,7 @@ export function sessionHeaderOf(once: Once | null): Command["sessionHeaderFor"] 
     // After slots have moved, the token may lack the session's id on this shard, because the shard is newer than the
     // token, or has received a copy of the session. An id that is derived from the base works on every shard.
     const session =
-      haveSlotsMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.sessionIdOn(shard);
+      maySlotsHaveMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.sessionIdOn(shard);
     if (session === undefined) {
       const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open a new session`;
       return errorReply(SESSION_ERROR.unknown, text);
@@ -69,7 +77,7 @@ export function openSession(node: NodeApi): Work {
   });
 }
 
-const UNREACHABLE: ReadonlySet<string> = new Set(["CLUSTERDOWN", "INDETERMINATE"]);
+const UNREACHABLE: ReadonlySet<string> = new Set(["CLUSTERDOWN", "INDETERMINATE", NEEDS_COORDINATOR.kind]);
 
 export function closeSession(node: NodeApi, session: Buffer): Work | Reply {
   const token = Token.read(session);
@@ -101,5 +109,8 @@ function closeOnShards(
 function allShards(node: NodeApi): Map<GroupId, Slot> {
   const shards = oneSlotPerShard(slotsInScope(GRPC_CLIENT, node));
   for (const { group, from } of node.map.reshard?.target ?? []) if (!shards.has(group)) shards.set(group, from as Slot);
+  // The flag makes a shard open the session even if it does not own the slot. Without a coordinator, slots do not move.
+  if (node.map.coordinator !== undefined)
+    for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
   return shards;
 }

@@ -1,6 +1,14 @@
-import { assert, rulesAt, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
+import { assert, hasMultiSlotFlag, rulesAt, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
-import { errorReply, integer, needsCoordinator, OK, type Reply, replyBytes } from "../../commands/index.ts";
+import {
+  errorReply,
+  integer,
+  NEEDS_COORDINATOR,
+  needsCoordinator,
+  OK,
+  type Reply,
+  replyBytes,
+} from "../../commands/index.ts";
 import { LSNS_PER_ENTRY } from "../applied.ts";
 import {
   CLIENT_SESSION_LIMITS,
@@ -13,7 +21,9 @@ import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { KeptReplies } from "../kept-replies.ts";
 import type { LevelState } from "../level-state.ts";
+import { isElsewhere } from "../moves/is-elsewhere.ts";
 import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../node-sessions.ts";
+import { isClientCommand } from "../opcodes.ts";
 import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";
@@ -62,7 +72,9 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     // A client passes its base, the random number after which its sequence numbers start. A node passes none.
-    sessionOpen: ({ args: [base] }, lsn) => {
+    sessionOpen: ({ args: [base], slot }, lsn) => {
+      // The handover may have copied the sessions already. With the flag, the session is for this shard, not for a slot.
+      if (base !== undefined && !hasMultiSlotFlag(slot) && this.#isLeftToOwner(slot)) return NEEDS_COORDINATOR;
       assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
       const openedMs = rulesAt(this.#level.current).timesSessionsFromOpening ? nowMs : 0;
@@ -101,9 +113,15 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   before(command: DecodedCommand): Reply | undefined {
-    return command.session === NO_SESSION
-      ? undefined
-      : this.#check(command, command.slot, this.#isClientSession(command));
+    if (command.session === NO_SESSION) return undefined;
+    const reply = this.#check(command, command.slot, this.#isClientSession(command));
+    if (reply?.type !== "error" || reply.kind !== SESSION_ERROR.unknown || !command.isFromClient) return reply;
+    // The client may have opened the session at the slot's new owner, through a node with a newer map.
+    return isClientCommand(command.opcode) && this.#isLeftToOwner(command.slot) ? NEEDS_COORDINATOR : reply;
+  }
+
+  #isLeftToOwner(slot: Slot): boolean {
+    return rulesAt(this.#level.current).leavesSessionsToSlotOwner && isElsewhere(this.#state, slot);
   }
 
   /**

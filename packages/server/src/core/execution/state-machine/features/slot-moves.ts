@@ -15,6 +15,7 @@ import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
 import { SLOT_REPORT_CODEC, TRANSFER_STEP_CODEC, type TransferStep } from "../moves/format.ts";
+import { isElsewhere } from "../moves/is-elsewhere.ts";
 import type { Import, SlotOwnership } from "../moves/ownership.ts";
 import { SEAL_CODEC, Seal } from "../moves/seal.ts";
 import { type SlotSource } from "../moves/source.ts";
@@ -82,9 +83,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
    * the slot's new owner.
    */
   before({ opcode, slot }: DecodedCommand): Reply | undefined {
-    const locked = this.#state.participant.lockingBatch?.range;
-    const isElsewhere = this.ownership.excludes(slot) || (locked !== undefined && isInRange(locked, slot));
-    return isElsewhere && isClientCommand(opcode) ? NEEDS_COORDINATOR : undefined;
+    return isElsewhere(this.#state, slot) && isClientCommand(opcode) ? NEEDS_COORDINATOR : undefined;
   }
 
   after(): void {}
