@@ -8,7 +8,7 @@ import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
-import { coordinatorAhead, levelMarkerUnsaved, levelOfNode } from "./level-bugs.ts";
+import { levelBugs } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
 import {
   diskAcknowledgesEarly,
@@ -104,28 +104,7 @@ export const bugs: readonly Bug[] = [
     profile: "crashes",
     foundBySeed: 1n,
   },
-  {
-    name: "level-marker-unsaved",
-    what: "the format level marker, which locks older releases out of a data directory, is not durable",
-    make: () => levelMarkerUnsaved,
-    profile: "crashes",
-    foundBySeed: 19n,
-  },
-  {
-    name: "coordinator-ahead",
-    what: "the coordinator sends rows of a new format level to a shard that has not reached it",
-    make: () => coordinatorAhead,
-    profile: "upgrade",
-    commandNames: ["set", "multi"],
-    foundBySeed: 1n,
-  },
-  {
-    name: "level-of-node",
-    what: "a replica applies entries at its node's format level instead of its shard's",
-    make: () => levelOfNode,
-    profile: "crashes",
-    foundBySeed: 3n,
-  },
+  ...levelBugs,
   {
     name: "vote-forgotten",
     what: "a restart loses the current term and vote",

@@ -1,14 +1,15 @@
 import { LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
 import { encodeLevel } from "sherd/core/execution/state-machine";
 import type { Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
 
 /** The format level marker of a data directory is not persisted, so an older release can open the directory. */
-export const levelMarkerUnsaved: Sabotage = {
+const levelMarkerUnsaved: Sabotage = {
   saveLevels: () => () => undefined,
 };
 
 /** A restarted replica applies entries at the newest format level of its node instead of its shard's level. */
-export const levelOfNode: Sabotage = {
+const levelOfNode: Sabotage = {
   store(store) {
     for (const keyspace of store.keyspaces) {
       if (keyspace.group === META_GROUP) continue;
@@ -20,9 +21,34 @@ export const levelOfNode: Sabotage = {
 };
 
 /** The coordinator does not wait for the shards to follow it to a new format level. */
-export const coordinatorAhead: Sabotage = {
+const coordinatorAhead: Sabotage = {
   node(node) {
     node.components.upgrade.isBehindCoordinator = () => false;
     return node;
   },
 };
+
+export const levelBugs: readonly Bug[] = [
+  {
+    name: "level-marker-unsaved",
+    what: "the format level marker, which locks older releases out of a data directory, is not durable",
+    make: () => levelMarkerUnsaved,
+    profile: "crashes",
+    foundBySeed: 19n,
+  },
+  {
+    name: "coordinator-ahead",
+    what: "the coordinator sends rows of a new format level to a shard that has not reached it",
+    make: () => coordinatorAhead,
+    profile: "upgrade",
+    commandNames: ["set", "multi"],
+    foundBySeed: 1n,
+  },
+  {
+    name: "level-of-node",
+    what: "a replica applies entries at its node's format level instead of its shard's",
+    make: () => levelOfNode,
+    profile: "crashes",
+    foundBySeed: 3n,
+  },
+];
