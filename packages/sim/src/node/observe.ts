@@ -78,14 +78,14 @@ function watched(context: CommandContext): Watched {
 }
 
 function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: ComponentsOf): Run {
-  /** The recordings of transactions that are suspended between two time slices. */
+  /** The recordings of transactions and commands that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
     // The coordinator runs commands outside the log. Their effects reach the checkers with the cross-shard batch's
     // prepare.
     if (context.databases !== undefined) return run(context, slot, args);
     const { slices } = context;
-    const known = slices?.progress === undefined ? undefined : begun.get(slices);
+    const known = slices && (slices.progress ?? slices.steps) !== undefined ? begun.get(slices) : undefined;
     const seen = known ?? watched(context);
     const reply = run(seen.context, slot, args);
     if (slices?.isSuspended === true) {
