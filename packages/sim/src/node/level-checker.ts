@@ -11,19 +11,17 @@ const reachedByRun = new WeakMap<World, Map<GroupId, Level>>();
 export class LevelChecker {
   readonly #node: Node;
   readonly #newest: Level;
+  readonly #checked: WeakSet<object> = new WeakSet();
+  #hook: unknown;
   readonly #reached: Map<GroupId, Level>;
 
   constructor(world: World, node: Node) {
-    const { routing, hints, upgrade } = node.components;
+    const { hints, upgrade } = node.components;
     this.#node = node;
     this.#newest = upgrade.levels.newest;
     this.#reached = reachedByRun.get(world) ?? new Map();
     reachedByRun.set(world, this.#reached);
-    const route = routing.route.bind(routing);
-    routing.route = (group, request, args) => {
-      if (request.returnToSender === undefined && isFromCoordinator(request.spec.opcode)) this.#checkMessageTo(group);
-      route(group, request, args);
-    };
+    this.#watchMessages();
     // The process may crash between reporting a level and the end of its iteration.
     const send = hints.send.bind(hints);
     hints.send = () => {
@@ -32,7 +30,25 @@ export class LevelChecker {
     };
   }
 
+  /** A message is checked once, when it is sent. So this hook must come before any that delays it (`resharding.ts`). */
+  #watchMessages(): void {
+    const { routing } = this.#node.components;
+    if (routing.route === this.#hook) return;
+    const route = routing.route.bind(routing);
+    const hook: typeof route = (group, request, args) => {
+      const isOwn = request.returnToSender === undefined && isFromCoordinator(request.spec.opcode);
+      if (isOwn && !this.#checked.has(request)) {
+        this.#checked.add(request);
+        this.#checkMessageTo(group);
+      }
+      route(group, request, args);
+    };
+    routing.route = hook;
+    this.#hook = hook;
+  }
+
   check(): void {
+    this.#watchMessages();
     const { id, components } = this.#node;
     for (const { group, stateMachine } of components.replicas.values()) {
       const { level } = stateMachine;
