@@ -139,6 +139,8 @@ const FIRST_LEVELS = {
   // Level 4: commands
   /** Small hashes return their fields in insertion order, and small sets of integers are in numeric order. */
   keepsInsertionOrder: 4,
+  /** A reply that is known to exceed its limits is refused before any of it is built or charged for. */
+  refusesLargeRepliesEarly: 4,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

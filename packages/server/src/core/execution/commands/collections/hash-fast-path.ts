@@ -9,6 +9,7 @@ import { encodeField, expiryOfField, headerBytesOf, NO_ORDINAL, ORDINAL_MAX } fr
 import { eachFieldInOrder, encodeNextOrdinal, nextOrdinalAt, ordinalOf, staysOrdered } from "./hash-order.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { packer } from "./packer.ts";
+import { checkPackedSize } from "./reply-size.ts";
 import { HASH } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -153,6 +154,7 @@ export function getAll(context: CommandContext, slot: Slot, args: Args, what: "f
   let count = 0;
   if (fastPath.find(context, slot, arg(args, 0))) {
     const { tree } = fastPath;
+    if (fastPath.nextExpiryMs === 0) checkPackedSize(context, tree.count * (what === "both" ? 2 : 1));
     eachFieldInOrder(tree, fastPath.nextOrdinal, () => {
       if (!fastPath.isLive) return;
       if (what !== "values") packer.name(tree);

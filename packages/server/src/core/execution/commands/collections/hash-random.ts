@@ -1,13 +1,15 @@
-import type { Slot } from "../../../base/index.ts";
+import { rulesAt, type Slot } from "../../../base/index.ts";
 import { ReplyError } from "../abort.ts";
 import { err } from "../errors.ts";
 import { word } from "../keywords.ts";
 import { array } from "../replies.ts";
 import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
+import { headerBytesOf } from "./hash-field.ts";
 import { Hash } from "./hash-slow-path.ts";
 import { eachDrawn, eachRandom, parseInteger, randomCountMax } from "./members.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkRandomCount, checkSampleSize } from "./reply-size.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -31,9 +33,19 @@ export function randomOptions(args: Args): RandomOptions {
   return { count, withValues };
 }
 
+function checkSize(hash: Hash, count: number, withValues: boolean): void {
+  if (!rulesAt(hash.context.level).refusesLargeRepliesEarly) return;
+  // Expired fields can shorten the reply. With a negative count, they do so only if no other field is left.
+  if (hash.mayHaveExpiredFields && (count >= 0 || hash.isFullyExpired)) return;
+  const { tree } = hash;
+  checkSampleSize(hash, count, withValues ? () => tree.valueLength - headerBytesOf(tree.valuePrefix[0]) : undefined);
+}
+
 export function randomFields(context: CommandContext, slot: Slot, args: Args): Reply {
   const { count, withValues } = randomOptions(args);
+  checkRandomCount(context, args[1]);
   const hash = Hash.find(context, slot, arg(args, 0));
+  if (hash !== undefined && count !== undefined) checkSize(hash, count, withValues);
   const found = new ReplyItems(context);
   const visit = (): void => {
     found.bulk((hash as Hash).tree.name);
@@ -51,7 +63,7 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
 
 /**
  * Like `eachRandom`, for a hash with expired fields. It uses rejection sampling, and falls back to scanning for live
- * fields only if nearly all fields have expired or all live fields are requested.
+ * fields only if nearly all fields have expired or the count is at least the number of fields.
  */
 function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
   const { tree, context } = hash;
@@ -67,7 +79,8 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
     visit();
     left -= 1;
   };
-  for (let tries = isDistinct && left >= tree.count ? 0 : left * TRIES; left > 0 && tries > 0; ) {
+  const scansAtOnce = left >= tree.count && (isDistinct || rulesAt(context.level).refusesLargeRepliesEarly);
+  for (let tries = scansAtOnce ? 0 : left * TRIES; left > 0 && tries > 0; ) {
     // A draw yields at most one field, so all of these draws are needed.
     const draws = Math.min(left, tries);
     tries -= draws;

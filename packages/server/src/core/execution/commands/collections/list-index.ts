@@ -15,6 +15,7 @@ import { InPlaceEditor } from "./in-place-editor.ts";
 import { insertAt } from "./list-push-pop.ts";
 import { parseInteger, parseIntegerAtLeast } from "./members.ts";
 import { packer } from "./packer.ts";
+import { checkPackedSize } from "./reply-size.ts";
 import { LIST } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -39,6 +40,7 @@ function range(context: CommandContext, slot: Slot, args: Args): Reply {
   const { tree } = reader;
   const from = Math.max(0, absolute(first, tree.count));
   const to = Math.min(tree.count, absolute(last, tree.count) + 1);
+  checkPackedSize(context, to - from);
   packer.begin(context);
   let exists = from < to && tree.seekAt(from);
   for (let left = to - from; exists && left > 0; left -= 1) {

@@ -23,6 +23,7 @@ import { InPlaceEditor } from "./in-place-editor.ts";
 import { parseIntegerAtLeast, popCount } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkItemsSize } from "./reply-size.ts";
 import { LIST } from "./types.ts";
 
 type Args = readonly Uint8Array[];
@@ -67,6 +68,7 @@ function take(list: Collection, side: Side, count: number): Reply[] {
   const { tree } = list;
   const { count: size } = tree;
   const taken = Math.min(count, size);
+  checkItemsSize(list.context, taken);
   const found = new ReplyItems(list.context);
   let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
   for (let left = taken; exists && left > 0; left -= 1) {

@@ -13,6 +13,7 @@ import { openCollection } from "./collection.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { boundOf, inOrderOf } from "./rehash.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkItemsSize } from "./reply-size.ts";
 import { inSetOrder } from "./set-order.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
 import { openForOverwrite } from "./sorted-set-store.ts";
@@ -67,7 +68,10 @@ const combineAndReply =
   (operation: Operation): Handler =>
   (context, slot, args) => {
     const found = new ReplyItems(context);
-    const members = combine(setsOf(context, slot, args, operation), operation);
+    const sets = setsOf(context, slot, args, operation);
+    if (operation === "union") for (const set of sets) checkItemsSize(context, set?.count ?? 0);
+    const members = combine(sets, operation);
+    checkItemsSize(context, members.count);
     for (let at = 0; at < members.count; at += 1) found.bulk(members.nameOf(at));
     return { type: "set", items: inSetOrder(context, found.items) };
   };

@@ -14,6 +14,7 @@ import { InPlaceEditor } from "./in-place-editor.ts";
 import { eachRandom, parseInteger, popCount, scanAtOnce, scanChecks, scanMembers, scanOptions } from "./members.ts";
 import { packer } from "./packer.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkPackedSize, checkRandomCount, checkSampleSize } from "./reply-size.ts";
 import { inSetOrder, sortedIntegersOf } from "./set-order.ts";
 import { HASH_BYTES, SET } from "./types.ts";
 
@@ -90,6 +91,7 @@ function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin(context);
   if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
   const { tree } = reader;
+  checkPackedSize(context, tree.count);
   const integers = sortedIntegersOf(context, tree);
   if (integers !== undefined) for (const member of integers) packer.integerText(member);
   else for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.name(tree);
@@ -111,6 +113,7 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const found = new ReplyItems(context);
   const { tree } = set;
   const removedMembers = new ElementBatch(HASH_BYTES);
+  checkSampleSize(set, count ?? 1);
   eachRandom(set, tree, count ?? 1, () => {
     found.bulk(tree.name);
     removedMembers.add(tree.key, tree.name);
@@ -129,9 +132,11 @@ function randomCount(args: Args): number | undefined {
 
 function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = randomCount(args);
+  checkRandomCount(context, args[1]);
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
+  checkSampleSize(set, count ?? 1);
   eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.name));
   if (count === undefined) return found.items[0] as Reply;
   return array(count >= set.tree.count ? inSetOrder(context, found.items) : found.items);

@@ -23,6 +23,7 @@ import { arg, throwSyntaxError } from "./arguments.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
 import { eachRandom, parseInteger, scanChecks, scanMembers, scanOptions, scanWhole } from "./members.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkRandomCount, checkSampleSize } from "./reply-size.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
 import { fastPath } from "./sorted-set-editor.ts";
@@ -193,10 +194,12 @@ function randomOptions(args: Args): RandomOptions {
 
 function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const { count, withScores } = randomOptions(args);
+  checkRandomCount(context, args[1]);
   const set = SortedSet.find(context, slot, arg(args, 0));
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
   const entries: Pair[] = [];
+  checkSampleSize(set.collection, count ?? 1);
   eachRandom(set.collection, set.tree, count ?? 1, () => {
     const { name } = set.tree;
     found.bulk(name);

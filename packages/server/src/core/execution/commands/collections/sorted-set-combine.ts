@@ -23,6 +23,7 @@ import { parseIntegerAtLeast } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys, TOO_MANY_KEYS } from "./numkeys.ts";
 import { boundOf, inOrderOf, type Members } from "./rehash.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkItemsSize } from "./reply-size.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { double, inOrderOfScores, SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
@@ -195,6 +196,7 @@ const combineAndReply =
   (context, slot, args) => {
     const given = combination(name, operation, args, 0);
     const members = inOrderOfScores(combine(context, slot, operation, given));
+    checkItemsSize(context, members.count);
     const order = members.sorted();
     const reply = new ReplyItems(context);
     for (const at of order) reply.bulk(members.nameOf(at));

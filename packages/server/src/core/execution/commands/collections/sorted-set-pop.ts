@@ -11,6 +11,7 @@ import { arg, throwSyntaxError } from "./arguments.ts";
 import { parseIntegerAtLeast, popCount } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { ReplyItems } from "./reply-items.ts";
+import { checkItemsSize } from "./reply-size.ts";
 import { scoreOfKey } from "./score.ts";
 import { double, SortedSet } from "./sorted-set.ts";
 import { eachFrom } from "./sorted-set-ranks.ts";
@@ -25,6 +26,7 @@ export type Pair = readonly [Reply, Reply];
 function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
+  checkItemsSize(set.collection.context, taken);
   const found = new ReplyItems(set.collection.context);
   const entries: Pair[] = [];
   const { tree } = set;

@@ -10,6 +10,7 @@ import { type CommandContext, type CommandSpec, type Handler, ONE_KEY, type Repl
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
+import { checkPackedSize } from "./reply-size.ts";
 import { type MemberBound, parseMemberBound, parseScoreBound, SCORE_KEY_BYTES, type ScoreBound } from "./score.ts";
 import { SortedSet } from "./sorted-set.ts";
 import { fastPath } from "./sorted-set-editor.ts";
@@ -155,6 +156,10 @@ const rangeHandler =
     let count = 0;
     packer.begin(context);
     if (fastPath.find(context, slot, arg(args, 0))) {
+      if (range.bounds.by === "rank") {
+        const { from, to } = intervalOf(fastPath.tree, range.bounds, range.isReverse);
+        checkPackedSize(context, (to - from) * (withScores ? 2 : 1));
+      }
       eachInRange(fastPath.tree, range, context.level, () => {
         fastPath.pack(withScores);
         count += 1;

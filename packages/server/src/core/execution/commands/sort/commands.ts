@@ -5,6 +5,7 @@ import { arg } from "../collections/arguments.ts";
 import { chargeForCopy, chargeOrAbort, withTemporaryMemory } from "../collections/budget.ts";
 import { insertAt } from "../collections/list-push-pop.ts";
 import { packer } from "../collections/packer.ts";
+import { checkPackedSize } from "../collections/reply-size.ts";
 import { openForOverwrite } from "../collections/sorted-set-store.ts";
 import { LIST } from "../collections/types.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
@@ -28,6 +29,7 @@ function eachResult(
   take: (value: Uint8Array | undefined) => void,
 ): number {
   const { elements, order } = selectElements(context, slot, key, options);
+  if (options.target === undefined) checkPackedSize(context, order.length * options.gets.length);
   const reader = new PatternReader(context, slot);
   for (const at of order) {
     const element = elements.nameOf(at);
