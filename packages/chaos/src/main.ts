@@ -2,7 +2,8 @@
  * npm run chaos: runs a cluster of real nodes under load, injects faults from a seeded schedule, and checks the
  * histories with the simulator's checkers. See docs/inside/chaos.md.
  *
- * Exit codes: 0 if all checks passed, 1 for a violation or a failed run, 2 for a usage error, 130 if interrupted.
+ * Exit codes: 0 if all checks passed, 1 for a violation or a failed run, 2 for a usage error, 3 if a history
+ * is undecided, 130 if interrupted.
  */
 import { type ChaosOptions, parseOptions, USAGE } from "./options.ts";
 import { minutesMax, report } from "./report.ts";
@@ -37,5 +38,6 @@ async function main(): Promise<number> {
     return 1;
   }
   if (result.interrupted) return 130;
-  return result.failure === undefined ? 0 : 1;
+  if (result.failure !== undefined) return 1;
+  return result.verdicts?.undecided === 0 ? 0 : 3;
 }

@@ -29,7 +29,10 @@ export function report(options: ChaosOptions, result: ChaosResult): string[] {
 function verdict(options: ChaosOptions, result: ChaosResult): string[] {
   const { failure, interrupted, verdicts, kept } = result;
   if (interrupted) return ["", "interrupted"];
-  if (failure === undefined) return ["", `seed ${options.seed}: all checks passed`];
+  if (failure === undefined) {
+    const outcome = verdicts?.undecided === 0 ? "all checks passed" : "UNDECIDED, because some histories are unchecked";
+    return ["", `seed ${options.seed}: ${outcome}`];
+  }
   const lines = ["", `SEED ${options.seed} FAILED: ${failure.message}`];
   for (const { key, at, lines: history } of verdicts?.broken ?? []) {
     const from = Math.max(0, at - HISTORY_SHOWN / 2);

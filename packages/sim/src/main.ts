@@ -104,7 +104,7 @@ function one(job: Job): number {
   const summary = new Summary();
   summary.add(outcome);
   summary.print();
-  return 0;
+  return summary.exitCode;
 }
 
 /** Prints a Markdown table of the seed that finds each deliberate bug, the time taken and the violated invariant. */
@@ -174,7 +174,7 @@ async function series(job: Job, limit: number | Until): Promise<number> {
     return 1;
   }
   summary.print();
-  return 0;
+  return summary.exitCode;
 }
 
 function readJob(): Job {

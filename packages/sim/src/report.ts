@@ -44,7 +44,7 @@ export function timeline(events: readonly string[], operations: readonly Operati
 }
 
 export function lineOf({ seed, hash, virtualMs, operations, undecided, failure }: Outcome): string {
-  const verdict = failure === undefined ? "ok" : "VIOLATION";
+  const verdict = failure !== undefined ? "VIOLATION" : undecided === 0 ? "ok" : "incomplete";
   const undecidedNote = undecided === 0 ? "" : `, ${undecided} histories UNDECIDED`;
   const seconds = (virtualMs / 1000).toFixed(1);
   return `seed ${seed}  trace ${hash}  ${seconds} s virtual  ${operations} operations  ${verdict}${undecidedNote}`;
@@ -57,18 +57,23 @@ export class Summary {
   seeds = 0;
   #virtualMs = 0;
   #operations = 0;
-  #undecided = 0;
+  readonly #undecidedSeeds: string[] = [];
   #faults = 0;
 
-  add({ virtualMs, operations, undecided, coverage }: Outcome): void {
+  add({ seed, virtualMs, operations, undecided, coverage }: Outcome): void {
     this.seeds += 1;
     this.#virtualMs += virtualMs;
     this.#operations += operations;
-    this.#undecided += undecided;
+    if (undecided > 0) this.#undecidedSeeds.push(seed);
     for (const [what, count] of coverage) {
       this.#coverage.count(what, count);
       if (what.startsWith("fault: ")) this.#faults += count;
     }
+  }
+
+  /** The exit status of runs without a violation. An undecided history may hide one, so it is not a success. */
+  get exitCode(): number {
+    return this.#undecidedSeeds.length === 0 ? 0 : 3;
   }
 
   /** Returns a one-line progress report. */
@@ -87,6 +92,7 @@ export class Summary {
     );
     for (const name of never) console.log(`             ${name}`);
     console.log(`\nsim: ${this.line()}, no violations.`);
-    console.log(`Undecided: ${this.#undecided} histories were too complex for the checker.`);
+    if (this.#undecidedSeeds.length > 0)
+      console.log(`UNDECIDED: these seeds have histories too complex to check: ${this.#undecidedSeeds.join(", ")}.`);
   }
 }
