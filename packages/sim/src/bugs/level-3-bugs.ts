@@ -8,12 +8,12 @@ import { inSpaces } from "./store-bugs.ts";
 import { typeBugs } from "./type-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
-const inTransactions = (change: Partial<CommandContext>, names: readonly string[]): Sabotage => ({
+const inTransactions = (change: (context: CommandContext) => Partial<CommandContext>, names: readonly string[]): Sabotage => ({
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);
     const { run } = spec ?? {};
     if (spec === undefined || run === undefined || !names.includes(spec.name)) return spec;
-    return { ...spec, run: (context, slot, args) => run(replaceMethods(context, change), slot, args) };
+    return { ...spec, run: (context, slot, args) => run(replaceMethods(context, change(context)), slot, args) };
   },
 });
 
@@ -39,7 +39,7 @@ export const level3Bugs: readonly Bug[] = [
   {
     name: "watch-misses-swap",
     what: "WATCH does not notice SWAPDB if the key has the same version in both databases",
-    make: () => inTransactions({ lastSwapOf: () => 0 }, ["watch", "exec"]),
+    make: () => inTransactions(() => ({ lastSwapOf: () => 0 }), ["watch", "exec"]),
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
@@ -48,7 +48,20 @@ export const level3Bugs: readonly Bug[] = [
   {
     name: "watch-misses-field-expiry",
     what: "WATCH does not notice that a field of a hash expires",
-    make: () => inTransactions({ level: LEVEL_2 }, ["watch"]),
+    make: () => inTransactions(() => ({ level: LEVEL_2 }), ["watch"]),
+    profile: "fault-free",
+    commandNames: ["set", "watch"],
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "watch-misses-temporary-key",
+    what: "WATCH does not notice that one script creates and deletes a key",
+    make: () =>
+      inTransactions(
+        (context) => ({ change: (all) => context.change(all.map((one) => ({ ...one, hasExisted: false }))) }),
+        ["eval", "evalsha"],
+      ),
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,

@@ -68,6 +68,7 @@ const DATABASES = ["8", "9"] as const;
 const WRITE_BOTH = `redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', ARGV[1], 'g', 1)
 redis.call('hpexpire', KEYS[1], ARGV[2], 'fields', 1, 'f')
 redis.call('select', ${DATABASES[1]}) redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', 'other')`;
+const CREATE_AND_DELETE = "redis.call('hset', KEYS[1], 'f', 1) redis.call('del', unpack(KEYS)) return 'created'";
 
 /**
  * Watches a hash that then changes without getting a new version: by SWAPDB, because a field expires, or because it is
@@ -85,6 +86,7 @@ export class SilentChangeWatcher extends Level3Client {
     const { key, random } = this;
     this.#replies = [];
     this.#rounds += 1;
+    if (this.#rounds % 8 === 0) return this.#createAndDeleteAtOnce();
     if (this.#rounds % 4 === 0) return this.#createAndDelete();
     const swaps = random.chance(0.5);
     const ttlMs = swaps ? 1_000_000 : 1 + random.below(40);
@@ -95,6 +97,22 @@ export class SilentChangeWatcher extends Level3Client {
       ["hget", key, "f"],
       swaps ? ["swapdb", ...DATABASES] : ["set", `{${key}}time`, "1"],
       ["hget", key, "f"],
+      ["multi"],
+      ["set", `{${key}}done`, "1"],
+      ["exec"],
+    ];
+  }
+
+  /** Every other time, the script has a second key, which may be in another shard. */
+  #createAndDeleteAtOnce(): Commands {
+    const { key } = this;
+    return [
+      ["select", DATABASES[0]],
+      ["del", key],
+      ["watch", key],
+      ["hget", key, "f"],
+      ["del", key],
+      ["eval", CREATE_AND_DELETE, "2", key, this.#rounds % 16 === 0 ? `${key}-${this.#rounds}` : key],
       ["multi"],
       ["set", `{${key}}done`, "1"],
       ["exec"],

@@ -30,8 +30,8 @@ const CHANGE_VISIT_WORK_BYTES = 64;
 /** Its buffers are small, because one changed row can keep a whole buffer alive until the command ends. */
 const payloadCopies = new BumpAllocator(2_048);
 
-interface Change extends RowChange {
-  /** True if the transaction has written a value to the key, even if it deleted the key afterwards. */
+interface Change extends Required<RowChange> {
+  /** Like `hasExisted`, but without the values that a nested script has deleted again. It orders the changes. */
   readonly isPut: boolean;
 }
 
@@ -78,7 +78,12 @@ export class Overlay implements TransactionRows {
 
   #discard(database: number): void {
     this.#chargeForAllChanges();
-    for (const [name, { slot }] of this.#changes) if (databaseOf(slot) === database) this.#changes.delete(name);
+    for (const [name, change] of this.#changes) {
+      if (databaseOf(change.slot) !== database) continue;
+      // WATCH must still learn that the key has existed.
+      if (change.hasExisted) this.#changes.set(name, { ...change, row: null, isPut: false });
+      else this.#changes.delete(name);
+    }
   }
 
   #isCleared(slot: Slot): boolean {
@@ -139,7 +144,7 @@ export class Overlay implements TransactionRows {
     );
   }
 
-  #buffer(slot: Slot, key: Uint8Array, row: Row | null): void {
+  #buffer(slot: Slot, key: Uint8Array, row: Row | null, wasPut = false): void {
     this.events?.changing(slot, key, row !== null);
     const name = this.#mapKeyOf(slot, key);
     const known = this.#changes.get(name);
@@ -154,7 +159,7 @@ export class Overlay implements TransactionRows {
     // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
     // position.
     if (isPut && known?.isPut === false) this.#changes.delete(name);
-    this.#changes.set(name, { slot, key, row, isPut });
+    this.#changes.set(name, { slot, key, row, isPut, hasExisted: isPut || wasPut || known?.hasExisted === true });
   }
 
   delete(slot: Slot, key: Uint8Array): boolean {
@@ -166,7 +171,7 @@ export class Overlay implements TransactionRows {
   }
 
   change(changes: readonly RowChange[]): void {
-    for (const { slot, key, row } of changes) this.#buffer(slot, key, row);
+    for (const { slot, key, row, hasExisted } of changes) this.#buffer(slot, key, row, hasExisted);
   }
 
   expiryCutoffMs(slot: Slot): number {

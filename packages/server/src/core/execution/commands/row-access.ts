@@ -101,6 +101,8 @@ export interface RowChange {
   readonly key: Uint8Array;
   /** Null if the key is deleted. */
   readonly row: Row | null;
+  /** True if a transaction or script has written a value to the key, even if it deleted the key afterwards. */
+  readonly hasExisted?: boolean;
 }
 
 /** An in-place change to a row's payload. */

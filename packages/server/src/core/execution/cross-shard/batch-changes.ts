@@ -13,7 +13,7 @@ import {
   withoutPlaceholderExpiry,
 } from "../state-machine/index.ts";
 import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
-import { valueName } from "./batch-rows.ts";
+import { TEMPORARY_ROW, valueName } from "./batch-rows.ts";
 import { type CachedKey, valueIdOf } from "./remote-row-cache.ts";
 import type { RequestResult } from "./types.ts";
 
@@ -52,12 +52,16 @@ export function splitByShard(
   const builders = new Map(shards.all.map((group) => [group, new PartBuilder()]));
   const builderOf = (group: GroupId): PartBuilder => builders.get(group) as PartBuilder;
   for (const { group, slot, key, version } of rows.used) builderOf(group).reads.push({ slot, key, version });
-  for (const [cachedKey, row] of rows.written) {
-    if (row === null && cachedKey.row === null) continue;
+  const addRow = (cachedKey: CachedKey, row: Row | null): void => {
     const { group, slot, key } = cachedKey;
     // The shard adds the placeholder expiry time itself.
     builderOf(group).rows.push({ slot, key, row: row && withoutPlaceholderExpiry(row) });
     if (rows.writers.size > 0) builderOf(group).writers.push(rows.writers.get(cachedKey) ?? NO_WRITER);
+  };
+  for (const [cachedKey, row] of rows.written) {
+    // The shard creates and deletes such a key too, because a client may be watching it while it is missing.
+    if (row === null && rows.temporaryKeys.has(cachedKey)) addRow(cachedKey, TEMPORARY_ROW);
+    addRow(cachedKey, row);
   }
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
     builderOf(shards.shardOf(slot)).values.push({ slot, valueId, pages: [...pages], unlinked: unlinked.flat() });

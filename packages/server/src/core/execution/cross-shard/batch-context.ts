@@ -5,7 +5,7 @@ import type { ScannedKey } from "../../storage/store/index.ts";
 import { type DatabaseChanges, type ExpirySuspension, type Scripts } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { Databases, NO_WRITER, type PageBudget, RowContext, ShardPages } from "../state-machine/index.ts";
-import type { BatchRows } from "./batch-rows.ts";
+import { type BatchRows, TEMPORARY_ROW } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
 import type { WholeKeyspace } from "./whole-keyspace.ts";
@@ -102,6 +102,11 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
     if (isUnexpired && expiresAtMs > 0) running.validUntilMs = Math.min(running.validUntilMs, expiresAtMs);
     if (!isUnexpired) running.writer = NO_WRITER;
     return isUnexpired;
+  }
+
+  protected override reportTemporaryKey(slot: Slot, key: Uint8Array): void {
+    this.#deps.rows.put(slot, key, TEMPORARY_ROW);
+    this.#deps.rows.delete(slot, key);
   }
 
   override keyCount(slot: Slot): number | undefined {

@@ -1,6 +1,6 @@
-import { databaseOf, type Slot } from "../../base/index.ts";
+import { databaseOf, EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
-import { NO_ROW, newRow, type Row, type RowKind, type RowMetadata } from "../../storage/store/index.ts";
+import { NO_ROW, newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import {
   type CommandKeyspace,
   hasPayload,
@@ -23,6 +23,9 @@ export interface WrittenValue {
 
 /** Identifies a value with pages. Value ids are unique only within a shard, so the result includes the slot. */
 export const valueName = (slot: Slot, valueId: number): string => `${slot} ${valueId}`;
+
+/** Stands for the value of a key that is deleted again before anybody can read it. */
+export const TEMPORARY_ROW: Row = newRow(RowKind.string, 0, 0, EMPTY_BYTES);
 
 interface Dependencies {
   readonly cache: RemoteRowCache;
@@ -48,6 +51,8 @@ export class BatchRows implements CommandKeyspace {
   readonly used: CachedKey[] = [];
   /** The write set: the new row of each key, or null if the batch has deleted the key. */
   readonly written: Map<CachedKey, Row | null> = new Map();
+  /** The keys from which the batch has deleted a value that it had written itself. */
+  readonly temporaryKeys: Map<CachedKey, true> = new Map();
   /** The client that has written each key, if it is the only one and does not want invalidations for its own writes. */
   readonly writers: Map<CachedKey, WriterId> = new Map();
   /** The written pages, by `valueName`. */
@@ -182,6 +187,7 @@ export class BatchRows implements CommandKeyspace {
       const isOnlyWriter = before === undefined || this.writers.get(cachedKey) === running.writer;
       undo.set(this.writers, cachedKey, isOnlyWriter ? running.writer : undefined);
     }
+    if (before && row === null) undo.set(this.temporaryKeys, cachedKey, true);
     undo.set(this.written, cachedKey, row);
   }
 
@@ -221,9 +227,10 @@ export class BatchRows implements CommandKeyspace {
   /** Discards the batch's writes to the database, and hides its stored rows. All shards must be locked. */
   clearDatabase(database: number): void {
     const { undo } = this.#deps;
-    for (const cachedKey of this.written.keys()) {
+    for (const [cachedKey, row] of this.written) {
       if (databaseOf(cachedKey.slot) !== database) continue;
-      undo.set(this.written, cachedKey, undefined);
+      if (row !== null) undo.set(this.temporaryKeys, cachedKey, true);
+      undo.set(this.written, cachedKey, this.temporaryKeys.has(cachedKey) ? null : undefined);
       undo.set(this.writers, cachedKey, undefined);
     }
     for (const [name, { slot }] of this.values) {

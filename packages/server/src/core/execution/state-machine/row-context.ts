@@ -229,11 +229,17 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   /** Applies puts and deletes together, so that a value that moves to another key (RENAME) keeps its pages. */
   change(changes: readonly RowChange[]): void {
     this.#retainedValues = valuesIn(this.level, changes);
-    for (const { slot, key, row } of changes) {
-      if (row === null) this.delete(slot, key);
-      else this.put(slot, key, row);
+    for (const { slot, key, row, hasExisted } of changes) {
+      if (row !== null) this.put(slot, key, row);
+      else if (!this.delete(slot, key) && hasExisted === true) this.reportTemporaryKey(slotFor(slot, key), key);
     }
     this.#retainedValues = undefined;
+  }
+
+  /** Tells WATCH and client-side caching of a key that was created and deleted without ever being stored. */
+  protected reportTemporaryKey(slot: Slot, key: Uint8Array): void {
+    this.history?.stored(slot, key);
+    this.notifier.observer?.changed(key, this.notifier.writer);
   }
 
   /**
