@@ -1,5 +1,14 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { groupId, LEVEL_2, LEVEL_3, LEVEL_4, latin1Bytes, META_GROUP, observeCoverage } from "sherd/core/base";
+import {
+  concatBytes,
+  groupId,
+  LEVEL_2,
+  LEVEL_3,
+  LEVEL_4,
+  latin1Bytes,
+  META_GROUP,
+  observeCoverage,
+} from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -37,9 +46,11 @@ class Client {
     })!;
   }
 
-  send(line: string): this {
-    const [name = "", ...args] = line.split(" ");
-    this.#connection.send(encodeCommand([name, ...args.map(latin1Bytes)]));
+  send(...lines: readonly string[]): this {
+    const commands = lines.map((line) => line.split(" "));
+    this.#connection.send(
+      concatBytes(commands.map(([name = "", ...args]) => encodeCommand([name, ...args.map(latin1Bytes)]))),
+    );
     return this;
   }
 
@@ -438,3 +449,48 @@ describe("while a slot moves", () => {
     for (const { replies } of clients) expect(replies[0]).toContain("job");
   });
 });
+
+test.each([
+  ["xread block 0 streams a 0", "xadd a 1 f v", "xadd a 2 f later"],
+  ["xread block 0 streams a b $ $", "xadd a 1 f v", "xadd b 2 f later"],
+  ["blpop a 0", "rpush a v", "rpush a later"],
+])("%s stays blocked if SET replaces the key before the client is served", (line, add, addLater) => {
+  const clients = block(shared, line);
+  const writer = new Client(shared, 1);
+  writer.send(add, "set a text");
+  expect(repliesOf(shared, clients)).toEqual([undefined]);
+  writer.ask(`del ${addLater.split(" ")[1]}`, addLater);
+  expect(repliesOf(shared, clients)[0]).toContain("later");
+});
+
+test("XREAD fails at once if its key has the wrong type, or if an invalid ID follows $", () => {
+  const client = new Client(shared, 0);
+  for (const id of ["$", "0"]) expect(client.ask("set a 1", `xread block 0 streams a ${id}`)).toContain("WRONGTYPE");
+  // The command is repeated so that a tick occurs while it is in flight.
+  for (let count = 0; count < 40; count += 1)
+    expect(client.ask("xread block 0 streams b c $ x")).toContain("Invalid stream ID");
+});
+
+test.each(["a >", "b a > >"])(
+  "XREADGROUP CLAIM on %s is woken by new entries, and by those that become idle",
+  (streams) => {
+    const writer = new Client(shared, 0);
+    writer.ask("xgroup create a g 0 mkstream", "xgroup create b g 0 mkstream");
+    const clients = block(
+      shared,
+      ...[1, 2, 3, 4].map((n) => `xreadgroup group g c${n} block 0 claim 1500 streams ${streams}`),
+    );
+    writer.ask("xadd a 1 f v");
+    expect(repliesOf(shared, clients)).toEqual(['[["a" [["1-0" ["f" "v"] 0 0]]]]', undefined, undefined, undefined]);
+    for (const at of [1, 2]) {
+      shared.waitUntil("the claim", () => clients[at]!.replies.length > 0, 2_100);
+      expect(clients[at]!.replies[0]).toMatch(new RegExp(`"v"\\] (1[5-9]|20)\\d\\d ${at}\\]`));
+    }
+    // A deleted entry stays pending, but must not wake the client again and again.
+    writer.ask("xdel a 1");
+    shared.runFor(3_000);
+    expect(writer.ask("xinfo consumers a g")).toMatch(/"c4" "pending" 0 "idle" \d{3,}/);
+    writer.ask("xgroup destroy a g");
+    expect(repliesOf(shared, clients)[3]).toContain("NOGROUP");
+  },
+);

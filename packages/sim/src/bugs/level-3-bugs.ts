@@ -8,7 +8,10 @@ import { inSpaces } from "./store-bugs.ts";
 import { typeBugs } from "./type-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
-const inTransactions = (change: (context: CommandContext) => Partial<CommandContext>, names: readonly string[]): Sabotage => ({
+const inTransactions = (
+  change: (context: CommandContext) => Partial<CommandContext>,
+  names: readonly string[],
+): Sabotage => ({
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);
     const { run } = spec ?? {};

@@ -72,7 +72,7 @@ export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
     consumer(draw),
     ...count(draw),
     ...wait(draw),
-    ...draw.maybe(["noack"]),
+    ...draw.maybe(["noack"], ["claim", "0"], ["claim", "300"], ["noack", "claim", "50"]),
     ...streams(draw, ">", ">", "0"),
   ],
   xrevrange: (draw) => [draw.key(), to(draw), from(draw), ...count(draw)],

@@ -48,6 +48,7 @@ const names: Arguments = (draw) => [draw.key(), draw.one("-", "[member-1"), draw
 const weights = [
   ["aggregate", "min"],
   ["aggregate", "max"],
+  ["aggregate", "count"],
 ] as const;
 
 /** Returns the timeout of a blocking command, in seconds. */

@@ -1,5 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { ELEMENT_BYTES_MAX } from "../../core/base/index.ts";
+import { ELEMENT_BYTES_MAX, EXPIRES_AT_MS_MAX } from "../../core/base/index.ts";
 import { ITEM_PARTS_MAX, READ_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
 import { type Command, clockMs, firstError, isUnknownCommand, listOf } from "./replies.ts";
 import type { Store } from "./store.ts";
@@ -39,7 +39,7 @@ export function fieldExpiryCommands(key: Uint8Array, fields: readonly Item[]): C
 const MISSING = -2;
 
 /** Redis accepts times that neither sherd nor JSON can hold. They are more than 285,000 years away. */
-const safeTime = (ms: number): number => Math.min(ms, Number.MAX_SAFE_INTEGER);
+const safeTime = (ms: number): number => Math.min(ms, EXPIRES_AT_MS_MAX);
 
 /** Joins the fields of a hash with their replies to HPEXPIRETIME, and drops those that have expired meanwhile. */
 export const withExpiries = (fields: readonly Item[], expiries: readonly RespValue[]): Item[] =>

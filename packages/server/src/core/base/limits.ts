@@ -263,3 +263,6 @@ export const FORWARDS_INFLIGHT_MAX = 16_384;
 export const NODES_MAX = 256;
 export const GROUPS_PER_NODE_MAX = 4_096;
 export const REPLICAS_PER_GROUP_MAX = 7;
+
+/** The latest expiry time, about 285,000 years after 1970. In a stored row, the next integer means no TTL. */
+export const EXPIRES_AT_MS_MAX: number = Number.MAX_SAFE_INTEGER - 1;

@@ -137,6 +137,14 @@ const FIRST_LEVELS = {
   leavesSessionsToSlotOwner: 4,
 
   // Level 4: commands
+  /** An expiry time after EXPIRES_AT_MS_MAX is lowered to it, instead of being refused or taken for no TTL. */
+  clampsExpiryTimes: 4,
+  /** LPOS refuses the rank -2^63. */
+  checksRankRange: 4,
+  /** Unions and intersections of sorted sets have the option AGGREGATE COUNT. */
+  hasAggregateCount: 4,
+  /** XREADGROUP has the option CLAIM, which gives the group an index of delivery times. */
+  hasReadGroupClaim: 4,
   /** Small hashes return their fields in insertion order, and small sets of integers are in numeric order. */
   keepsInsertionOrder: 4,
   /** A reply that is known to exceed its limits is refused before any of it is built or charged for. */

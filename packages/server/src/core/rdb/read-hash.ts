@@ -2,7 +2,7 @@ import { ZiplistReader, ZipmapReader } from "./compact-encodings.ts";
 import { invalid, Type, type Vendor } from "./format.ts";
 import type { Decoding, RdbInput } from "./input.ts";
 import { type Elements, ListpackReader } from "./listpack.ts";
-import { toExpiryMs, type ValueVisitor } from "./value.ts";
+import { toFieldExpiryMs, type ValueVisitor } from "./value.ts";
 
 /** What a value's encoding depends on, beyond its type. */
 export interface Dialect {
@@ -47,7 +47,7 @@ function readPairs(elements: Elements, visitor: ValueVisitor): void {
 function readTriples(elements: ListpackReader, visitor: ValueVisitor): void {
   while (!elements.isAtEnd) {
     const [name, value, ms] = [elements.next(), elements.next(), Number(elements.integer())];
-    visitor.field(name, value, ms === 0 ? 0 : toExpiryMs(ms));
+    visitor.field(name, value, ms === 0 ? 0 : toFieldExpiryMs(ms));
   }
 }
 
@@ -55,7 +55,7 @@ function readTriples(elements: ListpackReader, visitor: ValueVisitor): void {
 function* readRedisFields(input: RdbInput, originMs: number, visitor: ValueVisitor): Decoding<void> {
   for (let left = yield* input.length(); left > 0; left -= 1) {
     const ms = yield* input.length();
-    visitor.field(yield* input.string(), yield* input.string(), ms === 0 ? 0 : toExpiryMs(originMs + ms));
+    visitor.field(yield* input.string(), yield* input.string(), ms === 0 ? 0 : toFieldExpiryMs(originMs + ms));
   }
 }
 
@@ -63,7 +63,7 @@ function* readRedisFields(input: RdbInput, originMs: number, visitor: ValueVisit
 function* readValkeyFields(input: RdbInput, visitor: ValueVisitor): Decoding<void> {
   for (let left = yield* input.length(); left > 0; left -= 1) {
     const [name, value, ms] = [yield* input.string(), yield* input.string(), yield* input.signed(8)];
-    visitor.field(name, value, ms === -1 ? 0 : toExpiryMs(ms));
+    visitor.field(name, value, ms === -1 ? 0 : toFieldExpiryMs(ms));
   }
 }
 

@@ -1,3 +1,5 @@
+import { EXPIRES_AT_MS_MAX } from "../base/index.ts";
+
 /** The values that RDB holds, independent of their encoding. All times are Unix times in milliseconds. */
 
 export type ValueType = "string" | "list" | "set" | "zset" | "hash" | "stream";
@@ -105,4 +107,7 @@ export type ValueSource =
   | { readonly type: "stream"; readonly entries: () => Iterable<StreamEntry>; readonly state: StreamState };
 
 /** Limits a stored expiry time to those that sherd can hold. The result is never 0, which means no TTL. */
-export const toExpiryMs = (ms: number): number => Math.max(1, Math.min(ms, Number.MAX_SAFE_INTEGER));
+export const toExpiryMs = (ms: number): number => Math.max(1, Math.min(ms, EXPIRES_AT_MS_MAX));
+
+/** Works like `toExpiryMs`, but allows one millisecond more, which RESTORE stores below format level 4. */
+export const toFieldExpiryMs = (ms: number): number => Math.max(1, Math.min(ms, Number.MAX_SAFE_INTEGER));

@@ -1,10 +1,10 @@
+import { EXPIRES_AT_MS_MAX, type Rules } from "../../base/index.ts";
 import { err } from "./errors.ts";
+import { isInt64 } from "./integer-text.ts";
 import type { Reply } from "./types.ts";
 
 /** The expiry time of a key or field that has no TTL. */
 export const NO_TTL = 0;
-/** The latest expiry that a row can store without rounding, about 285,000 years after 1970. */
-const EXPIRES_AT_MS_MAX: bigint = BigInt(Number.MAX_SAFE_INTEGER);
 
 /** How a command specifies an expiry: in which unit, and whether as a TTL or as a Unix time. */
 export interface ExpireForm {
@@ -21,14 +21,18 @@ export const invalidExpireTime = (command: string): Reply => err(`invalid expire
 
 /**
  * Converts a time argument to an expiry in milliseconds of log time, which may be in the past or even negative. Returns
- * undefined if a row cannot store it. `nowMs` must be log time, so that every replica computes the same expiry.
+ * undefined if it is out of range. `nowMs` must be log time, so that every replica computes the same expiry.
  */
-export function toExpiryMs(value: number | bigint, form: ExpireForm, nowMs: number): number | undefined {
+export function toExpiryMs(value: number | bigint, form: ExpireForm, nowMs: number, rules: Rules): number | undefined {
   if (typeof value === "number") {
     const ms = value * form.unitMs;
     const near = ms + (form.relative ? nowMs : 0);
-    if (Number.isSafeInteger(ms) && Number.isSafeInteger(near)) return near;
+    if (Number.isSafeInteger(ms) && Math.abs(near) <= EXPIRES_AT_MS_MAX) return near;
   }
-  const moment = BigInt(value) * BigInt(form.unitMs) + (form.relative ? BigInt(nowMs) : 0n);
-  return moment > EXPIRES_AT_MS_MAX || moment < -EXPIRES_AT_MS_MAX ? undefined : Number(moment);
+  const givenMs = BigInt(value) * BigInt(form.unitMs);
+  const exactMs = givenMs + (form.relative ? BigInt(nowMs) : 0n);
+  const roundedMs = Number(exactMs);
+  if (!rules.clampsExpiryTimes) return Number.isSafeInteger(roundedMs) ? roundedMs : undefined;
+  if (!isInt64(givenMs) || !isInt64(exactMs)) return undefined;
+  return Math.max(-EXPIRES_AT_MS_MAX, Math.min(roundedMs, EXPIRES_AT_MS_MAX));
 }

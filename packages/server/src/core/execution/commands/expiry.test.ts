@@ -67,7 +67,7 @@ test("invalid arguments are rejected before replication, with Redis' error texts
   refused("expire k 1.5", "value is not an integer or out of range");
   refused("expire k 9223372036854775808", "value is not an integer or out of range");
   refused("expire k 9223372036854775807", "invalid expire time in 'expire' command");
-  refused("pexpireat k 9223372036854775807", "invalid expire time in 'pexpireat' command");
+  refused("expireat k 9223372036854775807", "invalid expire time in 'expireat' command");
   refused("expire k 1 yy", "Unsupported option yy");
   refused("expire k 1 nx gt", "NX and XX, GT or LT options at the same time are not compatible");
   refused("expire k 1 gt lt", "GT and LT options at the same time are not compatible");

@@ -1,4 +1,4 @@
-import type { Slot } from "../../base/index.ts";
+import { rulesAt, type Slot } from "../../base/index.ts";
 import { newRow } from "../../storage/store/index.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
@@ -73,7 +73,7 @@ function expire(
   if ("type" in conditions) return conditions;
   const value = parseInt64(args[1] as Uint8Array);
   if (value === undefined) return NOT_AN_INTEGER;
-  const momentMs = toExpiryMs(value, form, context.nowMs);
+  const momentMs = toExpiryMs(value, form, context.nowMs, rulesAt(context.level));
   if (momentMs === undefined) return invalidExpireTime(name);
   if (row === null || !holds(conditions, row.expiresAtMs, momentMs)) return ZERO;
   if (momentMs <= context.expiryCutoffMs(slot)) context.delete(slot, key);
@@ -84,12 +84,12 @@ function expire(
 
 function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    check(args) {
+    check(args, rules) {
       const conditions = conditionsOf(args);
       if ("type" in conditions) return conditions;
       const value = parseInt64(args[1] as Uint8Array);
       if (value === undefined) return NOT_AN_INTEGER;
-      return toExpiryMs(value, form, 0) === undefined ? invalidExpireTime(name) : undefined;
+      return toExpiryMs(value, form, 0, rules) === undefined ? invalidExpireTime(name) : undefined;
     },
     run: (context, slot, args) => expire(name, form, context, slot, args),
   };

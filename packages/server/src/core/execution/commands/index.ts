@@ -101,7 +101,7 @@ export { type MigrateOptions, migrateSteps, parseMigrate } from "./serialization
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
 export * as stored from "./stored-values.ts";
-export { entriesReady, servesAllWaiters } from "./streams/blocking.ts";
+export { dependsOnTime, entriesReady, servesAllWaiters } from "./streams/blocking.ts";
 export {
   allCommands,
   commandByName,

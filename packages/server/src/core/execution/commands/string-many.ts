@@ -1,4 +1,4 @@
-import { type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import { type Rules, rulesAt, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "./errors.ts";
@@ -87,12 +87,13 @@ function pairsEnd(args: readonly Uint8Array[]): number {
   return count >= 1 && count <= KEY_COUNT_MAX ? 1 + 2 * count : Number.NaN;
 }
 
-function checkSetAll(args: readonly Uint8Array[]): Reply | undefined {
+function checkSetAll(args: readonly Uint8Array[], rules: Rules): Reply | undefined {
   const end = pairsEnd(args);
   if (Number.isNaN(end)) return INVALID_KEY_COUNT;
   const options = end > args.length ? undefined : parseStringOptions("msetex", args, end);
   if (options === undefined) return SYNTAX_ERROR;
-  const expiry = options.form === undefined ? 0 : parseExpiry("msetex", options.form, options.time as Uint8Array, 0);
+  const expiry =
+    options.form === undefined ? 0 : parseExpiry("msetex", options.form, options.time as Uint8Array, 0, rules);
   return typeof expiry === "number" ? checkPairs("msetex", args.slice(1, end), STRING_BYTES_MAX) : expiry;
 }
 
@@ -105,7 +106,8 @@ const keysOfPairs = (args: readonly Uint8Array[]): Uint8Array[] =>
 
 function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const { nx, xx, keepTtl, form, time } = optionsOf(args);
-  const expiry = form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs);
+  const expiry =
+    form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs, rulesAt(context.level));
   if (typeof expiry !== "number") return expiry;
   const keys = keysOfPairs(args);
   const existing = countExisting(context, slot, args.slice(1, pairsEnd(args)));

@@ -1,3 +1,4 @@
+import { type Rules } from "../../base/index.ts";
 import { NOT_AN_INTEGER } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, invalidExpireTime, PX, PXAT, toExpiryMs } from "./expire-time.ts";
 import { parseAnyInteger } from "./integer-text.ts";
@@ -97,9 +98,15 @@ function addOptionWithValue(options: StringOptions, name: Uint8Array, value: Uin
  * Converts a time argument to an expiry time, or returns an error. Unlike in EXPIRE, the argument must be positive. An
  * argument check has no context, and passes 0 as `nowMs`.
  */
-export function parseExpiry(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
+export function parseExpiry(
+  command: string,
+  form: ExpireForm,
+  time: Uint8Array,
+  nowMs: number,
+  rules: Rules,
+): number | Reply {
   const value = parseAnyInteger(time);
   if (value === undefined) return NOT_AN_INTEGER;
   if (value <= 0) return invalidExpireTime(command);
-  return toExpiryMs(value, form, nowMs) ?? invalidExpireTime(command);
+  return toExpiryMs(value, form, nowMs, rules) ?? invalidExpireTime(command);
 }

@@ -11,7 +11,7 @@
  * that the key's row is not in memory. In that case the handler runs again when the row has been fetched.
  */
 
-import { assert, type Slot } from "../../base/index.ts";
+import { assert, type Rules, rulesAt, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
@@ -23,15 +23,7 @@ import { isWord } from "./keywords.ts";
 import { meetsCondition } from "./string-conditions.ts";
 import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import {
-  bulkOf,
-  CHECK_VALUE,
-  checksWithLimit,
-  isStringOrMissing,
-  putString,
-  stringBytesMaxOf,
-  valueTooLong,
-} from "./string-row.ts";
+import { bulkOf, CHECK_VALUE, isStringOrMissing, putString, stringBytesMaxOf, valueTooLong } from "./string-row.ts";
 import {
   ABORTED,
   type CommandContext,
@@ -56,7 +48,7 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : NO_TTL;
   // `form` is EX, PX, EXAT or PXAT.
   if (options.form !== undefined) {
-    const expiry = parseExpiry("set", options.form, options.time as Uint8Array, context.nowMs);
+    const expiry = parseExpiry("set", options.form, options.time as Uint8Array, context.nowMs, rulesAt(context.level));
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
@@ -84,14 +76,14 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
  * Validates the arguments of SET before it is replicated. Below format level 3, `bytesMax` is lower, and conditions
  * such as IFEQ are not accepted.
  */
-function checkSet(args: readonly Uint8Array[], bytesMax: number, acceptsConditions: boolean): Reply | undefined {
-  const error = valueTooLong(args[1] as Uint8Array, bytesMax);
+function checkSet(args: readonly Uint8Array[], rules: Rules): Reply | undefined {
+  const error = valueTooLong(args[1] as Uint8Array, stringBytesMaxOf(rules));
   if (error !== undefined || args.length === 2) return error;
   const options = parseStringOptions("set", args, 2);
-  if (options === undefined || (options.condition !== undefined && !acceptsConditions)) return SYNTAX_ERROR;
+  if (options === undefined || (options.condition !== undefined && !rules.hasSetComparisons)) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
   // The current time is not known before the command is in the log, so 0 stands in for it.
-  const expiry = parseExpiry("set", options.form, options.time as Uint8Array, 0);
+  const expiry = parseExpiry("set", options.form, options.time as Uint8Array, 0, rules);
   return typeof expiry === "number" ? undefined : expiry;
 }
 
@@ -108,14 +100,14 @@ function readsValue(args: readonly Uint8Array[]): boolean {
 /** Implements SETEX and PSETEX, whose arguments are key, TTL and value. */
 function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    ...checksWithLimit((args, bytesMax) => {
-      const expiry = parseExpiry(name, form, args[1] as Uint8Array, 0);
-      return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array, bytesMax) : expiry;
-    }),
+    check(args, rules) {
+      const expiry = parseExpiry(name, form, args[1] as Uint8Array, 0, rules);
+      return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array, stringBytesMaxOf(rules)) : expiry;
+    },
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return ABORTED;
-      const expiry = parseExpiry(name, form, args[1] as Uint8Array, context.nowMs);
+      const expiry = parseExpiry(name, form, args[1] as Uint8Array, context.nowMs, rulesAt(context.level));
       if (typeof expiry !== "number") return expiry;
       putString(context, slot, key, args[2] as Uint8Array, expiry);
       return OK;
@@ -135,7 +127,13 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   if (options.persist) expiresAtMs = NO_TTL;
   if (options.form !== undefined) {
     // `check` has not validated the time, because Redis reports an invalid time only if the key exists.
-    const expiry = parseExpiry("getex", options.form, options.time as Uint8Array, context.nowMs);
+    const expiry = parseExpiry(
+      "getex",
+      options.form,
+      options.time as Uint8Array,
+      context.nowMs,
+      rulesAt(context.level),
+    );
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
@@ -194,7 +192,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     events: SET,
     // For admission control, `values` gives the keys whose values the command reads. A plain SET reads no value.
     cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
-    check: (args, rules) => checkSet(args, stringBytesMaxOf(rules), rules.hasSetComparisons),
+    check: checkSet,
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;

@@ -4,8 +4,8 @@
  */
 
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { LEVEL_2, LEVEL_3, latin1Bytes } from "../../base/index.ts";
+import { describe, expect, test } from "vitest";
+import { LEVELS, latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { Entries, isAdmitted, Replica } from "./testing/replica.ts";
 
@@ -62,7 +62,7 @@ const FAMILIES: Record<string, Family> = {
       bzmpop 1 1 K max count 1; bzpopmin K 1; bzpopmax K 1; zremrangebyrank K 0 1; zremrangebyscore K 0 (1;
       zrangestore D K 0 1; zrangestore D K 0 1 rev; zrangestore D K 0 9 byscore limit 0 1; zdiffstore D 1 K;
       zrangestore D K + - bylex rev limit 0 1; zunionstore D 2 K K weights 1 -1; zinterstore D 2 K K weights 1 -1;
-      geoadd K 1 1 a; sort K by nosort limit 1 2 desc store D`,
+      zunionstore D 2 K K weights 1 -1 aggregate count; geoadd K 1 1 a; sort K by nosort limit 1 2 desc store D`,
     uses: `zincrby K -inf a; zrange K 0 -1 withscores; geopos K a; geohash K a; geodist K a b; zpopmin D;
       geosearchstore D K frommember a byradius 1 km storedist; zunionstore D 2 K D`,
   },
@@ -80,7 +80,7 @@ const FAMILIES: Record<string, Family> = {
       xtrim K maxlen ~ 1 limit 1; xtrim K minid ~ 2-1 limit 1; xtrim K maxlen 1 acked; xdel K 1-1; xack K g 1-1;
       xsetid K 9-1 entriesadded 5 maxdeletedid 1-0; xgroup create K h 1-1 entriesread 1; xgroup setid K g 1-1 entriesread 1;
       xreadgroup group g c count 1 block 1 streams K >; xreadgroup group g c count 1 streams K 1-0;
-      xreadgroup group g d claim 0 streams K >; xclaim K g d 0 1-1 idle 1; xclaim K g d 0 1-1 time 1;
+      xreadgroup group g d count 1 claim 0 streams K >; xclaim K g d 0 1-1 idle 1; xclaim K g d 0 1-1 time 1;
       xclaim K g d 0 3-1 force retrycount 1 lastid 3-1; xautoclaim K g d 0 0-0 count 1; xdelex K delref ids 1 1-1;
       xackdel K g acked ids 1 1-1; xpending K g idle 0 (0-1 (9-1 5; xinfo stream K full count 1; xrange K (0-1 (9-1 count 1`,
     uses: `xinfo stream K full; xadd K * f v; xadd K * f v; xreadgroup group g c streams K >; xreadgroup group h c streams K >;
@@ -107,43 +107,103 @@ function withExtremes(line: string): fc.Arbitrary<string> {
   });
 }
 
-/** In a transaction, commands do not take their fast paths. */
-function runCase({ setup, uses }: Family, write: string, level: number, isInTransaction: boolean): void {
-  const log = new Entries().raise(level);
-  const replica = new Replica(1 << 30);
-  const run = (text: string): void => {
+/** Returns the line with each of its numbers replaced by each extreme in turn. */
+const withEachExtreme = (line: string): string[] =>
+  [...line.matchAll(NUMBER)].flatMap(({ 0: number, index }) =>
+    EXTREMES.map((extreme) => line.slice(0, index) + extreme + line.slice(index + number.length)),
+  );
+
+class Shard {
+  readonly #log: Entries;
+  readonly #replica = new Replica(1 << 30);
+  readonly #level: number;
+  /** In a transaction, commands do not take their fast paths. */
+  isInTransaction = false;
+
+  constructor(level: number) {
+    this.#level = level;
+    this.#log = new Entries().raise(level);
+  }
+
+  run(text: string): void {
     for (const line of linesOf(text)) {
       const [name = "", ...args] = line.split(" ");
-      if (!isAdmitted([name, ...args])) continue;
-      if (name === "restore") {
-        const payload = latin1Bytes(replica.read("dump {ccg}K").slice(1, -1));
-        log.addWords(name, ...args.map((arg) => (arg === "PAYLOAD" ? payload : arg)));
-      } else log.add(isInTransaction ? `exec ${line}` : line);
-      replica.apply(log);
+      if (name === "restore" && isAdmitted([name, ...args])) {
+        this.#replica.apply(this.#log);
+        const payload = latin1Bytes(this.#replica.read("dump {ccg}K").slice(1, -1));
+        this.#log.addWords(name, ...args.map((arg) => (arg === "PAYLOAD" ? payload : arg)));
+      } else if (isAdmitted([name, ...args], this.#level)) this.#log.add(this.isInTransaction ? `exec ${line}` : line);
     }
-  };
-  const copy = (): void => {
-    if (replica.read("exists {ccg}K") === "0") return;
-    run("restore D 0 PAYLOAD replace");
-    expect([...replica.replies.values()].at(-1), "the reply to RESTORE").not.toMatch(/error/);
-  };
-  run(`${setup}; ${write}`);
-  // SETBIT and BITFIELD can create a string that would take too long to copy.
-  if (/^\d{7,}$/.test(replica.read("strlen {ccg}K"))) return;
-  copy();
-  run(`${uses.replaceAll(" K", " D")}; ${write}; ${uses}; ${USES_OF_ANY_KEY}`);
-  replica.flush();
-  replica.crash();
-  log.logTimeMs += 10_000;
-  run("pttl K");
-  copy();
-  run(`${uses}; del K D`);
+    this.#replica.apply(this.#log);
+  }
+
+  /** Returns the values and TTLs, or undefined for a string that would take too long to copy, as SETBIT can create. */
+  contents(): string | undefined {
+    if (/^\d{7,}$/.test(this.#replica.read("strlen {ccg}K"))) return undefined;
+    return linesOf("dump K; dump D; pttl K; pttl D")
+      .map((line) => this.#replica.read(line))
+      .join();
+  }
+
+  #copy(): void {
+    if (this.#replica.read("exists {ccg}K") === "0") return;
+    this.run("restore D 0 PAYLOAD replace");
+    expect([...this.#replica.replies.values()].at(-1), "the reply to RESTORE").not.toMatch(/error/);
+  }
+
+  /** Uses, copies and reloads what `write` has stored. */
+  useResult({ uses }: Family, write: string): void {
+    this.#copy();
+    this.run(`${uses.replaceAll(" K", " D")}; ${write}; ${uses}; ${USES_OF_ANY_KEY}`);
+    this.#replica.flush();
+    this.#replica.crash();
+    this.#log.logTimeMs += 10_000;
+    this.run("pttl K");
+    this.#copy();
+    this.run(`${uses}; del K D`);
+  }
 }
 
-test.each(Object.entries(FAMILIES))("no number makes a command on %s throw", (_, family) => {
+function runCase(family: Family, write: string, level: number, isInTransaction: boolean): void {
+  const shard = new Shard(level);
+  shard.isInTransaction = isInTransaction;
+  shard.run(`${family.setup}; ${write}`);
+  if (shard.contents() !== undefined) shard.useResult(family, write);
+}
+
+const LEVELS_WITH_COLLECTIONS = LEVELS.slice(1);
+
+// Many cases store the same data, so each distinct result is used only once. A higher scale adds the older levels.
+describe.each(LEVELS_WITH_COLLECTIONS.slice(-scaled(1)))("at format level %i", (level) => {
+  test.each(Object.entries(FAMILIES))("no single number makes a command on %s throw", (_, family) => {
+    const seen = new Set<string | undefined>([undefined]);
+    for (const template of linesOf(family.writes)) {
+      expect(isAdmitted(template.split(" ")), template).toBe(true);
+      const shard = new Shard(level);
+      const initial = (): void => shard.run(`del K D; ${family.setup}`);
+      initial();
+      const unchanged = shard.contents();
+      for (const write of withEachExtreme(template).filter((line) => isAdmitted(line.split(" "), level))) {
+        const runOnce = (): void => {
+          shard.run(write);
+          const contents = shard.contents();
+          if (contents !== unchanged) initial();
+          if (!seen.has(contents)) runCase(family, write, level, seen.add(contents).size % 2 === 0);
+        };
+        for (const isInTransaction of [false, true]) {
+          shard.isInTransaction = isInTransaction;
+          expect(runOnce, write).not.toThrow();
+        }
+      }
+    }
+  });
+});
+
+test.each(Object.entries(FAMILIES))("random pairs of numbers make no command on %s throw", (_, family) => {
   const write = fc.oneof(...linesOf(family.writes).map(withExtremes)).filter((line) => isAdmitted(line.split(" ")));
+  const level = fc.constantFrom(...LEVELS_WITH_COLLECTIONS);
   fc.assert(
-    fc.property(write, fc.constantFrom(LEVEL_2, LEVEL_3), fc.boolean(), (...given) => runCase(family, ...given)),
-    { seed: 1, numRuns: scaled(6) },
+    fc.property(write, level, fc.boolean(), (...given) => runCase(family, ...given)),
+    { numRuns: scaled(6) },
   );
 });

@@ -4,6 +4,7 @@ import {
   ABORTED,
   type CommandSpec,
   commandByName,
+  dependsOnTime,
   entriesReady,
   integer,
   needsCoordinator,
@@ -86,6 +87,8 @@ export class BlockedClients implements ReadyKeyTracker {
   readonly #waiters: Set<Waiter> = new Set();
   readonly #waitersById: Map<number, Waiter> = new Map();
   #pollCount = 0;
+  /** The time that reads used at the last tick. Log time alone would stand still in an idle shard. */
+  #clockMs = 0;
   /** The keys that the last command has written, in order. */
   readonly #written: Set<WaitedKey> = new Set();
   /** Keys that were not written but may now have elements for other clients. */
@@ -273,7 +276,8 @@ export class BlockedClients implements ReadyKeyTracker {
   #countOf({ kind, slot, key, condition }: WaitedKey): number {
     const spec = condition !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = condition === undefined ? [key] : [key, condition];
-    const reply = this.#stateMachine().reads.run(spec, slot, args, 0, Number.POSITIVE_INFINITY, 0);
+    const clockMs = condition !== undefined && dependsOnTime(condition) ? this.#clockMs : 0;
+    const reply = this.#stateMachine().reads.run(spec, slot, args, clockMs, Number.POSITIVE_INFINITY, 0);
     const isExclusive = condition === undefined || !servesAllWaiters(condition);
     // A value that is not in memory may have elements. The woken client finds out.
     if (reply === ABORTED) return isExclusive ? 1 : FOR_ALL;
@@ -305,7 +309,9 @@ export class BlockedClients implements ReadyKeyTracker {
     for (const { waiter, reply } of replies) waiter.done(reply);
   }
 
-  tick(nowMs: number): void {
+  /** `nowMs` is monotonic, and `clockMs` is the time that a read would use now. */
+  tick(nowMs: number, clockMs = 0): void {
+    this.#clockMs = clockMs;
     if (this.#keys.size === 0) return;
     for (const waiter of this.#waiters) {
       if (nowMs < waiter.untilMs) continue;
@@ -313,6 +319,7 @@ export class BlockedClients implements ReadyKeyTracker {
       if (waiter.assignedKey !== undefined) this.#toRecheck.add(waiter.assignedKey);
     }
     for (const key of this.#keys.values()) {
+      if (key.condition !== undefined && dependsOnTime(key.condition)) this.#toRecheck.add(key);
       for (
         let [first] = key.offers;
         first !== undefined && nowMs - first.offeredMs >= OFFER_TIMEOUT_MS;

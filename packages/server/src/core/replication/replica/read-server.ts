@@ -147,7 +147,7 @@ export class ReadServer {
    * admission, because their clients may have gone. The sender repeats those that are still wanted.
    */
   tick(nowMs: number, timeoutExtensionMs = 0): void {
-    this.#keyReads.blockedClients.tick(nowMs);
+    this.#keyReads.blockedClients.tick(nowMs, this.#nowMs());
     this.#keyReads.exports.tick(nowMs);
     // Recreate the Set, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     if (this.#awaitingCallback.size > 0) this.#awaitingCallback = new Set(this.#awaitingCallback);

@@ -4,12 +4,14 @@ import {
   allCommands,
   type BlockingRequest,
   type CommandSpec,
+  dependsOnTime,
   isWrite,
   keysOf,
   NIL_ARRAY,
   type NodeHandlers,
   needsCoordinator,
   type Reply,
+  servesAllWaiters,
   slotOfKey,
 } from "../../execution/commands/index.ts";
 import { NO_POLL_ID } from "../../execution/state-machine/index.ts";
@@ -51,6 +53,8 @@ class BlockedClient implements Poller {
   /** The value of `NodeApi.ownerChanges` when the polls were divided among the shards. */
   #ownerChanges: number;
   #isOver = false;
+  /** A first reply has shown that no key had the wrong type when the client blocked. */
+  #hasCheckedTypes = false;
   /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
   #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
@@ -75,7 +79,10 @@ class BlockedClient implements Poller {
       if (this.#isOver) return;
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
-      this.#blocking = this.#spec.blocks?.(this.#args) as BlockingRequest;
+      // With an invalid ID the command does not block, and its attempt fails.
+      const blocking = this.#spec.blocks?.(this.#args);
+      this.#blocking = blocking ?? this.#blocking;
+      this.#hasCheckedTypes = blocking !== undefined;
       this.#attempt(this.#args);
     });
   }
@@ -97,12 +104,19 @@ class BlockedClient implements Poller {
 
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
     this.#execute(this.#spec, args, (reply, isCoordinated) => {
+      const isReplaced = this.#meansReplacedKey(reply);
+      this.#hasCheckedTypes = true;
+      // The replaced key may be another one than the offered key.
+      if (isReplaced && offer !== undefined && !this.#isOver && keysOf(this.#spec, args).length > 1)
+        return this.#attempt(this.#blocking.from(offer.at, offer.countMax), offer);
       // The leader withdraws an offer when it sees the command in its log. It does not see a command that has failed,
-      // or one that the coordinator has run, so such an offer must be released explicitly.
-      if (isCoordinated || reply.type === "error") offer?.release();
+      // or one that the coordinator has run, so such an offer must be released explicitly. The same goes for idle
+      // entries, whose number need not fall when some are claimed.
+      if (isCoordinated || reply.type === "error" || this.#blocking.keyConditions?.some(dependsOnTime) === true)
+        offer?.release();
       if (this.#isOver) return;
       if (isWrite(this.#spec)) this.#recordWrite(args, isCoordinated);
-      if (reply.type !== "nil" && reply.type !== "nilArray") this.#finish(reply);
+      if (reply.type !== "nil" && reply.type !== "nilArray" && !isReplaced) this.#finish(reply);
       else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
       else if (this.#hasTimedOut) this.#finish(NIL_ARRAY);
       else {
@@ -111,6 +125,16 @@ class BlockedClient implements Poller {
         this.#polls.renew();
       }
     });
+  }
+
+  /**
+   * As in Redis, a client stays blocked if its key gets a value of another type. The exceptions are XREADGROUP, and a
+   * command with a destination key, which may be the cause of the error.
+   */
+  #meansReplacedKey(reply: Reply): boolean {
+    if (!this.#hasCheckedTypes || reply.type !== "error" || reply.kind !== "WRONGTYPE") return false;
+    const { keys, keyConditions } = this.#blocking;
+    return keyConditions?.every(servesAllWaiters) ?? keysOf(this.#spec, this.#args).length === keys.length;
   }
 
   #dropPolls(): void {

@@ -4,8 +4,8 @@ import { PAGING, type Paging } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { compareOnWire, compareValues } from "../testing/as-redis.ts";
 import { type Command, sequenceOf } from "../testing/random-commands.ts";
-import { BEFORE_SCANS, optionsOfRedis8, optionsOfValkey } from "../testing/random-options.ts";
-import { deletingWithPolicies, groupsOfConsumers, streams } from "../testing/random-streams.ts";
+import { aggregatingCounts, BEFORE_SCANS, optionsOfRedis8, optionsOfValkey } from "../testing/random-options.ts";
+import { deletingWithPolicies, groupsOfConsumers, readingWithClaim, streams } from "../testing/random-streams.ts";
 import { geo, hyperloglogs, sorting } from "../testing/random-types.ts";
 import {
   hashes,
@@ -119,6 +119,25 @@ set s v ; geoadd s 1 1 a ; geopos s ; georadius s 0 0 1 m ; geosearchstore s non
   .split(/ ; |\n/)
   .map((line) => line.split(" "));
 
+/** Expiry times and ranks at the limits of 53 and 64 bits. PERSIST shows whether a TTL was set. */
+const EXTREME_CASES = [2n ** 53n - 1n, 2n ** 63n / 1000n, 2n ** 63n / 1000n + 1n, 2n ** 63n - 1n, 2n ** 63n]
+  .flatMap((size) => [size, -size])
+  .flatMap((n) => [
+    `lpos none a rank ${n}`,
+    ...["expire", "pexpire", "expireat", "pexpireat"].flatMap((name) => [
+      `${name} k ${n}`,
+      `h${name} h ${n} fields 1 f`,
+    ]),
+    ...["setex", "psetex"].map((name) => `${name} k ${n} v`),
+    ...["ex", "px", "exat", "pxat"].flatMap((form) =>
+      ["set k v ?", "getex k ?", "msetex 1 k v ?", "hgetex h ? fields 1 f", "hsetex h ? fields 1 f v"].map((line) =>
+        line.replace("?", `${form} ${n}`),
+      ),
+    ),
+  ])
+  .flatMap((line) => ["set k v", "hset h f v", line, "persist k", "hpersist h fields 1 f"])
+  .map((line) => line.split(" "));
+
 // Valkey is the reference for commands that Redis 7.0 lacks, and for streams, where it has fixed bugs of Redis 7.0.
 describe.skipIf(newer === undefined)("as Valkey", () => {
   compareWith(
@@ -133,7 +152,7 @@ describe.skipIf(newer === undefined)("as Valkey", () => {
       ["SORT", sequenceOf(sorting)],
       ["newer options", sequenceOf(optionsOfValkey).map((commands) => [...BEFORE_SCANS, ...commands])],
     ],
-    [...WRONG_IN_TWO_WAYS, ...GEO_CASES],
+    [...WRONG_IN_TWO_WAYS, ...GEO_CASES, ...EXTREME_CASES],
   );
 });
 
@@ -143,7 +162,12 @@ describe.skipIf(newest === undefined)("as Redis 8", () => {
     [
       ["conditions and digests", sequenceOf(optionsOfRedis8)],
       ["deletion policies of streams", deletingWithPolicies],
+      ["XREADGROUP with CLAIM", readingWithClaim],
+      ["AGGREGATE COUNT", sequenceOf(aggregatingCounts)],
     ],
-    [["xdelex", "none", "ids", "1", "x"]],
+    [
+      ["xdelex", "none", "ids", "1", "x"],
+      ["xread", "claim", "x", "streams", "s", "0"],
+    ],
   );
 });

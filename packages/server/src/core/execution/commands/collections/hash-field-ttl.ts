@@ -1,4 +1,4 @@
-import type { Slot } from "../../../base/index.ts";
+import { type Rules, rulesAt, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import { abortable, ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
@@ -61,10 +61,10 @@ function onlyFields(args: Args, failure?: Reply): Args {
 const timedFields = (args: Args): Args => onlyFields(args, SYNTAX_ERROR);
 
 /** Converts a TTL or timestamp argument to an absolute expiry time, which may be in the past. */
-function expiryTimeOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number): number {
+function expiryTimeOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number, rules: Rules): number {
   const value = parseInt64(time);
   if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
-  const expiryMs = value < 0n ? undefined : toExpiryMs(value, form, nowMs);
+  const expiryMs = value < 0n ? undefined : toExpiryMs(value, form, nowMs, rules);
   if (expiryMs === undefined) throw new ReplyError(invalidExpireTime(name));
   return expiryMs;
 }
@@ -109,13 +109,13 @@ function expireOptions(args: Args): { readonly conditions: Conditions; readonly 
 
 function expireCommand(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    check: toCheck((args) => {
+    check: toCheck((args, rules) => {
       expireOptions(args);
-      expiryTimeOf(name, form, arg(args, 1), 0);
+      expiryTimeOf(name, form, arg(args, 1), 0, rules);
     }),
     run(context, slot, args) {
       const { conditions, fields } = expireOptions(args);
-      const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs);
+      const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs, rulesAt(context.level));
       return eachField(context, slot, arg(args, 0), fields, NO_FIELD, (hash, field) => {
         if (!holds(conditions, hash.expiresAtMs, expiryMs)) return ZERO;
         return applyExpiry(hash, field, expiryMs) ? ONE : REMOVED;
@@ -173,8 +173,12 @@ function fieldOptions(args: Args, keywords: readonly string[], size: 1 | 2): Fie
  * Returns the requested expiry time, or undefined if there is none. Callers open the key first, because a wrong type is
  * reported before an invalid time.
  */
-const requestedExpiry = (name: string, { form, time }: FieldOptions, nowMs: number): number | undefined =>
-  form === undefined ? undefined : expiryTimeOf(name, form, time as Uint8Array, nowMs);
+const requestedExpiry = (
+  name: string,
+  { form, time }: FieldOptions,
+  nowMs: number,
+  rules: Rules,
+): number | undefined => (form === undefined ? undefined : expiryTimeOf(name, form, time as Uint8Array, nowMs, rules));
 
 const getOptions = (args: Args): FieldOptions => fieldOptions(args, ["persist"], 1);
 const setOptions = (args: Args): FieldOptions => fieldOptions(args, ["nx", "xx", "fnx", "fxx", "keepttl"], 2);
@@ -182,7 +186,7 @@ const setOptions = (args: Args): FieldOptions => fieldOptions(args, ["nx", "xx",
 function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const options = getOptions(args);
   const found = Hash.find(context, slot, arg(args, 0));
-  const expiryMs = requestedExpiry("hgetex", options, context.nowMs);
+  const expiryMs = requestedExpiry("hgetex", options, context.nowMs, rulesAt(context.level));
   return eachFieldOf(found, options.fields, NIL, (hash, field) => {
     const value = bulk(hash.fieldValue);
     if (expiryMs !== undefined) applyExpiry(hash, field, expiryMs);
@@ -199,7 +203,7 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const { flags } = options;
   const hash = Hash.open(context, slot, arg(args, 0));
   if (hash.row === null ? flags.has("xx") : flags.has("nx")) return ZERO;
-  const expiryMs = requestedExpiry("hsetex", options, context.nowMs) ?? 0;
+  const expiryMs = requestedExpiry("hsetex", options, context.nowMs, rulesAt(context.level)) ?? 0;
   const fields = options.fields.filter((_, at) => at % 2 === 0);
   if (flags.has("fnx") || flags.has("fxx")) {
     let matching = 0;

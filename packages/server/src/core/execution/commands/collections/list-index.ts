@@ -1,9 +1,10 @@
-import { bytesEqual, EMPTY_BYTES, rulesAt, type Slot } from "../../../base/index.ts";
+import { bytesEqual, EMPTY_BYTES, type Rules, rulesAt, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { emits } from "../events/rules.ts";
+import { INT64_MIN, parseAnyInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer, replyObjectsMax } from "../replies.ts";
 import { tooManyElements } from "../reply-errors.ts";
@@ -24,6 +25,7 @@ const NO_SUCH_KEY = err("no such key");
 const OUT_OF_RANGE = err("index out of range");
 const COUNT_NEGATIVE = err("COUNT can't be negative");
 const MAXLEN_NEGATIVE = err("MAXLEN can't be negative");
+const RANK_OUT_OF_RANGE = err("value is out of range, value must between -9223372036854775807 and 9223372036854775807");
 const RANK_ZERO = err(
   "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
 );
@@ -150,7 +152,7 @@ interface PositionOptions {
   readonly lengthMax: number;
 }
 
-function positionOptions(args: Args): PositionOptions {
+function positionOptions(args: Args, rules: Rules): PositionOptions {
   let rank = 1;
   let count: number | undefined;
   let lengthMax = 0;
@@ -160,6 +162,8 @@ function positionOptions(args: Args): PositionOptions {
     if (option === "rank") {
       rank = parseInteger(arg(args, at + 1));
       if (rank === 0) throw new ReplyError(RANK_ZERO);
+      if (rules.checksRankRange && parseAnyInteger(arg(args, at + 1)) === INT64_MIN)
+        throw new ReplyError(RANK_OUT_OF_RANGE);
     } else if (option === "count") count = parseIntegerAtLeast(arg(args, at + 1), 0, COUNT_NEGATIVE);
     else if (option === "maxlen") lengthMax = parseIntegerAtLeast(arg(args, at + 1), 0, MAXLEN_NEGATIVE);
     else throwSyntaxError();
@@ -168,7 +172,7 @@ function positionOptions(args: Args): PositionOptions {
 }
 
 function position(context: CommandContext, slot: Slot, args: Args): Reply {
-  const { rank, count, lengthMax } = positionOptions(args);
+  const { rank, count, lengthMax } = positionOptions(args, rulesAt(context.level));
   const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return count === undefined ? NIL : array([]);
   const indexes: number[] = [];

@@ -1,4 +1,4 @@
-import { type Level, rulesAt, type Slot } from "../../../base/index.ts";
+import { type Level, type Rules, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   abortCommand,
   BufferedCollection,
@@ -31,7 +31,7 @@ import { HASH_BYTES, SET, SORTED_SET } from "./types.ts";
 
 type Args = readonly Uint8Array[];
 type Operation = "union" | "inter" | "diff";
-type Aggregate = "sum" | "min" | "max";
+type Aggregate = "sum" | "min" | "max" | "count";
 
 const NOT_A_WEIGHT = err("weight value is not a float");
 const LIMIT_NEGATIVE = err("LIMIT can't be negative");
@@ -43,8 +43,8 @@ interface Combination {
   readonly withScores: boolean;
 }
 
-/** Parses `numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]` at position `from`. */
-function combination(name: string, operation: Operation, args: Args, from: number): Combination {
+/** Parses `numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE function] [WITHSCORES]` at position `from`. */
+function combination(name: string, operation: Operation, args: Args, from: number, rules: Rules): Combination {
   const { keys, end } = parseNumkeys(
     args,
     from,
@@ -63,7 +63,8 @@ function combination(name: string, operation: Operation, args: Args, from: numbe
     } else if (isWeighted && option === "aggregate" && at + 1 < args.length) {
       at += 1;
       const how = word(arg(args, at));
-      if (how !== "sum" && how !== "min" && how !== "max") throwSyntaxError();
+      if (how !== "sum" && how !== "min" && how !== "max" && (how !== "count" || !rules.hasAggregateCount))
+        throwSyntaxError();
       aggregate = how;
     } else if (from === 0 && option === "withscores") withScores = true;
     else throwSyntaxError();
@@ -185,7 +186,9 @@ function combine(
   target?: Uint8Array,
 ): ElementBatch {
   return withTemporaryMemory(context, () => {
-    const sources = sourcesOf(context, slot, given.keys, operation, target);
+    let sources = sourcesOf(context, slot, given.keys, operation, target);
+    // COUNT is the sum of the weights.
+    if (given.aggregate === "count") sources = sources.map((source) => ({ ...source, score: () => 1 }));
     if (operation === "union") return union(sources, given, context.level);
     return operation === "inter" ? intersect(sources, given) : subtract(sources);
   });
@@ -194,7 +197,7 @@ function combine(
 const combineAndReply =
   (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
-    const given = combination(name, operation, args, 0);
+    const given = combination(name, operation, args, 0, rulesAt(context.level));
     const members = inOrderOfScores(combine(context, slot, operation, given));
     checkItemsSize(context, members.count);
     const order = members.sorted();
@@ -212,7 +215,7 @@ const combineAndReply =
 const combineAndStore =
   (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
-    const given = combination(name, operation, args, 1);
+    const given = combination(name, operation, args, 1, rulesAt(context.level));
     const members = combine(context, slot, operation, given, arg(args, 0));
     return storeSet(context, slot, arg(args, 0), (set) => set.fill(members));
   };
@@ -228,7 +231,8 @@ export function cardOptions(args: Args): { readonly keys: Args; readonly limit: 
 export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
   {
     name: "zunion",
-    syntax: "ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+    syntax:
+      "ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
     summary: "Returns the union of sorted sets.",
     since: "6.2.0",
     complexity: "O(N log N) for N members in all sets",
@@ -239,12 +243,13 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    check: toCheck((args) => combination("zunion", "union", args, 0)),
+    check: toCheck((args, rules) => combination("zunion", "union", args, 0, rules)),
     run: combineAndReply("zunion", "union"),
   },
   {
     name: "zinter",
-    syntax: "ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+    syntax:
+      "ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
     summary: "Returns the intersection of sorted sets.",
     since: "6.2.0",
     complexity: "O(N K log M) for K sets, of which the smallest has N members and the largest has M",
@@ -255,7 +260,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    check: toCheck((args) => combination("zinter", "inter", args, 0)),
+    check: toCheck((args, rules) => combination("zinter", "inter", args, 0, rules)),
     run: combineAndReply("zinter", "inter"),
   },
   {
@@ -271,12 +276,13 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     ...numkeysLayout(0),
-    check: toCheck((args) => combination("zdiff", "diff", args, 0)),
+    check: toCheck((args, rules) => combination("zdiff", "diff", args, 0, rules)),
     run: combineAndReply("zdiff", "diff"),
   },
   {
     name: "zunionstore",
-    syntax: "ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+    syntax:
+      "ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
     summary: "Stores the union of sorted sets and returns its size.",
     since: "2.0.0",
     complexity: "O(N log N) for N members in all sets",
@@ -288,12 +294,13 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zunionstore"),
     ...numkeysLayout(1, true),
-    check: toCheck((args) => combination("zunionstore", "union", args, 1)),
+    check: toCheck((args, rules) => combination("zunionstore", "union", args, 1, rules)),
     run: combineAndStore("zunionstore", "union"),
   },
   {
     name: "zinterstore",
-    syntax: "ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+    syntax:
+      "ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
     summary: "Stores the intersection of sorted sets and returns its size.",
     since: "2.0.0",
     complexity: "O(N K log M) for K sets, of which the smallest has N members and the largest has M",
@@ -305,7 +312,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zinterstore"),
     ...numkeysLayout(1, true),
-    check: toCheck((args) => combination("zinterstore", "inter", args, 1)),
+    check: toCheck((args, rules) => combination("zinterstore", "inter", args, 1, rules)),
     run: combineAndStore("zinterstore", "inter"),
   },
   {
@@ -322,7 +329,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     replies: ["integer"],
     events: stores("zdiffstore"),
     ...numkeysLayout(1, true),
-    check: toCheck((args) => combination("zdiffstore", "diff", args, 1)),
+    check: toCheck((args, rules) => combination("zdiffstore", "diff", args, 1, rules)),
     run: combineAndStore("zdiffstore", "diff"),
   },
   {

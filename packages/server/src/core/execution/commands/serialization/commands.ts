@@ -1,4 +1,4 @@
-import type { Slot } from "../../../base/index.ts";
+import { rulesAt, type Slot } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import { abortable, ReplyError, toCheck } from "../abort.ts";
@@ -76,7 +76,8 @@ function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Gener
   const { ttlMs, isAbsolute, overwrites } = parseRestore(args);
   const exists = context.exists(slot, arg(args, 0)) ?? abortCommand();
   if (exists && !overwrites) return BUSY_KEY;
-  const expiresAtMs = ttlMs === 0 ? 0 : toExpiryMs(ttlMs, isAbsolute ? PXAT : PX, context.nowMs);
+  const expiresAtMs =
+    ttlMs === 0 ? 0 : toExpiryMs(ttlMs, isAbsolute ? PXAT : PX, context.nowMs, rulesAt(context.level));
   if (expiresAtMs === undefined) return invalidExpireTime("restore");
   yield* restoreValue(context, slot, arg(args, 0), arg(args, 2), expiresAtMs);
   return OK;

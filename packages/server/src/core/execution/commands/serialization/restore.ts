@@ -1,4 +1,12 @@
-import { compareBytes, concatBytes, coverageProbe, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import {
+  compareBytes,
+  concatBytes,
+  coverageProbe,
+  EMPTY_BYTES,
+  EXPIRES_AT_MS_MAX,
+  rulesAt,
+  type Slot,
+} from "../../../base/index.ts";
 import {
   bytesOfId,
   type Decoding,
@@ -173,7 +181,10 @@ class ValueBuilder implements ValueVisitor {
   field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     this.#count(1, name.length + value.length);
     const isExpired = expiresAtMs !== 0 && expiresAtMs <= this.#context.expiryCutoffMs(this.#slot);
-    if (!(this.#value as Hash).set(name, value, isExpired ? 0 : expiresAtMs)) badFormat("a hash has a field twice");
+    const storedMs = rulesAt(this.#context.level).clampsExpiryTimes
+      ? Math.min(expiresAtMs, EXPIRES_AT_MS_MAX)
+      : expiresAtMs;
+    if (!(this.#value as Hash).set(name, value, isExpired ? 0 : storedMs)) badFormat("a hash has a field twice");
     if (isExpired) this.#expired.push(name);
   }
 

@@ -1,6 +1,6 @@
 import type { Cursor } from "../../../storage/btree/index.ts";
 import { packer } from "../collections/packer.ts";
-import { array, bulk, REPLY_OVERHEAD_BYTES } from "../replies.ts";
+import { array, bulk, integer, REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { type EntryId, idReply, packId } from "./id.ts";
 import type { ReadReply } from "./read-reply.ts";
@@ -90,6 +90,19 @@ export function packEntry(entries: Cursor, readReply?: ReadReply): boolean {
     at = last;
   }
   return true;
+}
+
+/** Returns the entry at the cursor as XREADGROUP with CLAIM does, or undefined if it does not fit into `readReply`. */
+export function claimedEntryReply(
+  entries: Cursor,
+  idleMs: number,
+  deliveries: number,
+  readReply: ReadReply,
+): Reply | undefined {
+  const { key, value } = entries;
+  const fields = decodeFields(value);
+  if (!readReply.take(ENTRY_BYTES + (fields.length + 2) * REPLY_OVERHEAD_BYTES + value.length)) return undefined;
+  return array([idReply(key), array(fields.map(bulk)), integer(idleMs), integer(deliveries)]);
 }
 
 /** Like `packEntry`, for a pending entry that has been deleted from the stream. */

@@ -3,14 +3,15 @@ import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands } from "../define.ts";
 import { err, errorReply, quoted } from "../errors.ts";
 import { NO_EVENTS, NOTED, readsFirstKey } from "../events/rules.ts";
-import { integer } from "../replies.ts";
+import { array, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { streamReadFields } from "./blocking.ts";
-import { packDeleted, packEntry } from "./entry.ts";
-import { type Consumer, Group } from "./groups.ts";
+import { claimedEntryReply, packDeleted, packEntry } from "./entry.ts";
+import { type Consumer, Group, type Pending } from "./groups.ts";
 import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
 import { lagRulesOf } from "./lag.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
@@ -43,11 +44,16 @@ function advance({ stream, group }: Source, id: EntryId): void {
   group.lastId = id;
 }
 
+/** One call with CLAIM adds at most this many pending entries to time indexes, and examines at most as many. */
+const CLAIM_ENTRIES_MAX = 10_000;
+
 /** The state of one XREADGROUP call. */
 class GroupReader {
   readonly #options: ReadOptions;
   readonly #nowMs: number;
   readonly readReply: ReadReply = new ReadReply();
+  #leftToIndex: number = CLAIM_ENTRIES_MAX;
+  #leftToExamine: number = CLAIM_ENTRIES_MAX;
 
   constructor(options: ReadOptions, nowMs: number) {
     this.#options = options;
@@ -59,11 +65,15 @@ class GroupReader {
    */
   read(key: Uint8Array, source: Source, id: EntryId | undefined): void {
     const { stream, group } = source;
-    const { group: asked, isNoAck } = this.#options;
+    const { group: asked, isNoAck, count, claimIdleMs } = this.#options;
     const name = (asked as NonNullable<ReadOptions["group"]>).consumer;
     const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
+    if (id === undefined && claimIdleMs !== undefined) return this.#readWithClaim(key, source, consumer, claimIdleMs);
     packer.begin(stream.collection.context);
-    const entries = id === undefined ? this.#deliverNew(source, consumer) : this.#deliverPending(source, consumer, id);
+    const entries =
+      id === undefined
+        ? this.#deliverNew(source, consumer, count, () => packEntry(stream.entries, this.readReply))
+        : this.#deliverPending(source, consumer, id);
     // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
     if (entries > 0 || (id !== undefined && !this.readReply.isFull))
       this.readReply.add(key, packer.items("array", entries));
@@ -71,16 +81,76 @@ class GroupReader {
     group.saveConsumer({ ...consumer, seenMs: this.#nowMs, activeMs: isActive ? this.#nowMs : consumer.activeMs });
   }
 
-  /** Appends undelivered entries to the reply and returns their number. They become pending, unless NOACK is given. */
-  #deliverNew(source: Source, { number }: Consumer): number {
+  /** Delivers idle pending entries, and then new ones. Each has its idle time and its number of earlier deliveries. */
+  #readWithClaim(key: Uint8Array, source: Source, consumer: Consumer, idleMsMin: number): void {
+    const { stream, group } = source;
+    const nowMs = this.#nowMs;
+    const countMax = Math.min(this.#options.count || REPLY_ENTRIES_MAX, REPLY_ENTRIES_MAX);
+    const found = new ReplyItems(stream.collection.context);
+    const append = (idleMs: number, deliveries: number): boolean => {
+      const reply = claimedEntryReply(stream.entries, idleMs, deliveries, this.readReply);
+      if (reply !== undefined) found.add(reply);
+      return reply !== undefined;
+    };
+    const claim = (id: EntryId): void => {
+      if (this.readReply.isFull) return;
+      const before = group.pending(id) as Pending;
+      stream.seek(id);
+      if (!append(Math.max(0, nowMs - before.deliveredMs), before.deliveries)) return;
+      group.setPending(
+        id,
+        { consumer: consumer.number, deliveredMs: nowMs, deliveries: before.deliveries + 1 },
+        before,
+      );
+    };
+    eachWithPrefetch(this.#findIdle(source, idleMsMin, countMax), claim, (id) => {
+      group.prefetchPending(id, consumer.number);
+      group.prefetchPending(id, group.pending(id)?.consumer);
+    });
+    const claimed = found.items.length;
+    const added = claimed < countMax ? this.#deliverNew(source, consumer, countMax - claimed, () => append(0, 0)) : 0;
+    if (claimed + added > 0) this.readReply.add(key, array(found.items));
+    const isActive = claimed > 0 || (added > 0 && !this.#options.isNoAck);
+    group.saveConsumer({ ...consumer, seenMs: nowMs, activeMs: isActive ? nowMs : consumer.activeMs });
+  }
+
+  /**
+   * Returns the entries to claim, longest idle first. As in Redis, a deleted entry is skipped and stays pending. It
+   * leaves the time index, so that it is not examined again and wakes no blocked client.
+   */
+  #findIdle({ stream, group }: Source, idleMsMin: number, countMax: number): EntryId[] {
+    this.#leftToIndex -= group.extendTimeIndex(this.#leftToIndex);
+    const ids: EntryId[] = [];
+    const examine = (id: EntryId): void => {
+      if (ids.length === countMax) return;
+      this.#leftToExamine -= 1;
+      if (stream.seek(id)) ids.push(id);
+      else group.removeFromTimeIndex(id, group.pending(id) as Pending);
+    };
+    // The steps double, so that a long run of deleted entries causes few restarts after cache misses.
+    for (let step = countMax; ids.length < countMax; step *= 2) {
+      const count = Math.min(step, this.#leftToExamine, group.idleCount(idleMsMin, this.#nowMs) - ids.length);
+      if (count === 0) break;
+      eachWithPrefetch(group.longestIdle(ids.length, count), examine, (id) => {
+        if (!stream.seek(id)) group.prefetchPending(id, undefined);
+      });
+    }
+    return ids;
+  }
+
+  /**
+   * Delivers up to `count` new entries (0: any number) and returns their number. They become pending, unless NOACK is
+   * given. `append` adds the entry at the cursor to the reply, and returns false if it does not fit.
+   */
+  #deliverNew(source: Source, { number }: Consumer, count: number, append: () => boolean): number {
     const { stream, group } = source;
     const { entries } = stream;
     const ids: EntryId[] = [];
     const from = nextId(group.lastId);
     if (from === undefined) return 0;
     eachEntry(entries, from, ID_MAX, false, () => {
-      if (!packEntry(entries, this.readReply)) return false;
-      return ids.push(entries.key.slice()) !== this.#options.count;
+      if (!append()) return false;
+      return ids.push(entries.key.slice()) !== count;
     });
     for (const id of ids) {
       advance(source, id);
@@ -163,10 +233,11 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
   {
     name: "xreadgroup",
     syntax:
-      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] " +
+      "STREAMS key [key ...] id [id ...]",
     summary:
       "With the ID >, delivers new entries to a consumer. With any other ID, returns the consumer's pending " +
-      "entries after that ID. With NOACK, the entries need no XACK.",
+      "entries after that ID. With NOACK, the entries need no XACK. CLAIM first takes over idle pending entries.",
     since: "5.0.0",
     complexity: "O(M log N) to return M of N entries",
     opcode: 460,

@@ -10,8 +10,8 @@ import {
 import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
 import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
 import { checkElementSize } from "../collections/collection.ts";
-import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
-import { type Stream, saturated } from "./stream.ts";
+import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO, nextId } from "./id.ts";
+import { eachWithPrefetch, type Stream, saturated } from "./stream.ts";
 
 /**
  * The state of a stream's consumer groups, stored as records in one tree that is ordered by record name. Integers in
@@ -23,10 +23,14 @@ import { type Stream, saturated } from "./stream.ts";
  *   01 u32 group 02 u32 consumer                the consumer's name
  *   01 u32 group 03 ID                          a pending entry: u32 consumer | u64 delivery time | u64 deliveries
  *   01 u32 group 04 u32 consumer ID             empty: indexes the pending entries by consumer
+ *   01 u32 group 05 u64 delivery time ID        empty: indexes the pending entries by time
+ *
+ * Only XREADGROUP with CLAIM needs the time index, so a group has none before its first such call. That call and the
+ * next ones build the index in the order of the IDs. The group's value then ends with the highest ID that is covered.
  */
 const GROUP_NAMES = 0;
 const OF_GROUPS = 1;
-const Part = { consumers: 1, names: 2, pending: 3, owned: 4 } as const;
+const Part = { consumers: 1, names: 2, pending: 3, owned: 4, times: 5 } as const;
 
 export interface Consumer {
   readonly name: Uint8Array;
@@ -66,6 +70,14 @@ function inGroup(group: number, part: number, consumer?: number, id: Uint8Array 
   if (consumer !== undefined) putU32BigEndian(bytes, 6, consumer);
   bytes.set(id, prefixBytes);
   return bytes;
+}
+
+function timeName(group: number, deliveredMs: number, id: EntryId): Uint8Array {
+  const rest = new Uint8Array(8 + ID_BYTES);
+  putU32BigEndian(rest, 0, Math.floor(deliveredMs / 2 ** 32));
+  putU32BigEndian(rest, 4, deliveredMs % 2 ** 32);
+  rest.set(id, 8);
+  return inGroup(group, Part.times, undefined, rest);
 }
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
@@ -112,6 +124,8 @@ export class Group {
   lastId: EntryId;
   /** The `entries-read` counter (see `lag.ts`), or undefined if it is unknown. */
   read: number | undefined;
+  /** The time index covers the pending entries up to this ID. Undefined if the group has no such index. */
+  #indexedId: EntryId | undefined;
   readonly #tree: Tree;
 
   private constructor(tree: Tree, given: Uint8Array, number: number, lastId: EntryId, read: number | undefined) {
@@ -127,7 +141,9 @@ export class Group {
     const number = input.u32();
     const lastId = input.take(ID_BYTES);
     const read = input.u64();
-    return new Group(tree, given, number, lastId, read === 0 ? undefined : read - 1);
+    const group = new Group(tree, given, number, lastId, read === 0 ? undefined : read - 1);
+    if (input.remaining > 0) group.#indexedId = input.take(ID_BYTES);
+    return group;
   }
 
   static find({ groups }: Stream, given: Uint8Array): Group | undefined {
@@ -162,6 +178,7 @@ export class Group {
     out.u32(this.number);
     out.bytes(this.lastId);
     out.u64(this.read === undefined ? 0 : Math.min(this.read, Number.MAX_SAFE_INTEGER - 1) + 1);
+    if (this.#indexedId !== undefined) out.bytes(this.#indexedId);
     set(this.#tree, withPrefix(GROUP_NAMES, this.name), out.copy());
   }
 
@@ -235,6 +252,7 @@ export class Group {
     });
     const first = rankOf(tree, owned);
     tree.removeRange(first, first + removals.count);
+    if (removals.count > 0) this.#dropTimeIndex();
     remove(tree, inGroup(this.number, Part.names, number));
     remove(tree, this.#consumerName(given));
     return removals.count;
@@ -276,6 +294,8 @@ export class Group {
   prefetchPending(id: EntryId, consumer: number | undefined): void {
     this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
     if (consumer !== undefined) this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.owned, consumer, id));
+    const pending = this.#isIndexed(id) ? this.pending(id) : undefined;
+    if (pending !== undefined) this.#tree.prefetchPath(EMPTY_BYTES, timeName(this.number, pending.deliveredMs, id));
   }
 
   /** Inserts or updates a pending entry. `before` must be its current state, or undefined if it is not pending. */
@@ -286,14 +306,17 @@ export class Group {
     out.u64(pending.deliveredMs);
     out.u64(saturated(pending.deliveries));
     set(tree, inGroup(this.number, Part.pending, undefined, id), out.copy());
+    if (before !== undefined) this.removeFromTimeIndex(id, before);
+    if (this.#isIndexed(id)) set(tree, timeName(this.number, pending.deliveredMs, id), EMPTY_BYTES);
     if (before?.consumer === pending.consumer) return;
     if (before !== undefined) remove(tree, inGroup(this.number, Part.owned, before.consumer, id));
     set(tree, inGroup(this.number, Part.owned, pending.consumer, id), EMPTY_BYTES);
   }
 
-  removePending(id: EntryId, { consumer }: Pending): void {
+  removePending(id: EntryId, pending: Pending): void {
     remove(this.#tree, inGroup(this.number, Part.pending, undefined, id));
-    remove(this.#tree, inGroup(this.number, Part.owned, consumer, id));
+    remove(this.#tree, inGroup(this.number, Part.owned, pending.consumer, id));
+    this.removeFromTimeIndex(id, pending);
   }
 
   /**
@@ -336,6 +359,63 @@ export class Group {
       (id) => compareBytes(id, to) <= 0 && found.push(id) < count,
     );
     return found;
+  }
+
+  // --- The time index
+
+  #isIndexed(id: EntryId): boolean {
+    return this.#indexedId !== undefined && compareBytes(id, this.#indexedId) <= 0;
+  }
+
+  get isTimeIndexComplete(): boolean {
+    return this.#isIndexed(ID_MAX);
+  }
+
+  /** Adds up to `countMax` further pending entries to the index, and returns their number. */
+  extendTimeIndex(countMax: number): number {
+    const from = this.#indexedId === undefined ? ID_ZERO : nextId(this.#indexedId);
+    if (from === undefined || countMax === 0) return 0;
+    const names: Uint8Array[] = [];
+    this.eachPending(from, (id, { deliveredMs }) => names.push(timeName(this.number, deliveredMs, id)) < countMax);
+    this.#indexedId = names[countMax - 1]?.subarray(-ID_BYTES) ?? ID_MAX;
+    eachWithPrefetch(
+      names,
+      (name) => set(this.#tree, name, EMPTY_BYTES),
+      (name) => this.#tree.prefetchPath(EMPTY_BYTES, name),
+    );
+    this.save();
+    return names.length;
+  }
+
+  /** This costs much less than removing many scattered records. The next CLAIM starts a new index. */
+  #dropTimeIndex(): void {
+    if (this.#indexedId === undefined) return;
+    const first = rankOf(this.#tree, inGroup(this.number, Part.times));
+    this.#tree.removeRange(first, first + this.#count(Part.times));
+    this.#indexedId = undefined;
+    this.save();
+  }
+
+  /** The record may be gone already, because CLAIM removes those of entries that were deleted from the stream. */
+  removeFromTimeIndex(id: EntryId, { deliveredMs }: Pending): void {
+    if (this.#isIndexed(id) && this.#tree.seek(EMPTY_BYTES, timeName(this.number, deliveredMs, id)))
+      this.#tree.remove();
+  }
+
+  /** Returns the number of indexed entries that have been idle for at least `idleMs`. */
+  idleCount(idleMs: number, nowMs: number): number {
+    if (idleMs === 0) return this.#count(Part.times);
+    const end = timeName(this.number, Math.max(0, nowMs - idleMs + 1), ID_ZERO);
+    return rankOf(this.#tree, end) - rankOf(this.#tree, inGroup(this.number, Part.times));
+  }
+
+  /** Returns the IDs of the `count` indexed entries that have been idle longest, after skipping `offset` of them. */
+  longestIdle(offset: number, count: number): EntryId[] {
+    const tree = this.#tree;
+    const ids: EntryId[] = [];
+    tree.seekAt(rankOf(tree, inGroup(this.number, Part.times)) + offset);
+    while (ids.push(tree.name.slice(-ID_BYTES)) < count) tree.next();
+    return ids;
   }
 }
 

@@ -31,6 +31,8 @@ const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>
     [/(["$]c\d"?) :?\d{7,} /g, "$1 long "],
     [/(["$]c\d"?) :?\d{1,6} /g, "$1 short "],
   ],
+  // The idle times of CLAIM are compared in millions of milliseconds.
+  xreadgroup: [[/(\] :?\d*?)\d{1,6}(?= :?\d+\])/g, "$1M"]],
   xinfo: [
     [/\b1\d{12}\b/g, "then"],
     [/(["$](?:idle|inactive|radix-tree-keys|radix-tree-nodes)"?) :?\d+/g, "$1 some"],

@@ -67,3 +67,22 @@ export const optionsOfRedis8: fc.Arbitrary<Command> = fc.oneof(
   { weight: 4, arbitrary: call("digest", key) },
   { weight: 4, arbitrary: common },
 );
+
+const member = words("a b c");
+const weight = words("1 2 -3 0 0.5 inf -inf");
+const counted = [
+  words("2"),
+  key,
+  key,
+  many(fc.tuple(words("weights"), weight, weight), 1),
+  words("aggregate"),
+  words("count COUNT"),
+];
+
+export const aggregatingCounts: fc.Arbitrary<Command> = fc.oneof(
+  { weight: 3, arbitrary: call("zadd", key, weight, member, weight, member) },
+  call("sadd", key, member),
+  ...["zunion", "zinter"].map((name) => call(name, ...counted, words("withscores"))),
+  ...["zunionstore", "zinterstore"].map((name) => call(name, key, ...counted)),
+  call("zrange", key, fc.constant(["0", "-1", "withscores"])),
+);

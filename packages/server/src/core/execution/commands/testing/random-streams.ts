@@ -221,3 +221,43 @@ const deleteWithPolicy: fc.Arbitrary<Command> = fc.oneof(
 
 /** Entries are deleted with the policies of Redis 8 while one or two groups read and acknowledge them. */
 export const deletingWithPolicies: fc.Arbitrary<readonly Command[]> = onLaggingStream(deleteWithPolicy);
+
+const CLAIMED_IDS = ["1", "2", "3", "4", "5", "6", "7", "8"];
+const claimer = words("c1 c2 c3");
+const claimedId = fc.constantFrom(...CLAIMED_IDS);
+/** Gives the pending entries different idle times, because Redis and sherd order equal times differently. */
+const setIdleTimes: fc.Arbitrary<Command[]> = fc
+  .shuffledSubarray(CLAIMED_IDS, { minLength: CLAIMED_IDS.length })
+  .map((ids) => ids.map((one, at) => `xclaim ${LAGGING_KEY} g c1 0 ${one} idle ${(at + 0.5) * 1e7} justid`.split(" ")));
+const readWithClaim: fc.Arbitrary<Command> = call(
+  "xreadgroup",
+  fc.constant(["group", "g"]),
+  claimer,
+  many(fc.oneof(inLine(words("count"), words("0 1 2 3")), inLine(words("count"), words("2")), words("noack")), 2),
+  inLine(words("claim CLAIM"), words("0 0 20000000 20000000 50000000 50000000 9223372036854775807 -1 x")),
+  words("streams"),
+  lagging,
+  words("> > > > > 0"),
+);
+const betweenClaims: fc.Arbitrary<Command> = fc.oneof(
+  call("xdel", lagging, claimedId),
+  call("xack", lagging, words("g"), claimedId),
+  call("xgroup", words("setid"), lagging, words("g"), claimedId),
+  call("xgroup", words("delconsumer"), lagging, words("g"), claimer),
+);
+
+/** Consumers read with the option CLAIM of Redis 8, while entries are deleted and acknowledged. */
+export const readingWithClaim: fc.Arbitrary<readonly Command[]> = fc
+  .array(fc.tuple(setIdleTimes, fc.array(betweenClaims, { maxLength: 2 }), readWithClaim), { minLength: 3 })
+  .map((rounds) => [
+    ...CLAIMED_IDS.map((one) => ["xadd", LAGGING_KEY, one, "f", one]),
+    ["xgroup", "create", LAGGING_KEY, "g", "0"],
+    ["xreadgroup", "group", "g", "c1", "count", "3", "streams", LAGGING_KEY, ">"],
+    ...rounds.flatMap(([times, changes, reading]) => [
+      ...times,
+      ...changes,
+      reading,
+      ["xpending", LAGGING_KEY, "g", "-", "+", "9"],
+      ["xinfo", "consumers", LAGGING_KEY, "g"],
+    ]),
+  ]);

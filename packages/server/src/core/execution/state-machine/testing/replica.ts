@@ -68,10 +68,10 @@ export class Entries {
 }
 
 /** Whether a node would accept the command, and whether it can be written as a line. Others never reach an entry. */
-export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
+export function isAdmitted([name = "", ...args]: readonly string[], level?: number): boolean {
   const given = args.map(latin1Bytes);
   const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given);
-  return typeof validateCommand(spec, given) === "number" && args.every((word) => !/^$| /.test(word));
+  return typeof validateCommand(spec, given, undefined, level) === "number" && args.every((word) => !/^$| /.test(word));
 }
 
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
