@@ -29,7 +29,7 @@ const SLOW_UNIT = [
   "packages/server/src/platform/leveldb/{compaction-policy,engine,reclaim}.test.ts",
   "packages/server/src/core/{raft/hostile,raft/properties,replication/cluster/controller}.test.ts",
   "packages/server/src/daemon/**/{host-agent,launcher,closing}.test.ts",
-  "packages/server/src/core/**/{cold-collections,cold-work,large-sizes}.test.ts",
+  "packages/server/src/core/**/{cold-collections,cold-work,extreme-numbers,large-sizes}.test.ts",
   "packages/server/src/core/execution/{commands/collections/differential,state-machine/values}.test.ts",
 ];
 const SLOW_E2E = [

@@ -39,7 +39,15 @@ function withOwnRounding(wallMs: () => number): (run: Handler) => Handler {
   };
 }
 
-/** Bugs in SORT, HyperLogLogs and geospatial indexes. */
+const claimingByOwnClock =
+  (wallMs: () => number) =>
+  (run: Handler): Handler =>
+  (context, slot, args) => {
+    const claims = args.some((arg) => latin1(arg) === "claim");
+    return run(claims ? replaceMethods(context, { nowMs: Math.floor(wallMs()) }) : context, slot, args);
+  };
+
+/** Bugs in SORT, HyperLogLogs, streams and geospatial indexes. */
 export const typeBugs: readonly Bug[] = [
   {
     name: "sort-in-memory",
@@ -58,6 +66,15 @@ export const typeBugs: readonly Bug[] = [
     commandNames: ["pfadd", "pfmerge", "pfcount"],
     startsNew: true,
     foundBySeed: 3n,
+  },
+  {
+    name: "claim-by-own-clock",
+    what: "XREADGROUP with CLAIM measures idle times with the replica's clock instead of log time",
+    make: () => wrapped("xreadgroup", claimingByOwnClock),
+    profile: "fault-free",
+    commandNames: ["xadd", "xreadgroup", "xgroup|create"],
+    startsNew: true,
+    foundBySeed: 1n,
   },
   {
     name: "distances-by-host",

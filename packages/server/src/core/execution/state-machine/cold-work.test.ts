@@ -193,6 +193,7 @@ const FAMILIES: Record<string, { readonly fill: readonly string[]; readonly comm
       "xpending {ccg}k g - + 1000",
       `xread streams ${manyKeys} ${each(few, () => "0")}`,
       `xreadgroup group g c streams ${manyKeys} ${each(few, () => ">")}`,
+      "xreadgroup group g f count 500 claim 0 streams {ccg}k >",
       `xclaim {ccg}k g d 0 ${ids}`,
       "xautoclaim {ccg}k g e 0 0 count 500",
       `xack {ccg}k g ${ids}`,
@@ -202,6 +203,7 @@ const FAMILIES: Record<string, { readonly fill: readonly string[]; readonly comm
       "xtrim {ccg}k maxlen 500 delref",
       `xdel {ccg}k ${ids}`,
       "xtrim {ccg}k maxlen 100",
+      "xreadgroup group g f count 1 claim 0 streams {ccg}k >",
     ],
   },
   "HyperLogLogs, geospatial indexes and SORT": {
