@@ -105,7 +105,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}
-          description: A node whose clock is off by more than 5 s does not lead any shard. Check NTP on the host.
+          description: The node uses the time of the majority. Check NTP on the host.
+      - alert: SherdTimeUnknown
+        expr: sherd_time_known == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} finds no majority of clocks that agree"
+          description: Shards that it leads expire no keys, and refuse relative TTLs and scripts. See `sherd status`, and check NTP.
+      - alert: SherdLogTimeAhead
+        expr: sherd_log_time_ahead_seconds > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: A shard on {{ $labels.instance }} is {{ $value | humanizeDuration }} ahead of the clocks
+          description: Keys may have expired early, and TTLs do not work until the shard has set its time back. See `sherd status`.
       - alert: SherdLogSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(sherd_log_sync_duration_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -234,6 +234,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [200, 2_500],
     beyondBudget: true,
   },
+  "wrong-clocks": {
+    what: "a minority or a majority of the clocks is a day off, also at a start, and clients check when their keys expire",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.3,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

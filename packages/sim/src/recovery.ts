@@ -98,6 +98,13 @@ export class Recovery {
     });
   }
 
+  /** Waits until every healthy node knows the time, and no shard's log time is far ahead of it. */
+  awaitTime(): void {
+    this.#until("log time comes back", this.#world.nowMs, "the repair of log time", () =>
+      this.#intactHosts().every(({ node }) => node?.timeMs !== undefined && node.inspect().logTimesAhead.length === 0),
+    );
+  }
+
   /** Waits until every running node, even one with a corrupt disk, has rebuilt its corrupt replicas from its peers. */
   awaitRebuilt(): void {
     const groups = () => this.#hosts.flatMap(({ node }) => node?.status().groups ?? []);

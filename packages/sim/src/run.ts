@@ -34,6 +34,7 @@ import {
   TransactionClients,
 } from "./workload/index.ts";
 import { type Coverage, Violation, World } from "./world/index.ts";
+import { playWrongClocks, WRONG_CLOCKS } from "./wrong-clocks/index.ts";
 
 export interface RunOptions {
   readonly seed: bigint;
@@ -107,6 +108,7 @@ export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
+    if (options.profile === WRONG_CLOCKS) return runScripted(options, playWrongClocks);
     return options.profile === LOST_QUORUM ? runScripted(options, playLostQuorum) : new Run(options).result();
   } finally {
     restore?.();
@@ -114,7 +116,7 @@ export function runSeed(options: RunOptions): RunResult {
   }
 }
 
-/** Such a run chooses its numbers of nodes and shards, and has its own faults. */
+/** Such a run has its own clients and faults. `play` returns the number of operations. */
 function runScripted(options: RunOptions, play: (world: World, options: RunOptions) => number): RunResult {
   const world = new World(options.seed, options.print);
   observeCoverage((name) => world.coverage.count(`${PROBE_PREFIX}${name}`));
@@ -317,6 +319,7 @@ class Run {
     recovery.awaitService();
     recovery.awaitNewestLevel(this.#upgrade);
     recovery.awaitRebuilt();
+    recovery.awaitTime();
     this.#resharding?.finish(this.#intactHosts);
     if (this.#profile.sizes.traffic !== undefined) recovery.attractLeader();
     recovery.readEverything();

@@ -2,6 +2,7 @@ import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
 import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
+import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
@@ -479,6 +480,7 @@ export const bugs: readonly Bug[] = [
   ...crossShardBugs,
   ...readBugs,
   ...moveBugs,
+  ...clockBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

@@ -10,6 +10,7 @@ import {
   decodeSessionNumber,
   EntryDecoder,
   LOCK_CODEC,
+  LOWERING_CODEC,
   NO_PIPELINE,
   NO_SESSION,
   Opcode,
@@ -336,6 +337,11 @@ function runOperation(
   else if (opcode === Opcode.sessionClose) {
     const [id, base] = args.map(decodeSessionNumber);
     group.clients.close(id as number, base as number);
+  } else if (opcode === Opcode.lowerTime) {
+    // The log does not show whether the operation takes effect, so only the lower bounds follow it.
+    group.logTimeMs = Math.min(group.logTimeMs, LOWERING_CODEC.decode(args[0] as Uint8Array).toMs);
+    for (const session of group.sessions.values()) session.usedMs = Math.min(session.usedMs, group.logTimeMs);
+    group.sharesSessions = true;
   } else if (opcode === Opcode.clearKeys) {
     const database = hasMultiSlotFlag(slot) ? group.databases[databaseOf(slot)] : undefined;
     changes.flushes.push({ lsn, database, mayBeRefused });

@@ -98,6 +98,7 @@ export const COVERAGE_PROBES = [
   "replica: read leases switched",
   "replica: read round dropped",
   "replica: read waits for a cross-shard batch",
+  "replica: log time lowered",
   "replica: read waits for log time",
   "replica: read waits for reply memory",
   "replica: sliced read restarts",

@@ -127,6 +127,8 @@ const FIRST_LEVELS = {
   announcesBusyNodes: 3,
 
   // Level 4: time
+  /** A leader lowers a log time that is far ahead of the clocks. */
+  lowersLogTime: 4,
 
   // Level 4: expiry
   /** A cross-shard batch can suspend and resume expiry in a database. */

@@ -28,6 +28,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   behind: ["notice", "If the lag keeps growing, check the node's disk and CPU."],
   "node-unreachable": ["warning", "Check the network and the firewall between the nodes' peer ports."],
   "time-unknown": ["warning", "Synchronize the hosts' clocks, and start the nodes that are down."],
+  "log-time-ahead": ["warning", "Find out why the clocks were ahead. Keys may have expired early."],
   "clock-off": ["warning", "Synchronize the host's clock, for example with NTP."],
   "expiry-suspended": [
     "warning",

@@ -78,6 +78,11 @@ export const NODE: readonly MetricDefinition[] = [
     "1 if a majority of the clocks has agreed on the time since the node started.",
     ({ node }) => Number(node.clock.isKnown),
   ),
+  gauge(
+    "sherd_log_time_ahead_seconds",
+    "How far the time of a shard that this node leads is ahead of the clocks, if that is more than 5 s.",
+    ({ node }) => Math.max(0, ...node.logTimesAhead.map(({ aheadMs }) => aheadMs)) / 1_000,
+  ),
   histogram("sherd_pass_duration_seconds", "Duration of event-loop iterations.", ({ node }) => node.iterations),
   gauge(
     "sherd_requests_waiting",

@@ -68,7 +68,7 @@ export class AppliedState {
   term: Term;
   /** How many commands of the next entry have been applied. */
   commandsApplied = 0;
-  /** The highest time in any applied entry. It never goes back and is the same on every replica. */
+  /** The highest time in any applied entry. It is the same on every replica, and only `LogTimeFeature` lowers it. */
   logTimeMs: number;
   confState: ConfState;
 

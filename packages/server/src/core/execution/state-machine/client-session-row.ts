@@ -21,8 +21,8 @@ export interface ClientSession {
    * case.
    */
   replies: Map<number, Uint8Array> | undefined;
-  /** The log time at which the client opened the session. It is 0 if that was below format level 3. */
-  readonly openedMs: number;
+  /** The log time at which the client opened the session. It is 0 if that was below format level 3, or by a wrong time. */
+  openedMs: number;
   /** The session's ids in the shards that it was adopted from. The client may still use them. */
   readonly formerIds: readonly number[];
   /** The session cannot tell which of its writes to these slots have run, because their replies may have expired. */

@@ -37,6 +37,11 @@ const PREFIX = "client-session:";
 export const SEQUENCE_AHEAD_MAX: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
 const CLOCK_ROW = "client-sessions";
+/** The system row that holds `#suspectUntilMs`. A handover carries it too, and no session's row is as short. */
+const SUSPECT_ROW = "client-sessions-suspect";
+const SUSPECT_ROW_BYTES = 8;
+/** Another shard's log time may be this far ahead without being lowered. */
+const SUSPECT_MARGIN_MS = 10_000;
 
 /** These limits decide how entries are applied, so they must be the same on all replicas and can never change. */
 export interface ClientSessionLimits {
@@ -105,6 +110,11 @@ export class ClientSessions {
    * merged.
    */
   #adoptedCount = 0;
+  /**
+   * A session that was opened up to this log time may have expired early, while log time was ahead here or in a shard
+   * that slots have come from. It is 0 if that has never happened.
+   */
+  #suspectUntilMs = 0;
 
   static readonly rowPrefix: string = PREFIX;
 
@@ -129,6 +139,16 @@ export class ClientSessions {
       if (this.#clock.nowMs - session.usedMs <= this.#limits.idleMs) return;
       coverageProbe("client session: expired");
       this.#drop(session.id);
+    }
+  }
+
+  lowerTime(logTimeMs: number): void {
+    this.#clock.rebase(logTimeMs);
+    this.#suspectUntilMs = Math.max(this.#suspectUntilMs, logTimeMs + SUSPECT_MARGIN_MS);
+    for (const session of this.#sessions.values()) {
+      if (session.openedMs <= logTimeMs) continue;
+      session.openedMs = 0;
+      this.#changed.add(session.id);
     }
   }
 
@@ -182,7 +202,8 @@ export class ClientSessions {
 
   /** Returns the encoded sessions that another shard can adopt: those whose base is large enough to identify them. */
   rows(): Uint8Array[] {
-    return [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
+    const rows = [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
+    return this.#suspectUntilMs === 0 ? rows : [encodeSessionNumber(this.#suspectUntilMs), ...rows];
   }
 
   /**
@@ -191,11 +212,13 @@ export class ClientSessions {
    */
   adopt(rows: readonly Uint8Array[], range: SlotRange, logTimeMs: number): void {
     if (this.#sessions.size === 0) this.#clock.reset();
+    const suspect = rows[0]?.length === SUSPECT_ROW_BYTES ? rows[0] : undefined;
+    if (suspect !== undefined) this.#suspectUntilMs = Math.max(this.#suspectUntilMs, decodeSessionNumber(suspect));
     // A session that was opened less than `idleMs` ago cannot have expired in either shard. Only half of that time is
     // trusted here, because the shards' clocks may differ.
-    const adoption = { range, recentAfterMs: logTimeMs - this.#limits.idleMs / 2 };
+    const adoption = { range, recentAfterMs: Math.max(logTimeMs - this.#limits.idleMs / 2, this.#suspectUntilMs) };
     const arrived = new Set<number>();
-    for (const arriving of rows.map(decodeSession)) {
+    for (const arriving of rows.filter((row) => row !== suspect).map(decodeSession)) {
       arrived.add(arriving.base);
       const known = [...(this.#byAlias.get(sessionIdOfBase(arriving.base)) ?? [undefined])];
       for (const local of known) {
@@ -283,6 +306,8 @@ export class ClientSessions {
     for (const session of loaded) {
       this.#add(session);
     }
+    const suspect = row(SUSPECT_ROW);
+    if (suspect !== undefined) this.#suspectUntilMs = decodeSessionNumber(suspect);
     const clock = row(CLOCK_ROW);
     if (loaded.length > 0 && clock !== undefined) this.#clock = SessionClock.decode(clock);
   }
@@ -295,6 +320,7 @@ export class ClientSessions {
       else put(PREFIX + id, encodeSession(session));
     }
     this.#changed.clear();
+    if (this.#suspectUntilMs > 0) put(SUSPECT_ROW, encodeSessionNumber(this.#suspectUntilMs));
     if (this.#sessions.size > 0) put(CLOCK_ROW, this.#clock.encode());
   }
 

@@ -66,6 +66,9 @@ export {
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export { DecisionFeature, type Decisions, RECOVERIES_MAX } from "./features/decisions.ts";
+export { LogTimeFeature } from "./features/log-time.ts";
+export { LOWERING_CODEC } from "./features/log-time-format.ts";
+export { LogTimeRepair } from "./features/log-time-repair.ts";
 export { ParticipantFeature } from "./features/participant.ts";
 export { encodeLeases } from "./features/read-leases.ts";
 export { RecoveryFeature } from "./features/recovery.ts";

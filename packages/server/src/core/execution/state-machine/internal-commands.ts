@@ -39,6 +39,7 @@ export const MAP_VERSION: CommandSpec = defineInternalCommand({
   keys: NO_KEYS,
 });
 export const TIME: CommandSpec = internal("time.entry", Opcode.time, 1);
+export const LOWER_TIME: CommandSpec = internal("time.lower", Opcode.lowerTime, 4);
 export const EXPIRE_KEY: CommandSpec = internal("key.expire", Opcode.expireKey, 1, ONE_KEY);
 export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expireFields, 2, ONE_KEY);
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level, 1);
@@ -120,6 +121,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   leases: LEADER_ONLY,
   decide: LEADER_ONLY,
   time: LEADER_ONLY,
+  lowerTime: LEADER_ONLY,
   refuse: LEADER_ONLY,
   level: LEADER_ONLY,
   collectPages: LEADER_ONLY,

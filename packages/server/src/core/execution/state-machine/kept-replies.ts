@@ -41,6 +41,8 @@ export class KeptReplies {
   /** The rows of replies that have been dropped since the last `save`. */
   #droppedRows: string[] = [];
   #bytes = 0;
+  /** The times of saved replies have changed since the last `save`. */
+  #haveTimesChanged = false;
 
   constructor(limits: LargeReplyLimits) {
     this.#limits = limits;
@@ -92,6 +94,11 @@ export class KeptReplies {
     }
   }
 
+  lowerTime(logTimeMs: number): void {
+    for (const [name, kept] of this.#kept) this.#kept.set(name, { ...kept, keptMs: Math.min(kept.keptMs, logTimeMs) });
+    this.#haveTimesChanged = true;
+  }
+
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
     for (const name of names) {
       const input = new ByteReader(row(name) as Uint8Array);
@@ -112,16 +119,18 @@ export class KeptReplies {
     for (const row of this.#droppedRows) remove(row);
     this.#droppedRows = [];
     for (const [name, kept] of this.#kept) {
-      if (Array.isArray(kept.contents)) continue;
-      coverageProbe("session: large reply saved");
-      kept.contents = Array.from(piecesOf(kept.contents, this.#limits.pieceBytes));
-      for (const [number, piece] of kept.contents.entries()) put(pieceRowOf(name, number), piece);
+      if (!Array.isArray(kept.contents)) {
+        coverageProbe("session: large reply saved");
+        kept.contents = Array.from(piecesOf(kept.contents, this.#limits.pieceBytes));
+        for (const [number, piece] of kept.contents.entries()) put(pieceRowOf(name, number), piece);
+      } else if (!this.#haveTimesChanged) continue;
       const out = new ByteWriter(40);
       out.u8(FORMAT);
       for (const field of [kept.session, kept.sequence, kept.keptMs, kept.bytes]) out.u64(field);
       out.u32(kept.contents.length);
       put(PREFIX + name, out.copy());
     }
+    this.#haveTimesChanged = false;
   }
 
   #add(kept: Kept): void {

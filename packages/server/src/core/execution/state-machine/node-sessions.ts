@@ -181,6 +181,14 @@ export class NodeSessions {
     session.dirty = true;
   }
 
+  /** The sessions stay in the order of their last use. */
+  lowerTime(logTimeMs: number): void {
+    for (const session of this.#sessions.values()) {
+      session.usedMs = Math.min(session.usedMs, logTimeMs);
+      session.dirty = true;
+    }
+  }
+
   /** Drops idle sessions by log time, so that every replica drops the same ones at the same entry. */
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {

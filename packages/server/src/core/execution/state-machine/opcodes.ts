@@ -69,6 +69,8 @@ export const ShardOpcode = {
   endRecovery: 0xff62,
   /** Allows or forbids read leases. */
   leases: 0xff50,
+  /** Lowers log time at the end of the entry. */
+  lowerTime: 0xff58,
   /** Locks the shard and has its replicas pin their rows for a cluster snapshot, or renews or releases the pins. */
   snapshot: 0xff3a,
 } as const;

@@ -14,9 +14,14 @@ export class SessionClock {
     this.nowMs = nowMs;
   }
 
-  /** The caller passes log times that never go back. */
+  /** The caller passes log times that never go back, except through `rebase`. */
   follow(logTimeMs: number): void {
     this.nowMs += Math.min(logTimeMs - this.#seenMs, SESSION_STEP_MS_MAX);
+    this.#seenMs = logTimeMs;
+  }
+
+  /** Continues from a lower log time. The clock's own time stays, so no session becomes younger. */
+  rebase(logTimeMs: number): void {
     this.#seenMs = logTimeMs;
   }
 

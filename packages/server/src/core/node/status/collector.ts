@@ -144,6 +144,7 @@ export class StatusCollector {
         upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
       clock: clock.state,
+      logTimesAhead: this.#logTimesAhead(),
       iterations: this.#deps.loop.iterations,
       requests: routing.counts,
       coordinator: this.#deps.coordinator.counts,
@@ -200,6 +201,17 @@ export class StatusCollector {
       (set, { group }) => set | (replicas.get(group)?.stateMachine.keyspace.suspended ?? NO_DATABASES),
       NO_DATABASES,
     );
+  }
+
+  /** Nothing expires by the meta group's log time. */
+  #logTimesAhead(): NodeObservations["logTimesAhead"] {
+    const { replicas, clock } = this.#deps;
+    return [...replicas.values()]
+      .filter(
+        ({ group, leads, stateMachine }) =>
+          leads && group !== META_GROUP && clock.isFarAhead(stateMachine.applied.logTimeMs),
+      )
+      .map(({ group, stateMachine }) => ({ group, aheadMs: stateMachine.applied.logTimeMs - clock.timeMs() }));
   }
 
   #leaderlessGroups(): GroupId[] {

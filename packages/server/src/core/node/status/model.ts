@@ -57,6 +57,8 @@ export interface NodeObservations {
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
   readonly clock: ClockState;
+  /** The groups that this node leads whose log time is far ahead of the cluster's time. */
+  readonly logTimesAhead: readonly { readonly group: GroupId; readonly aheadMs: number }[];
   /** The durations of event-loop iterations. */
   readonly iterations: DurationHistogram;
   readonly requests: RoutingCounts;
@@ -200,6 +202,7 @@ export interface Problem {
     | "node-unreachable"
     | "clock-off"
     | "time-unknown"
+    | "log-time-ahead"
     | "disk-full"
     | "disk-low"
     | "setting-ignored";

@@ -154,7 +154,7 @@ function expiryProblems({ expirySuspended }: NodeObservations): Problem[] {
 
 const secondsOf = (ms: number): string => `${Math.abs(ms / 1_000).toFixed(1)} s`;
 
-function timeProblems({ clock, map }: NodeObservations): Problem[] {
+function timeProblems({ clock, map, logTimesAhead, levels }: NodeObservations): Problem[] {
   const problems: Problem[] = [];
   if (clock.isSkewed) {
     const skew = `${secondsOf(clock.offsetMs)} ${clock.offsetMs > 0 ? "ahead of" : "behind"}`;
@@ -168,6 +168,18 @@ function timeProblems({ clock, map }: NodeObservations): Problem[] {
     );
     const text = `no majority of the clocks agrees (compared with this node, ${listed(clocks)}): where this node leads, keys do not expire, and relative TTLs and scripts are refused; correct the clocks`;
     problems.push({ kind: "time-unknown", unready: false, text });
+  }
+  if (logTimesAhead.length > 0) {
+    const groups = describeGroups(
+      map,
+      logTimesAhead.map(({ group }) => group),
+    );
+    const ahead = secondsOf(Math.max(...logTimesAhead.map(({ aheadMs }) => aheadMs)));
+    const outlook = rulesAt(levels.inForce).lowersLogTime
+      ? "TTLs, scripts and cross-shard requests are refused there until the expired keys are deleted and the time is set back"
+      : "TTLs are wrong there until the upgrade is finished (`sherd cluster upgrade --finish`)";
+    const text = `the time of ${groups} is ${ahead} ahead of the clocks: ${outlook}`;
+    problems.push({ kind: "log-time-ahead", unready: false, text });
   }
   return problems;
 }

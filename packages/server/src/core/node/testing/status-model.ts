@@ -20,6 +20,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     leaderlessGroups: [],
     awaitsCoordinator: false,
     disk: { full: false, freeBytes: undefined },
+    logTimesAhead: [],
     clock: { offsetMs: 0, isSkewed: false, isKnown: true, disagreeing: [] },
     iterations: new DurationHistogram(),
     requests: {

@@ -58,7 +58,7 @@ export class BatchLoop {
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
   #batchCounter = 0;
-  /** The lower bound for the next batch's time, so that the time by which keys expire never goes back. */
+  /** The lower bound for the next batch's time. It is dropped when it turns out to be far ahead of the clocks. */
   #timeMs = 0;
   #passMs = PASS_MS_MIN;
   #proposal: CommitProposal | undefined;
@@ -167,6 +167,7 @@ export class BatchLoop {
     const { env, busyNodes } = this.#deps;
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
+    if (this.#deps.clock.isFarAhead(this.#timeMs)) this.#timeMs = 0;
     const timeMs = Math.max(this.#timeMs, this.#deps.clock.timeMs());
     const options = { id, timeMs, locksFirst: this.#lastOutcome === "conflict", passMs: this.#passMs, busyNodes };
     const attempt = new BatchAttempt(this.#batchDeps, this.#shards, selected, options);

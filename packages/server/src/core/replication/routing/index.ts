@@ -20,3 +20,4 @@
  */
 export { REFUSAL_NOT_LOGGED } from "./forward-receiver.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";
+export { TimeGuard } from "./time-guard.ts";

@@ -143,7 +143,13 @@ function replicaHere(): Replica | undefined {
     readStale: (_request: Request, args: readonly Uint8Array[]) => void given.push(utf8(args[0]!)),
   };
   const corruption = new SherdError("SHERD_STORE_DAMAGED", "a block");
-  return { ...replica, group: GROUP, stateMachine: { level }, corruption, requests } as unknown as Replica;
+  return {
+    ...replica,
+    group: GROUP,
+    stateMachine: { level, applied: { logTimeMs: 0 } },
+    corruption,
+    requests,
+  } as unknown as Replica;
 }
 
 const shown = (reply: Reply): string => (reply.type === "error" ? reply.kind : reply.type);

@@ -28,7 +28,7 @@ import { ForwardedRequest, Refusal } from "./forward-receiver.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
-import { timeErrorFor } from "./time-errors.ts";
+import { TimeGuard } from "./time-guard.ts";
 
 const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const QUEUE_FULL: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
@@ -94,6 +94,7 @@ export class Router {
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: Pick<ArrivalClock, "nowMs">;
   readonly #forwarder: RouterForwarder;
+  readonly #timeGuard: TimeGuard;
   readonly #queues: Map<GroupId, PendingRequest[]> = new Map();
   #waiting = 0;
   #waitingBytes = 0;
@@ -102,6 +103,7 @@ export class Router {
     this.#dependencies = dependencies;
     this.#arrivals = arrivals;
     this.#forwarder = forwarder;
+    this.#timeGuard = new TimeGuard(dependencies);
   }
 
   get waiting(): number {
@@ -290,7 +292,7 @@ export class Router {
       if (operatorAdvice === undefined) return false;
       refusal = levelTooLowError(operatorAdvice);
     }
-    refusal ??= timeErrorFor(this.#dependencies, request, args);
+    refusal ??= this.#timeGuard.errorFor(replica.stateMachine, request, args);
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);

@@ -23,6 +23,7 @@ test.each([
     links: { queuedBytes: () => 0, send: (_: unknown, bytes: Uint8Array) => sent.push(bytes.slice()) },
     map: { current: {}, shardOf: () => group },
     replicas: new Map([[group, { leads: true, stateMachine: { level: LEVEL_2 }, requests }]]),
+    clock: { isKnown: true },
     eligibility: {},
     traffic: { countForwarded: () => {} },
     largeRequests: LARGE_REQUEST_LIMITS,

@@ -175,7 +175,8 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     this.#hasFlushed = false;
     this.#sweptMs = nowMs;
     this.#cursor = Math.max(this.#sweepFromMs, resumeMs);
-    if (nowMs - this.#fullSweepMs >= EXPIRY_FULL_SWEEP_MS) {
+    // After the time has gone back, new keys expire before the place that earlier sweeps have reached.
+    if (nowMs - this.#fullSweepMs >= EXPIRY_FULL_SWEEP_MS || this.#node.clock.isFarAhead(this.#cursor)) {
       this.#fullSweepMs = nowMs;
       this.#sweepFromMs = 0;
       this.#cursor = 0;

@@ -9,6 +9,7 @@ import { databaseFeature } from "./databases.ts";
 import { DecisionFeature } from "./decisions.ts";
 import { expiryFeature } from "./expiry.ts";
 import { formatLevelFeature } from "./format-level.ts";
+import { LogTimeFeature } from "./log-time.ts";
 import { pageGcFeature } from "./page-gc.ts";
 import { ParticipantFeature } from "./participant.ts";
 import { PipelineOrderFeature } from "./pipelines.ts";
@@ -62,6 +63,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     leases,
     moves,
     participant,
+    new LogTimeFeature(state, sessions),
     snapshots,
     decisions,
     new RecoveryFeature(state, moves.seal),

@@ -11,7 +11,7 @@ import {
   prefetchExpiredFields,
 } from "../../commands/index.ts";
 import { type CommandState } from "../command-state.ts";
-import type { ShardFeature } from "../feature.ts";
+import type { JobReplica, JobServices, LeaderJob, ShardFeature } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**
@@ -22,27 +22,7 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
  * does not own. They refuse locked keys, which a later sweep finds again.
  */
 export function expiryFeature(state: CommandState): ShardFeature<"time" | "expireKey" | "expireFields"> {
-  const { keyspace, applied, counts, context, limits } = state;
-  const expiryState: ExpiryState = {
-    keyspace,
-    counts,
-    databases: state.databases,
-    get notifier() {
-      return context.notifier;
-    },
-    expiryOf(kind, slot, key) {
-      if (state.ownership.excludes(slot) || context.isExpirySuspended(slot)) return 0;
-      if (kind === "keys") return keyspace.expiryOf(slot, key);
-      const row = keyspace.get(slot, key, false);
-      return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;
-    },
-    missingForFields(slot, key, fieldsMax, clockMs) {
-      context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
-      context.begin(limits);
-      prefetchExpiredFields(context, slot, key, fieldsMax);
-      return context.missingRows;
-    },
-  };
+  const { context, limits } = state;
   return {
     operations: {
       time: () => OK,
@@ -65,9 +45,32 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
         return reply === ABORTED && !context.hasCacheMiss ? context.abortError() : reply;
       },
     },
-    leaderJobs: (node, replica) => [
-      new ActiveExpiry(node, replica, expiryState, "keys"),
-      new ActiveExpiry(node, replica, expiryState, "fields"),
-    ],
+    leaderJobs: (node, replica) => expiryJobs(state, node, replica),
   };
+}
+
+/** Creates the jobs that delete the keys and the hash fields that have expired by `node.clock`. */
+export function expiryJobs(state: CommandState, node: JobServices, replica: JobReplica): readonly LeaderJob[] {
+  const { keyspace, applied, counts, context, limits } = state;
+  const expiryState: ExpiryState = {
+    keyspace,
+    counts,
+    databases: state.databases,
+    get notifier() {
+      return context.notifier;
+    },
+    expiryOf(kind, slot, key) {
+      if (state.ownership.excludes(slot) || context.isExpirySuspended(slot)) return 0;
+      if (kind === "keys") return keyspace.expiryOf(slot, key);
+      const row = keyspace.get(slot, key, false);
+      return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;
+    },
+    missingForFields(slot, key, fieldsMax, clockMs) {
+      context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+      context.begin(limits);
+      prefetchExpiredFields(context, slot, key, fieldsMax);
+      return context.missingRows;
+    },
+  };
+  return [new ActiveExpiry(node, replica, expiryState, "keys"), new ActiveExpiry(node, replica, expiryState, "fields")];
 }

@@ -112,6 +112,13 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     if (this.#keptReplies.size > 0) this.#keptReplies.expire(logTimeMs);
   }
 
+  /** Log time has been lowered. Sessions and replies go on aging from there. */
+  lowerTime(logTimeMs: number): void {
+    this.#nodeSessions.lowerTime(logTimeMs);
+    this.#clientSessions.lowerTime(logTimeMs);
+    this.#keptReplies.lowerTime(logTimeMs);
+  }
+
   before(command: DecodedCommand): Reply | undefined {
     if (command.session === NO_SESSION) return undefined;
     const reply = this.#check(command, command.slot, this.#isClientSession(command));

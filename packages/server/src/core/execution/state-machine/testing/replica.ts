@@ -20,6 +20,7 @@ import { shown } from "../../commands/testing/rows.ts";
 import type { ScriptDependencies } from "../../scripting/index.ts";
 import { initialSystemRows } from "../applied.ts";
 import { EntryEncoder } from "../entry.ts";
+import { LOWERING_CODEC } from "../features/log-time-format.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
@@ -81,6 +82,10 @@ function parse(line: string): [opcode: number, args: Uint8Array[]] {
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];
   if (name === "end-members")
     return [Opcode.expireFields, [latin1Bytes(args[0] as string), encodeFieldsMax(Number(args[1]))]];
+  if (name === "lower") {
+    const [toMs = 0, fromMs = 0, batchVersion = 0, slotsVersion = 0] = args.map(Number);
+    return [Opcode.lowerTime, [LOWERING_CODEC.encode({ toMs, fromMs, batchVersion, slotsVersion })]];
+  }
   if (name === "unknown") return [0x0fff, []];
   const given = args.map(latin1Bytes);
   return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];

@@ -18,7 +18,7 @@ export function withDecoded<Message>(
 }
 
 /** Returns undefined if the bytes are malformed. */
-export function tryDecode<Message>(codec: Codec<Message>, bytes: Uint8Array): Message | undefined {
+export function tryDecode<Message>(codec: Pick<Codec<Message>, "decode">, bytes: Uint8Array): Message | undefined {
   try {
     return codec.decode(bytes);
   } catch (error) {

@@ -4,7 +4,7 @@
  */
 
 import {
-  type ByteReader,
+  ByteReader,
   type ByteWriter,
   DATABASES,
   type DatabaseSet,
@@ -27,6 +27,7 @@ import {
   writeChanges,
   writeSessionReply,
 } from "./changes.ts";
+import { tryDecode } from "./decode-argument.ts";
 import {
   type BatchId,
   type Codec,
@@ -264,3 +265,14 @@ export const FINISH_REPLY_CODEC: Codec<FinishReply> = codec<FinishReply>(
     suspended: input.remaining > 0 ? input.u16() : undefined,
   }),
 );
+
+const PREPARED_TIME = {
+  decode(bytes: Uint8Array): number {
+    const input = new ByteReader(bytes);
+    readBatchId(input);
+    return input.u64();
+  },
+};
+
+/** Returns `Prepare.timeMs` without decoding the changes, or undefined if the bytes are malformed. */
+export const preparedTimeOf = (bytes: Uint8Array): number | undefined => tryDecode(PREPARED_TIME, bytes);

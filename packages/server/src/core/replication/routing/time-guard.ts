@@ -1,0 +1,55 @@
+import { rulesAt } from "../../base/index.ts";
+import { type ErrorReply, errorReply, maySetTtl } from "../../execution/commands/index.ts";
+import { Opcode, preparedTimeOf, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
+import type { Request } from "../replica/index.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+
+const LOG_TIME_AHEAD = errorReply(
+  "CLUSTERDOWN",
+  "The shard's time is being set back, because the clocks were ahead. The command had no effect; try again shortly.",
+);
+const BATCH_AHEAD = errorReply("CLUSTERDOWN", "The time of the cross-shard batch is ahead of the cluster's clocks");
+
+const isPrepare = (opcode: number): boolean => opcode === Opcode.prepare || opcode === Opcode.prepareDenyOom;
+
+/** Decides which requests a leader rejects because they would run at a wrong time (docs/inside/time.md). */
+export class TimeGuard {
+  readonly #node: Pick<RoutingDependencies, "clock" | "name">;
+
+  constructor(node: Pick<RoutingDependencies, "clock" | "name">) {
+    this.#node = node;
+  }
+
+  /** Every error is one that clients retry. */
+  errorFor(shard: StateMachine, { spec }: Request, args: readonly Uint8Array[]): ErrorReply | undefined {
+    const { clock, name } = this.#node;
+    // Log time may be as old as the last entry before the start. A TTL that was counted from it would end early.
+    if (!clock.isKnown && maySetTtl("relative", spec, args)) {
+      return errorReply(
+        "CLUSTERDOWN",
+        `Node ${name} cannot set a TTL or run a script until a majority of the nodes' clocks agrees. See \`sherd status\`.`,
+      );
+    }
+    // Without this rule log time stays ahead, and the requests would be rejected for just as long.
+    if (!rulesAt(shard.level).lowersLogTime) return undefined;
+    if (isPrepare(spec.opcode) && this.isBatchAhead(args[0] as Uint8Array)) return BATCH_AHEAD;
+    if (!clock.isFarAhead(shard.applied.logTimeMs)) return undefined;
+    // A relative TTL would end late, and an absolute one at once.
+    const setsTtl = maySetTtl("relative", spec, args) || maySetTtl("absolute", spec, args);
+    return setsTtl || joinsOtherShards(spec.opcode, args) ? LOG_TIME_AHEAD : undefined;
+  }
+
+  /** A `prepare` raises log time to the batch's time. A delayed one must not undo the lowering. */
+  isBatchAhead(prepare: Uint8Array): boolean {
+    return this.#node.clock.isFarAhead(preparedTimeOf(prepare) ?? 0);
+  }
+}
+
+/** Whether the message would pass this shard's log time on to other shards, or bring rows that delay its lowering. */
+const joinsOtherShards = (opcode: number, args: readonly Uint8Array[]): boolean =>
+  opcode === Opcode.fetch ||
+  opcode === Opcode.lock ||
+  isPrepare(opcode) ||
+  opcode === Opcode.importRows ||
+  opcode === Opcode.importRowsDenyOom ||
+  (opcode === Opcode.snapshot && args[0]?.[0] === SnapshotAction.take);
