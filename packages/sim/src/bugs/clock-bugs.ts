@@ -26,7 +26,7 @@ export const clockBugs: readonly Bug[] = [
     name: "own-clock-trusted",
     what: "a node follows a jump of its own wall clock",
     make: () => ownClockTrusted,
-    foundBySeed: 1n,
+    foundBySeed: 6n,
   },
   {
     name: "ttl-from-old-log-time",
