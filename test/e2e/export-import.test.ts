@@ -7,6 +7,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "v
 import { openSource, readStore, Store } from "../../packages/server/src/cli/data/index.ts";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { newDirectory } from "../harness/directory.ts";
 import { contentsOf, writeEveryType } from "../harness/every-type.ts";
 import { startRedis } from "../harness/redis.ts";
 
@@ -88,4 +89,14 @@ test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields wi
   await connection.call(["FLUSHALL"]);
   expect(await sherd("copy", "--from", `127.0.0.1:${port}`, "--to", `127.0.0.1:${from}`)).toMatchObject({ code: 0 });
   expect(await Promise.all(looks.map((look) => connection.call(look)))).toEqual(ends);
+});
+
+test("a backup after FLUSHALL keeps the good one and says so, unless that is overridden", async () => {
+  const command = ["backup", newDirectory(), "--keep", "1", "--port", `${port}`];
+  await node.call(["MSET", "a", "1", "b", "2"]);
+  expect(await sherd(...command)).toMatchObject({ code: 0 });
+  await node.call(["FLUSHALL"]);
+  const { code, output } = await sherd(...command);
+  expect([code, output]).toEqual([0, expect.stringMatching(/keys has fallen from 2 in sherd-\S+ to 0/)]);
+  expect((await sherd(...command, "--allow-shrink")).output.match(/^removed /gm)).toHaveLength(2);
 });

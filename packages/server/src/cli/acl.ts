@@ -42,9 +42,13 @@ async function load(file: string, options: RespOptions): Promise<ExitCode> {
   const { openConnection } = await import("./target/resp.ts");
   const { users, warnings } = readAclFile(file);
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-  const connection = await openConnection(respAddress(options));
+  const address = respAddress(options);
+  const connection = await openConnection(address);
+  // The connection's own user comes last, because its new rules may forbid loading the others.
+  const own = address.credentials?.username ?? "default";
+  const rank = (name: string): number => Number(utf8(latin1Bytes(name)) === own);
   try {
-    for (const { name, rules } of users) {
+    for (const { name, rules } of [...users].sort((one, other) => rank(one.name) - rank(other.name))) {
       const modifiers = ["reset", ...rules.split(" ")].map(latin1Bytes);
       mustBeOk(name, await connection.call(["ACL", "SETUSER", latin1Bytes(name), ...modifiers]));
     }

@@ -5,7 +5,7 @@ import { RespError } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { ensureDirectory, renameDurably } from "../daemon/durable-file.ts";
-import type { Compression, ExportSource, Store } from "./data/index.ts";
+import type { backups as Backups, Compression, ExportSource, Store } from "./data/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { compressOption, type ExportingOptions, usersOption, withSource, withStore, writeSource } from "./exporting.ts";
 import { addRespOptions, integerIn } from "./options.ts";
@@ -14,6 +14,7 @@ import { addTransferOptions } from "./transfer.ts";
 interface BackupOptions extends ExportingOptions {
   readonly compress: Compression | "none";
   readonly keep?: number;
+  readonly allowShrink?: true;
   readonly verify?: true;
 }
 
@@ -28,6 +29,7 @@ export function register(program: Command): void {
       "the number of intact backups to keep, including the new one (default: all)",
       integerIn(1, KEEP_MAX),
     )
+    .option("--allow-shrink", "remove old backups even if the new one has fewer than half as many keys")
     .addOption(usersOption())
     .addOption(compressOption("the compression").default("gzip"))
     .addOption(
@@ -73,23 +75,30 @@ async function backUp(store: Store, directory: string, options: BackupOptions): 
   });
   print(`exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n${note}${data.describeLeftOut(leftOut)}`);
   if (isPartlyDenied === true) print("The user needs the rules +sherd.scripts and +function|list.\n");
-  const removeIncomplete = () => data.namingFile(directory, async () => backups.removeIncomplete(directory));
+  const backup = { path, keys, allowsShrink: options.allowShrink };
+  const rotate = async (remove: () => Promise<Backups.Rotation>) => report(await data.namingFile(directory, remove));
   if (!leftOut.isEmpty || isPartlyDenied === true) {
     await data.namingFile(path, async () => renameDurably(path + backups.UNVERIFIED, path + data.INCOMPLETE));
     print(`The backup is incomplete, so it is in ${path}${data.INCOMPLETE}, and no complete one was removed.\n`);
-    await removeIncomplete();
+    await rotate(() => backups.removeIncomplete(directory, { ...backup, path: path + data.INCOMPLETE }));
     return EXIT.no;
   }
   await backups.acceptBackup(path, { sha256, keys }).finally(() => rmSync(path + backups.UNVERIFIED, { force: true }));
   print(`verified ${path}\n`);
-  await removeIncomplete();
-  const { removed, ignored } = await data.namingFile(directory, () =>
-    backups.removeOldBackups(directory, path, options.keep ?? Number.POSITIVE_INFINITY),
-  );
-  for (const reason of ignored) print(`neither counted nor removed: ${reason}\n`);
-  for (const old of removed) print(`removed ${basename(old)}\n`);
+  await rotate(() => backups.removeIncomplete(directory, backup));
+  await rotate(() => backups.removeOldBackups(directory, backup, options.keep ?? Number.POSITIVE_INFINITY));
   await record(store, timeMs);
   return EXIT.ok;
+}
+
+function report({ removed, ignored, collapse }: Backups.Rotation): void {
+  for (const reason of ignored) print(`neither counted nor removed: ${reason}\n`);
+  for (const old of removed) print(`removed ${basename(old)}\n`);
+  if (collapse === undefined) return;
+  for (const old of collapse.kept) print(`kept ${basename(old)}\n`);
+  process.stderr.write(
+    `warning: ${collapse.evidence}, so that backup and the older ones were kept. If the keys were deleted on purpose, run the command once with --allow-shrink.\n`,
+  );
 }
 
 /**

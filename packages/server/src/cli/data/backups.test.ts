@@ -1,5 +1,14 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
@@ -46,8 +55,11 @@ test("the oldest backups are removed, but never the new one, a later one or anot
   const [first, second, third, fourth] = [await backUp(1), await backUp(2), await backUp(3), await backUp(4)];
   const beforeClockChange = await backUp(9);
   for (const name of ["notes.txt", `${basename(second)}.copy`]) writeFileSync(join(directory, name), "");
-  expect(await removeOldBackups(directory, fourth, Number.POSITIVE_INFINITY)).toEqual({ removed: [], ignored: [] });
-  expect(await removeOldBackups(directory, fourth, 2)).toEqual({
+  expect(await removeOldBackups(directory, { path: fourth, keys: 1 }, Number.POSITIVE_INFINITY)).toEqual({
+    removed: [],
+    ignored: [],
+  });
+  expect(await removeOldBackups(directory, { path: fourth, keys: 1 }, 2)).toEqual({
     removed: [first, second],
     ignored: [`${beforeClockChange}: it is dated later than the new backup.`],
   });
@@ -68,7 +80,7 @@ test("a corrupt or foreign file displaces no backup, and is not removed", async 
   rmSync(notFile);
   mkdirSync(notFile);
   const reasons = ["EISDIR", "another cluster", "is missing", "not an export", "its SHA-256 is", "another cluster"];
-  expect(await removeOldBackups(directory, await backUp(9), 2)).toEqual({
+  expect(await removeOldBackups(directory, { path: await backUp(9), keys: 1 }, 2)).toEqual({
     removed: [oldest],
     ignored: reasons.map((reason) => expect.stringContaining(reason) as string),
   });
@@ -91,12 +103,55 @@ test("only one run at a time has the directory, unless it cannot hold a lock", a
 
 test("the leftovers of killed runs are removed after a day", async () => {
   const path = await backUp(1);
-  for (const end of [".unverified", ".unverified.77.new", ".incomplete"]) writeFileSync(path + end, "");
+  for (const end of [".unverified", ".unverified.77.new"]) writeFileSync(path + end, "");
   for (const name of readdirSync(directory)) utimesSync(join(directory, name), 0, 0);
   writeFileSync(`${path}.unverified.78.new`, "");
   removeLeftovers(directory);
-  removeIncomplete(directory);
   expect(readdirSync(directory).sort()).toEqual(
     ["", ".sha256", ".unverified.78.new"].map((end) => basename(path) + end),
   );
+});
+
+async function backUpKeys(day: number, keys: number, cluster = "own"): Promise<{ path: string; keys: number }> {
+  const lines = Array.from({ length: keys }, (_, at) => ({ key: `k${at}`, value: "v" }));
+  const text = [{ format: "sherd-export", version: 1, cluster }, ...lines, { keys }]
+    .map((line) => `${JSON.stringify(line)}\n`)
+    .join("");
+  return { path: await backUp(day, text, { sha256: createHash("sha256").update(text).digest("hex"), keys }), keys };
+}
+
+test.for([
+  { keep: 1, counts: [100, 0], left: [100, 0] },
+  { keep: 1, counts: [1, 0, 0, 0], left: [1, 0] },
+  { keep: 2, counts: [99, 100, 101, 0, 1, 2, 3, 49], left: [100, 101, 3, 49] },
+  { keep: 1, counts: [100, 10, 0, 0], left: [100, 10, 0] },
+  { keep: 1, counts: [100, 0, 0, 98], left: [98] },
+  { keep: 1, counts: [100, 50], left: [50] },
+])("--keep $keep leaves $left of backups with $counts keys", async ({ keep, counts, left }) => {
+  for (const [at, keys] of counts.entries()) await removeOldBackups(directory, await backUpKeys(at + 1, keys), keep);
+  expect(await Promise.all(backupsIn(directory).map(async (path) => (await verifyBackup(path)).keys))).toEqual(left);
+});
+
+test("a truncated backup survives a collapse, until the operator allows its removal", async () => {
+  const { path } = await backUpKeys(1, 100);
+  writeFileSync(path, readFileSync(path).subarray(0, -20));
+  const empty = await backUpKeys(2, 0);
+  expect(await removeOldBackups(directory, empty, 1)).toMatchObject({ removed: [], collapse: { kept: [path] } });
+  expect(await removeOldBackups(directory, { ...empty, allowsShrink: true }, 1)).toEqual({
+    removed: [path],
+    ignored: [],
+  });
+});
+
+test("an incomplete backup is replaced neither by an empty one nor by one of another cluster", async () => {
+  const { path } = await backUpKeys(1, 100);
+  const incomplete = `${path}.incomplete`;
+  renameSync(path, incomplete);
+  const full = await backUpKeys(2, 100);
+  expect((await removeIncomplete(directory, full)).removed).toEqual([]);
+  utimesSync(incomplete, 0, 0);
+  expect((await removeIncomplete(directory, await backUpKeys(3, 0))).collapse?.kept).toEqual([incomplete]);
+  expect((await removeIncomplete(directory, await backUpKeys(4, 100, "other"))).removed).toEqual([]);
+  expect((await removeIncomplete(directory, full)).removed).toEqual([incomplete]);
+  expect(readdirSync(directory)).not.toContain(basename(incomplete));
 });

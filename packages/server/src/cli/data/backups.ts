@@ -28,6 +28,8 @@ const INCOMPLETE_BACKUP = new RegExp(`${NAME}\\${INCOMPLETE}$`);
  * exclude.
  */
 const LEFTOVER_AGE_MS = 86_400_000;
+/** The key count has collapsed if an old backup has more than this many times the keys of the new one. */
+const COLLAPSE_FACTOR = 2;
 
 /** The names sort by time. They have no colon, which some file systems and `scp` do not accept. */
 export function backupName(timeMs: number, compression: Compression | "none"): string {
@@ -84,21 +86,33 @@ export function acceptBackup(path: string, written: { readonly sha256: string; r
   });
 }
 
+/** The backup that has just been written, and that is to take the place of older ones. */
+export interface NewBackup {
+  readonly path: string;
+  readonly keys: number;
+  /** The operator has confirmed that keys were deleted on purpose. */
+  readonly allowsShrink?: boolean | undefined;
+}
+
 export interface Rotation {
   readonly removed: string[];
   /** For each file that was neither counted nor removed, a sentence that begins with its path. */
   readonly ignored: string[];
+  /** Set if backups were due for removal, but stay because the key count has collapsed. */
+  collapse?: { readonly evidence: string; readonly kept: readonly string[] };
 }
 
 /**
- * Applies the retention limit to the backups of the cluster that `newest` is from. It keeps `newest` and the `keep - 1`
- * latest intact backups before it, and removes the older ones. Backups after `newest` are always kept, so two runs
+ * Applies the retention limit to the backups of the cluster that `backup` is from. It keeps `backup` and the `keep - 1`
+ * latest intact backups before it, and removes the older ones. Backups after `backup` are always kept, so two runs
  * cannot remove each other's backup even without the lock.
  */
-export async function removeOldBackups(directory: string, newest: string, keep: number): Promise<Rotation> {
-  const rotation: Rotation = { removed: [], ignored: [] };
+export async function removeOldBackups(directory: string, backup: NewBackup, keep: number): Promise<Rotation> {
+  const newest = backup.path;
+  const due: string[] = [];
+  const ignored: string[] = [];
   const others = backupsIn(directory).filter((path) => path !== newest);
-  if (others.length < keep) return rotation;
+  if (others.length < keep) return { removed: [], ignored };
   const cluster = await clusterOfExport(newest);
   let kept = 1;
   for (const path of others.reverse()) {
@@ -106,23 +120,59 @@ export async function removeOldBackups(directory: string, newest: string, keep: 
       path > newest
         ? `${path}: it is dated later than the new backup.`
         : await whyNotCounted(path, cluster, kept < keep);
-    if (reason !== undefined) rotation.ignored.push(reason);
+    if (reason !== undefined) ignored.push(reason);
     else if (kept < keep) kept += 1;
-    else rotation.removed.unshift(path);
+    else due.push(path);
+  }
+  return removeUntilCollapse(directory, due, backup, ignored);
+}
+
+/**
+ * Removes the backups in `due`, which begins with the latest, but stops at the first that has far more keys than the new
+ * one. Each is compared with the new backup and not with its successor, so later runs find the same collapse again.
+ */
+async function removeUntilCollapse(
+  directory: string,
+  due: readonly string[],
+  backup: NewBackup,
+  ignored: string[],
+): Promise<Rotation> {
+  const rotation: Rotation = { removed: [], ignored };
+  for (const [at, path] of due.entries()) {
+    const evidence = backup.allowsShrink === true ? undefined : await evidenceOfCollapse(path, backup);
+    if (evidence !== undefined) {
+      rotation.collapse = { evidence, kept: due.slice(at) };
+      break;
+    }
+    rotation.removed.unshift(path);
   }
   for (const path of rotation.removed) for (const file of [path, path + CHECKSUM]) rmSync(file, { force: true });
   syncDirectory(directory);
   return rotation;
 }
 
-/** A backup that is about to be removed is not read to its end. */
+async function evidenceOfCollapse(old: string, backup: NewBackup): Promise<string | undefined> {
+  const compare = (unit: string, before: number, now: number): string | undefined =>
+    before > COLLAPSE_FACTOR * now
+      ? `the number of ${unit} has fallen from ${before} in ${basename(old)} to ${now}`
+      : undefined;
+  try {
+    return compare("keys", (await checkExport(old)).keys, backup.keys);
+  } catch (error) {
+    if (!(error instanceof SherdError)) throw error;
+    // The keys of a corrupt backup cannot be counted, but most of them may still be readable.
+    return compare("bytes", statSync(old, { throwIfNoEntry: false })?.size ?? 0, statSync(backup.path).size);
+  }
+}
+
+/** Only a backup that is to stay is compared with its checksum. */
 async function whyNotCounted(
   path: string,
   cluster: string | undefined,
   isToStay: boolean,
 ): Promise<string | undefined> {
   try {
-    if (!existsSync(path + CHECKSUM)) return lacksChecksum(path).detail;
+    if (!path.endsWith(INCOMPLETE) && !existsSync(path + CHECKSUM)) return lacksChecksum(path).detail;
     if ((await clusterOfExport(path)) !== cluster) return `${path}: it is a backup of another cluster.`;
     if (isToStay && !(await checkChecksum(path))) return lacksChecksum(path).detail;
     return undefined;
@@ -158,14 +208,26 @@ export async function withLock<T>(
   }
 }
 
-export const removeLeftovers = (directory: string): void => removeOldFiles(directory, LEFTOVER);
-
-/** Call this only after a newer backup has been written, because an incomplete one may be the only copy of the data. */
-export const removeIncomplete = (directory: string): void => removeOldFiles(directory, INCOMPLETE_BACKUP);
-
-function removeOldFiles(directory: string, names: RegExp): void {
-  for (const path of readdirSync(directory).flatMap((name) => (names.test(name) ? join(directory, name) : []))) {
-    const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    if (Date.now() - modifiedMs > LEFTOVER_AGE_MS) rmSync(path, { force: true });
-  }
+export function removeLeftovers(directory: string): void {
+  for (const path of oldFiles(directory, LEFTOVER)) rmSync(path, { force: true });
 }
+
+/** An incomplete backup may be the only copy of its data, so only a later backup of the same cluster replaces it. */
+export async function removeIncomplete(directory: string, backup: NewBackup): Promise<Rotation> {
+  const due: string[] = [];
+  const ignored: string[] = [];
+  for (const path of oldFiles(directory, INCOMPLETE_BACKUP).filter((old) => old < backup.path)) {
+    const reason = await whyNotCounted(path, await clusterOfExport(backup.path), false);
+    if (reason === undefined) due.unshift(path);
+    else ignored.push(reason);
+  }
+  return removeUntilCollapse(directory, due, backup, ignored);
+}
+
+/** The paths of the matching files that are older than LEFTOVER_AGE_MS, oldest first. */
+const oldFiles = (directory: string, names: RegExp): string[] =>
+  readdirSync(directory)
+    .filter((name) => names.test(name))
+    .sort()
+    .map((name) => join(directory, name))
+    .filter((path) => Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > LEFTOVER_AGE_MS);
