@@ -59,6 +59,7 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
   const connections: Connections = new Connections(node, {
     ...facts,
     transfers,
+    respPortMode: config.respPortMode,
     tls: tls.clients !== undefined,
     budget,
     budgetUse,

@@ -8,7 +8,7 @@ import type {
   NodeAddresses,
   UserInfo,
 } from "../core/replication/cluster/index.ts";
-import type { DebugCommand } from "../core/service/admin/index.ts";
+import type { DebugCommand, ServerMode } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -32,6 +32,8 @@ export interface GivenSettings {
   readonly insecure?: boolean;
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
+  /** The mode that the RESP port reports. The default is `cluster`. */
+  readonly respPortMode?: ServerMode | undefined;
   /** The default is the mode `protected`, without further host names. */
   readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */

@@ -27,6 +27,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     tls: tlsSettings(values),
     users: { aclFile: values.aclFile, requirePass: values.requirePass },
     insecure: values.insecure === true,
+    respPortMode: values.respPortMode,
     debugCommand: values.enableDebugCommand ?? "no",
     console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },
     logLevel: values.logLevel ?? "info",

@@ -28,6 +28,7 @@ export interface SettingValues {
   readonly peerPort?: number;
   readonly httpPort?: number;
   readonly seeds?: readonly string[];
+  readonly respPortMode?: "cluster" | "standalone";
   readonly memoryMib?: number;
   readonly cacheMib?: number;
   readonly grpcDeadlineMs?: number;
@@ -246,6 +247,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["node"],
     itemsMax: SEEDS_MAX,
     defaultText: "none",
+  },
+  respPortMode: {
+    type: "choice",
+    group: "Addresses",
+    help: "the mode that INFO, HELLO and CONFIG GET report on the RESP port; choose standalone for software that detects the mode and should use any keys together",
+    commands: NODES_AND_SUPERVISORS,
+    choices: ["cluster", "standalone"],
+    default: "cluster",
   },
   memoryMib: {
     type: "integer",

@@ -10,7 +10,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { formatClusterSettings } from "./settings/index.ts";
-import type { AdminSources, Caller } from "./sources.ts";
+import { type AdminSources, type Caller, modeFor } from "./sources.ts";
 
 /** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
@@ -20,7 +20,8 @@ export const namePattern = (pattern: Uint8Array): Glob =>
 
 const isUpgraded = ({ requestLimits }: AdminSources["node"]): boolean => requestLimits.rules.hasKeyspaceEvents;
 
-function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
+function get(args: readonly Uint8Array[], caller: Caller, { settings, node, serverInfo }: AdminSources): Reply {
+  const isStandalone = modeFor(caller, serverInfo) === "standalone";
   const patterns = args.map(namePattern);
   const beforeUpgrade = isUpgraded(node) ? {} : { notifyKeyspaceEvents: settings.eventsBeforeUpgrade };
   const ofCluster = formatClusterSettings({ ...clusterSettingsOf(node.map), ...beforeUpgrade }).filter(([name]) =>
@@ -28,10 +29,12 @@ function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node
   );
   const found = [...settings.matching(patterns), ...ofCluster]
     .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([name, value]) => [bulkText(name), bulkText(value)] as const);
+    .map(
+      ([name, value]) => [bulkText(name), bulkText(isStandalone && name === "cluster-enabled" ? "no" : value)] as const,
+    );
   const addresses = node.map.nodes.get(node.id)?.addresses;
   // Report the port that this client is connected to.
-  const port = redirect ? addresses?.clusterPort : addresses?.respPort;
+  const port = caller.redirect ? addresses?.clusterPort : addresses?.respPort;
   if (port !== undefined && patterns.some((pattern) => pattern.matches("port"))) {
     found.push([bulkText("port"), bulkText(String(port))]);
   }

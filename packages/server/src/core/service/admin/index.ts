@@ -28,7 +28,8 @@ import type { AdminSources, Caller } from "./sources.ts";
 
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
-export type { ClientBuffers, ClientStatisticsSource, DebugCommand, ServerInfo } from "./sources.ts";
+export type { ClientBuffers, ClientStatisticsSource, DebugCommand, ServerInfo, ServerMode } from "./sources.ts";
+export { modeFor } from "./sources.ts";
 
 export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...aclHandlers(sources),

@@ -3,7 +3,7 @@ import { AsyncReply, type NodeHandlers, type Reply, verbatim } from "../../execu
 import { type KeyCountsByShard, type StatusModel, statusNumbers } from "../../node/index.ts";
 import { LeaderKeyCounts } from "../keyspace/index.ts";
 import { constantFields } from "./info-constants.ts";
-import type { AdminSources, Caller } from "./sources.ts";
+import { type AdminSources, type Caller, modeFor, type ServerMode } from "./sources.ts";
 
 /**
  * The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it: redis-py
@@ -16,6 +16,7 @@ type Field = readonly [name: string, value: string | number];
 /** The inputs of one INFO reply. */
 interface InfoSources extends AdminSources {
   readonly status: StatusModel;
+  readonly mode: ServerMode;
   /**
    * A cluster client sends INFO to every node and adds up the keys, so it is shown those of the shards that this node
    * leads. Other clients are shown the keys of the whole cluster, as with DBSIZE.
@@ -45,11 +46,11 @@ function humanBytes(bytes: number): string {
 
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 
-function serverFields({ serverInfo, node }: AdminSources): Field[] {
+function serverFields({ serverInfo, node, mode }: InfoSources): Field[] {
   const addresses = node.map.nodes.get(node.id)?.addresses;
   return [
     ["redis_version", REDIS_COMPATIBLE_VERSION],
-    ["redis_mode", "cluster"],
+    ["redis_mode", mode],
     ["server_name", "sherd"],
     ["sherd_version", serverInfo.version],
     ["os", serverInfo.system],
@@ -57,7 +58,7 @@ function serverFields({ serverInfo, node }: AdminSources): Field[] {
     ["arch_bits", 64],
     ["process_id", serverInfo.processId],
     ["run_id", node.id],
-    ["tcp_port", addresses?.clusterPort ?? 0],
+    ["tcp_port", (mode === "cluster" ? addresses?.clusterPort : addresses?.respPort) ?? 0],
     ["server_time_usec", Math.round(serverInfo.wallMs() * 1000)],
     ["uptime_in_seconds", seconds(serverInfo.uptimeMs())],
     ["uptime_in_days", Math.floor(serverInfo.uptimeMs() / 86_400_000)],
@@ -283,8 +284,8 @@ const sections: readonly Section[] = [
   { name: "Sherd", fields: sherdFields },
   {
     name: "Cluster",
-    fields: ({ node }) => [
-      ["cluster_enabled", 1],
+    fields: ({ node, mode }) => [
+      ["cluster_enabled", mode === "cluster" ? 1 : 0],
       ["cluster_shards", node.map.shards.length],
       ["cluster_slots", SLOT_COUNT],
     ],
@@ -320,11 +321,13 @@ function infoText(sources: InfoSources, requested: readonly string[]): string {
 export function infoHandlers(sources: AdminSources): NodeHandlers<Caller> {
   const leaderKeyCounts = new LeaderKeyCounts(sources.node);
   return {
-    info(args, { id, redirect, isInExec }) {
+    info(args, caller) {
+      const { id, redirect, isInExec } = caller;
+      const mode = modeFor(caller, sources.serverInfo);
       const requested = args.map((arg) => latin1(arg).toLowerCase());
       const keyScope = redirect ? "led" : "cluster";
       const render = (keysFromLeaders?: KeyCountsByShard): Reply =>
-        verbatim(infoText({ ...sources, status: sources.node.inspect(), keyScope, keysFromLeaders }, requested));
+        verbatim(infoText({ ...sources, status: sources.node.inspect(), mode, keyScope, keysFromLeaders }, requested));
       // The leaders are asked only if the section is named. Health checks and connecting clients send a plain INFO,
       // which must not wait for other nodes.
       if (!requested.includes("keyspace") || isInExec === true) return render();

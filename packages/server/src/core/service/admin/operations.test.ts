@@ -560,3 +560,18 @@ test("INFO measures rates over the last second", () => {
   after(1_000);
   expect(infoOf(client.ask("INFO", "stats"))["instantaneous_ops_per_sec"]).toBe("50");
 });
+
+test.for([
+  [undefined, false, "cluster", 1, "yes", 7379],
+  ["standalone", false, "standalone", 0, "no", 6379],
+  ["standalone", true, "cluster", 1, "yes", 7379],
+] as const)(
+  "respPortMode %s, on the cluster port %s: the mode is %s",
+  ([respPortMode, isOnClusterPort, mode, flag, word, port]) => {
+    const client = world({}, { respPortMode }).another(isOnClusterPort);
+    for (const line of [`redis_mode:${mode}`, `cluster_enabled:${flag}`, `tcp_port:${port}`])
+      expect(client.ask("INFO")).toContain(`${line}\r\n`);
+    expect(client.ask("HELLO")).toContain(mode);
+    expect(client.ask("CONFIG", "GET", "cluster-enabled")).toEqual(["cluster-enabled", word]);
+  },
+);

@@ -12,6 +12,15 @@ import type { Transfers } from "./transfers.ts";
  */
 export type DebugCommand = "no" | "local" | "yes";
 
+/** What a server calls itself in INFO and HELLO. */
+export type ServerMode = "cluster" | "standalone";
+
+/** The mode that a client is told. The default is `cluster`, because some cluster clients reject any other seed. */
+export const modeFor = (
+  { isOnClusterPort }: Pick<Caller, "isOnClusterPort">,
+  { respPortMode }: ServerInfo,
+): ServerMode => (isOnClusterPort ? "cluster" : (respPortMode ?? "cluster"));
+
 /** Information about the process, and operations on it, that core cannot provide because it has no I/O. */
 export interface ServerInfo {
   /** The version of sherd. */
@@ -38,6 +47,7 @@ export interface ServerInfo {
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;
+  readonly respPortMode?: ServerMode | undefined;
   /** Undefined where the node has no real sockets, as in the simulator. */
   readonly transfers?: Transfers;
   /** Blocks the whole process for this time, for DEBUG SLEEP. */
@@ -94,6 +104,8 @@ export interface Caller {
   readonly user: User | undefined;
   /** True if the client is connected to the cluster port. */
   readonly redirect: boolean;
+  /** Unlike `redirect`, this stays true after SHERD.FORWARD. */
+  readonly isOnClusterPort: boolean;
   /** True if the command is part of a transaction, so that its handler must reply at once. */
   readonly isInExec?: boolean;
   readonly socket: { readonly remoteAddress: string; readonly isRemote?: boolean };

@@ -15,7 +15,7 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../../execution/commands/index.ts";
-import { REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
+import { modeFor, REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
 import { authenticate } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
@@ -70,7 +70,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     ["version", bulkText(REDIS_COMPATIBLE_VERSION)],
     ["proto", integer(version)],
     ["id", integer(client.id)],
-    ["mode", bulkText("cluster")],
+    ["mode", bulkText(modeFor(client, shared.serverInfo))],
     ["role", bulkText("master")],
     ["modules", { type: "array", items: [] }],
   ];
