@@ -138,3 +138,20 @@ test("the command repeats its order to halt until the last leader has stepped do
   }
   expect(done).toEqual(["SURVEY", "confirm", "HALT", "wait", "HALT", "SURVEY", "APPLY"]);
 });
+
+test("a restarting node's connection error is reported only if the command gives up", () => {
+  const steps = recoverCluster({ reachable: NODES.slice(0, 1), lost: ["b", "c", "d", "e"], newId: NEW_ID });
+  const notices: string[] = [];
+  let isApplied = false;
+  let next = steps.next();
+  for (; next.done !== true; next = steps.next()) {
+    const step = next.value;
+    if (step.kind === "wait") notices.push(step.reason);
+    if (step.kind === "send") {
+      step.result = [isApplied ? { refusal: "ECONNREFUSED" } : { text: utf8(encodeSurvey(survey(0))) }];
+      isApplied ||= step.args[0] === "APPLY";
+    } else step.result = step.kind === "confirm";
+  }
+  expect(notices).toEqual(["waiting for a to restart and to complete the recovery"]);
+  expect(next.value).toEqual({ kind: "interrupted", reason: "a: ECONNREFUSED" });
+});

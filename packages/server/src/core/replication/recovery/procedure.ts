@@ -47,6 +47,16 @@ type Steps<Result> = Generator<RecoveryStep, Result, void>;
 /** Ends the procedure from any depth. */
 class Failure extends Error {}
 
+/** A node has refused a command, or could not be reached. */
+class Refusal extends Failure {
+  readonly node: string;
+
+  constructor(node: string, text: string) {
+    super(`${node}: ${text}`);
+    this.node = node;
+  }
+}
+
 /**
  * Recovers a cluster. The procedure surveys the nodes, shows the operator a plan, and halts the nodes. It then plans
  * again from their final state, and hands that plan to one node.
@@ -165,6 +175,7 @@ class Procedure {
   *#await(what: string, isReached: (survey: NodeSurvey) => boolean): Steps<NodeSurvey[]> {
     for (;;) {
       let reason: string;
+      let cause: string | undefined;
       try {
         const surveys = yield* this.#survey();
         const late = surveys.find((survey) => !isReached(survey));
@@ -172,9 +183,10 @@ class Procedure {
         reason = `waiting for ${late.self.name} ${what}`;
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
-        reason = error.message;
+        reason = error instanceof Refusal ? `waiting for ${error.node} ${what}` : error.message;
+        cause = error.message;
       }
-      yield* wait(reason);
+      yield* wait(reason, cause);
     }
   }
 }
@@ -189,15 +201,16 @@ function* send(to: readonly Peer[], args: readonly string[]): Steps<string[]> {
   const step: RecoveryStep = { kind: "send", to, args };
   yield step;
   return (step.result as readonly Answer[]).map((answer, at) => {
-    if ("refusal" in answer) throw new Failure(`${to[at]?.name}: ${answer.refusal}`);
+    if ("refusal" in answer) throw new Refusal((to[at] as Peer).name, answer.refusal);
     return answer.text;
   });
 }
 
-function* wait(reason: string): Steps<void> {
+/** `reason` is shown as progress, and `cause` only if the caller gives up. */
+function* wait(reason: string, cause: string = reason): Steps<void> {
   const step: RecoveryStep = { kind: "wait", reason };
   yield step;
-  if (step.result !== true) throw new Failure(reason);
+  if (step.result !== true) throw new Failure(cause);
 }
 
 function* confirm(plan: RecoveryPlan): Steps<boolean> {
