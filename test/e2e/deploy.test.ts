@@ -109,6 +109,15 @@ test("three machines form a cluster, one with the systemd unit and two with the 
   const read = await sherd("get", "greeting", "--port", `${nodes[2]?.respPort}`, ...tls);
   expect(read).toEqual({ code: 0, output: "hello" });
   for (const name of names) expect(existsSync(join(top, name, "var/lib/sherd", name, "identity.json"))).toBe(true);
+
+  const backupUnit = unitOf("sherd-backup.service");
+  const [variable, value = ""] = (JSON.parse(backupUnit.get("Environment") ?? "") as string).split("=");
+  const [, ...backup] = (backupUnit.get("ExecStart") ?? "")
+    .replace(`$${variable}`, value.replace("%H", "127.0.0.1"))
+    .split(" ")
+    .map((word) => (word.startsWith("/") ? join(top, "a", word) : word));
+  const backedUp = await sherd(...backup, "--port", `${nodes[0]?.respPort}`);
+  expect(backedUp).toEqual({ code: 0, output: expect.stringContaining("exported 1 key") });
 });
 
 test("the unit's host agent serves any client with a node's certificate, and stays stopped after a shutdown", async () => {
@@ -168,13 +177,16 @@ test("ports, paths and limits are those of the program", () => {
   expect(service.ulimits.nofile).toBeGreaterThan(2 * CONNECTIONS_MAX);
 });
 
-test.for(["sherd.service", "sherd-machine.service"])("systemd knows every word of %s", (name, { skip }) => {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const path = join(directory, name);
-  // systemd-analyze also checks that the program exists.
-  writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
-  const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
-  if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
-  expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });
-});
+test.for(["sherd.service", "sherd-machine.service", "sherd-backup.service"])(
+  "systemd knows every word of %s",
+  (name, { skip }) => {
+    const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const path = join(directory, name);
+    // systemd-analyze also checks that the program exists.
+    writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
+    const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
+    if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
+    expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });
+  },
+);

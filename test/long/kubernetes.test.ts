@@ -1,10 +1,13 @@
 /** Renders the Helm chart, and runs its commands and probes as processes. It needs `helm` on the PATH, but no Kubernetes. */
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import type { SherdProcess } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/external-programs.ts";
 import { CHART, CLUSTER_ID, type Manifest, render, settingsOf } from "../harness/kubernetes/chart.ts";
 import { Kubelet } from "../harness/kubernetes/kubelet.ts";
@@ -36,7 +39,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
     "ConfigMap CronJob PodDisruptionBudget Service ServiceMonitor StatefulSet",
   );
   const { terminationGracePeriodSeconds } = (all["StatefulSet"] as Manifest).spec.template.spec;
-  expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + STOP_MS_MAX / 1_000);
+  expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + 600 + STOP_MS_MAX / 1_000);
   await expect(render()).rejects.toThrow("Set auth.existingSecret and tls.existingSecret");
   await expect(render(...SECURE, "replicaCount=2")).rejects.toThrow("at least bootstrap.nodes");
   await expect(render(...SECURE, "resources=null")).rejects.toThrow("Set resources.limits.memory");
@@ -115,7 +118,9 @@ async function release(values: readonly string[]) {
         address: 50,
       });
       expect((await job.exited).code, job.output).toBe(0);
-      expect(readdirSync(kubelet.volumeOf("job", "backups"))).not.toEqual([]);
+      const directory = kubelet.volumeOf("job", "backups");
+      const file = readdirSync(directory).find((name) => name.endsWith(".gz")) as string;
+      expect(gunzipSync(readFileSync(join(directory, file))).toString()).toContain("user default on");
     },
   };
 }
@@ -219,4 +224,76 @@ test("a new installation refuses an old volume, and one with the old id finds it
   pods.start(0, 82);
   await pods.ready(0);
   expect(await pods.exec("get", "key")).toBe("value");
+});
+
+test("deleted pods keep the quorum, but do not delay uninstalling", { timeout: 500_000 }, async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const pods = await release([...SECURE, ...MUTUAL]);
+  const clean = { code: 0, signal: null };
+  const expectTurns = async (absent: number, waiting: number): Promise<void> => {
+    const child = pods.child(waiting);
+    await eventually("the delay", WAIT_MS, () => child.output.includes(`waits for db-sherd-${absent}`) || undefined);
+    await pods.exec("wait");
+    await pods.exec("set", "key", "value");
+    expect(child.running).toBe(true);
+    pods.start(absent, 90 + absent);
+    expect(await child.exited).toEqual(clean);
+    pods.start(waiting, 90 + waiting);
+    await pods.ready(0, 1, 2);
+  };
+  for (const ordinal of [0, 1, 2]) pods.start(ordinal, 90 + ordinal);
+  await pods.ready(0, 1, 2);
+
+  // A rollout deletes a pod while another is down.
+  await pods.child(1).signal("SIGKILL");
+  void pods.child(2).signal("SIGTERM");
+  await expectTurns(1, 2);
+
+  // Two pods are deleted at once.
+  const first = await Promise.race(
+    [1, 2].map((ordinal) =>
+      pods
+        .child(ordinal)
+        .signal("SIGTERM")
+        .then(() => ordinal),
+    ),
+  );
+  await expectTurns(first, 3 - first);
+
+  // Uninstalling deletes the Services too, and its signals may arrive far apart. The test's timeout is below the pods' limit.
+  pods.kubelet.unpublishAll();
+  expect(await pods.child(0).signal("SIGTERM")).toEqual(clean);
+  const second = pods.child(1).signal("SIGTERM");
+  await eventually("the delay", WAIT_MS, () => pods.child(1).output.includes("waits for db-sherd-0") || undefined);
+  expect(await Promise.all([second, pods.child(2).signal("SIGTERM")])).toEqual([clean, clean]);
+});
+
+test("one alert fires for a pod that is down, and one for a pod that is no target", async ({ skip }) => {
+  if (!hasHelm || (await run("promtool", ["--version"])).code !== 0) skip("not run: it needs helm and promtool");
+  const [{ relabelings }] = ((await render(...SECURE, ...MONITOR))["ServiceMonitor"] as Manifest).spec.endpoints;
+  const added = relabelings.map(({ targetLabel, replacement }) => `${targetLabel}="${replacement}"`);
+  const labels = ['job="db-sherd-nodes"', ...added].join();
+  const scenario = (alert: string, ...zeros: readonly string[]) => ({
+    interval: "1m",
+    input_series: zeros.map((series) => ({ series, values: "0+0x5" })),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: "4m",
+        exp_samples: [{ labels: `{alertname="${alert}"}`, value: 1 }],
+      },
+    ],
+  });
+  const link = `sherd_peer_up{${labels},peer="db-sherd-1"}`;
+  const tests = [
+    scenario("SherdNodeDown", link, `up{${labels}}`, 'up{job="other"}'),
+    scenario("SherdNodeMissing", link),
+  ];
+  const file = join(newDirectory(), "alerts.json");
+  writeFileSync(
+    file,
+    JSON.stringify({ rule_files: [join(CHART, "../../../docs/run/prometheus/sherd.rules.yml")], tests }),
+  );
+  const { code, output } = await run("promtool", ["test", "rules", file]);
+  expect(code, output).toBe(0);
 });

@@ -51,7 +51,7 @@ persistence:
   size: 20Gi
   storageClass: ""
 
-# Further settings for every node, by their names in docs/run/configuration.md.
+# Further settings for every node, by their names in docs/run/configuration.md. Here, stopWaitSeconds defaults to 600.
 settings: {}
 
 # `required` gives every pod a host of its own. `preferred` is for test clusters with fewer hosts than pods.
@@ -66,6 +66,8 @@ backup:
   enabled: false
   schedule: "17 3 * * *"
   keep: 7
+  # Whether backups include the ACL users, with the hashes of their passwords.
+  users: true
   # A PersistentVolumeClaim for the backups. The chart does not create it, so that uninstalling cannot delete them.
   existingClaim: ""
   resources:

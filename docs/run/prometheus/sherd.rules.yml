@@ -1,4 +1,5 @@
-# Prometheus alerting rules. Load them with `rule_files: [sherd.rules.yml]`, and scrape the nodes in a job named `sherd`.
+# Prometheus alerting rules. Load them with `rule_files: [sherd.rules.yml]`, and scrape the nodes in a job named `sherd`,
+# or give their targets the label `app="sherd"`, as the Helm chart does. Each cluster needs its own job.
 groups:
   - name: sherd
     rules:
@@ -43,11 +44,22 @@ groups:
           summary: The disk of {{ $labels.instance }} will soon be full
           description: Less than 1 GiB is free, or the disk will be full within a day. Below 128 MiB, writes that add data are rejected.
       - alert: SherdNodeDown
-        expr: up{job="sherd"} == 0
+        expr: up{job="sherd"} == 0 or up{app="sherd"} == 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is down or unreachable"
+          description: If another node fails while this one is down, shards may lose their quorum.
+      - alert: SherdNodeMissing
+        # A pod that cannot be scheduled has no address. It is then no target, and SherdNodeDown cannot report it.
+        expr: >-
+          max by (job, peer) (sherd_peer_up) == 0
+          unless on (job, peer) label_replace(sherd_info, "peer", "$1", "node", "(.*)")
+          unless on (job) up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Neither Prometheus nor any node is connected to {{ $labels.peer }}
           description: If another node fails while this one is down, shards may lose their quorum.
       - alert: SherdNodeNotReady
         expr: sherd_ready == 0

@@ -9,7 +9,8 @@ export interface Container {
   readonly command: readonly string[];
   readonly env?: readonly {
     readonly name: string;
-    readonly valueFrom: {
+    readonly value?: string;
+    readonly valueFrom?: {
       readonly fieldRef?: { readonly fieldPath: string };
       readonly secretKeyRef?: { readonly name: string; readonly key: string };
     };
@@ -43,6 +44,9 @@ export interface Manifest {
   readonly data?: Readonly<Record<string, string>>;
   readonly spec: {
     readonly serviceName: string;
+    readonly endpoints: readonly [
+      { readonly relabelings: readonly { readonly targetLabel: string; readonly replacement: string }[] },
+    ];
     readonly template: { readonly spec: PodSpec };
     readonly jobTemplate: { readonly spec: { readonly template: { readonly spec: PodSpec } } };
   };

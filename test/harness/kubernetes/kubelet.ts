@@ -47,6 +47,16 @@ export class Kubelet {
   /** Points a DNS name at an address. */
   publish(name: string, address: number): void {
     this.#names.set(name, this.addressOf(address));
+    this.#writeNames();
+  }
+
+  /** Removes all DNS names, as deleting the Services does. */
+  unpublishAll(): void {
+    this.#names.clear();
+    this.#writeNames();
+  }
+
+  #writeNames(): void {
     const table = join(this.#top, "dns.json");
     writeFileSync(`${table}.new`, JSON.stringify(Object.fromEntries(this.#names)));
     renameSync(`${table}.new`, table);
@@ -90,7 +100,9 @@ export class Kubelet {
       "status.podIP": this.addressOf(address),
       "metadata.labels['topology.kubernetes.io/zone']": zone ?? "",
     };
-    const given = env.map(({ name: variable, valueFrom: { fieldRef, secretKeyRef } }): [string, string] => {
+    const given = env.map(({ name: variable, value: literal, valueFrom }): [string, string] => {
+      if (literal !== undefined) return [variable, literal];
+      const { fieldRef, secretKeyRef } = valueFrom ?? {};
       const value = fieldRef
         ? fields[fieldRef.fieldPath]
         : this.#secrets[secretKeyRef?.name ?? ""]?.[secretKeyRef?.key ?? ""];

@@ -27,6 +27,9 @@ spec:
                 - backup
                 - /backups
                 - --keep={{ int .Values.backup.keep }}
+                {{- if dig "users" true .Values.backup }}
+                - --users
+                {{- end }}
                 - --host={{ include "sherd.service" . }}
                 {{- if $tls }}
                 - --ca=/etc/sherd-tls/ca.crt

@@ -16,6 +16,9 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
+      # The alert rules recognize sherd's targets by this label. The job has the Service's name, which keeps releases apart.
+      relabelings:
+        - { action: replace, targetLabel: app, replacement: sherd }
       {{- if include "sherd.clientTls" . }}
       scheme: https
       tlsConfig:

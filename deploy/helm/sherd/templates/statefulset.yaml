@@ -1,5 +1,6 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
+{{- $stopWait := int (dig "stopWaitSeconds" 600 (.Values.settings | default dict)) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,7 +9,8 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ int .Values.replicaCount }}
-  # No node is ready until a quorum runs, so the pods must start together. Updates still replace one pod at a time.
+  # No node is ready until a quorum runs, so the pods must start together. With this policy, a rollout may delete a pod
+  # while another is down. SHERD_STOP_WAIT_SECONDS keeps the deleted pod's node running until the other one is back.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -26,7 +28,7 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . | quote }}
       {{- end }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add $stopWait 60 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -54,6 +56,8 @@ spec:
           # Pods that the cluster file does not list join the cluster. The others ignore --join, except as an address.
           command: [sherd, node, --config, /etc/sherd/sherd.yaml, --name, $(POD_NAME), --host, $(POD_NAME).{{ $domain }}, --join, "{{ $name }}-0.{{ $domain }}:7100"]
           env:
+            - name: SHERD_STOP_WAIT_SECONDS
+              value: {{ $stopWait | quote }}
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -87,12 +91,15 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
+            terminationGracePeriodSeconds: 60
           # Liveness does not depend on a quorum, and allows for a long command, which blocks the node.
           livenessProbe:
             {{- include "sherd.probe" (list . "/healthz") | nindent 12 }}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
+            # A node that hangs ignores SIGTERM, and must not get the pod's long grace period.
+            terminationGracePeriodSeconds: 60
           readinessProbe:
             {{- include "sherd.probe" (list . "/readyz") | nindent 12 }}
             periodSeconds: 3

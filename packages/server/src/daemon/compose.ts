@@ -38,6 +38,7 @@ import type { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
 import { RescueWatch } from "./rescue.ts";
+import { delayStop } from "./stop-delay.ts";
 import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
 import { ignoredUsers, SavedUsers } from "./users.ts";
@@ -358,6 +359,11 @@ class ComposedNode implements RunningNode {
 
   status(): ReturnType<Node["status"]> {
     return this.#parts.node.status();
+  }
+
+  delayStop(msMax: number): Promise<void> {
+    const { node, env } = this.#parts;
+    return delayStop(node, msMax, (text) => envOf("process", env).log("warn", text));
   }
 
   async transferLeadership(): Promise<void> {

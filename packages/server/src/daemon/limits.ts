@@ -2,6 +2,8 @@
 import { LOG_WRITE_HANG_MS } from "../core/base/index.ts";
 
 // --- Stopping one node
+/** The interval at which a node that delays its stop asks the others for their status. */
+export const STOP_POLL_MS = 500;
 /** A leadership transfer takes a few round trips. Beyond this time, an ordinary election is faster. */
 export const LEADERSHIP_TRANSFER_MS_MAX = 3_000;
 /**

@@ -93,6 +93,8 @@ export interface RunningNode {
   status(): NodeStatus;
   /** Resolves when this node serves requests and knows a leader for every shard. */
   readonly ready: Promise<void>;
+  /** Resolves when stopping this node costs no quorum, or after about `msMax`. */
+  delayStop(msMax: number): Promise<void>;
   /** Transfers leadership to other replicas. Resolves when the node leads no group that another replica could lead. */
   transferLeadership(): Promise<void>;
   /**

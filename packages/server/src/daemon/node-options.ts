@@ -30,6 +30,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     respPortMode: values.respPortMode,
     debugCommand: values.enableDebugCommand ?? "no",
     console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },
+    stopWaitMs: (values.stopWaitSeconds ?? 0) * 1_000,
     logLevel: values.logLevel ?? "info",
     logFormat: values.logFormat,
     supervised,

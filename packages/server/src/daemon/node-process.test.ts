@@ -62,6 +62,10 @@ class FakeNode implements RunningNode {
       problems,
     };
   }
+  delayStop(): Promise<void> {
+    this.calls.push("delayStop");
+    return Promise.resolve();
+  }
   transferLeadership(): Promise<void> {
     this.calls.push("transferLeadership");
     return this.transferFinishes ? Promise.resolve() : new Promise(() => {});

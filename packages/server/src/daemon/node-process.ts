@@ -44,6 +44,8 @@ export interface NodeOptions extends GivenSettings {
   readonly seeds: readonly string[];
   readonly budget: MemoryBudget;
   readonly users?: UserSettings;
+  /** How long the node may delay its stop after a signal, to preserve a quorum. The default is 0. */
+  readonly stopWaitMs?: number;
   readonly logLevel: LogLevel;
   /** The format of the lines on stderr. */
   readonly logFormat?: LogFormat | undefined;
@@ -340,7 +342,7 @@ class NodeLifecycle {
       on: (signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void) =>
         this.#host.on(signal, () => listener(signal)),
     };
-    const stop = (signal: NodeJS.Signals): void => this.stop(signal, true);
+    const stop = (signal: NodeJS.Signals): void => this.stop(signal, true, this.#options.stopWaitMs);
     const reloads = this.#options.tls?.clients !== undefined || this.#options.tls?.peers !== undefined;
     if (reloads) this.#host.on("SIGHUP", () => this.#reload());
     if (!this.#options.supervised) {
@@ -404,13 +406,13 @@ class NodeLifecycle {
     if (!this.#options.supervised) printError(text);
   }
 
-  stop(why: string, transferFirst: boolean): void {
+  stop(why: string, transferFirst: boolean, waitMsMax = 0): void {
     if (this.#stopping) return;
     this.#stopping = true;
     this.inform(`${this.#options.name} is stopping because of ${why}`);
     // The node is still starting and has acknowledged nothing. Exiting here is a crash that recovery handles.
     if (this.#node === undefined) return this.#host.exit(EXIT_CLEAN);
-    void this.#close(this.#node, transferFirst).catch(this.fatal);
+    void this.#close(this.#node, transferFirst, waitMsMax).catch(this.fatal);
   }
 
   /** Closes the node and then calls `start`. A request to stop in between ends the process at once, like a crash. */
@@ -440,7 +442,8 @@ class NodeLifecycle {
     void this.#node?.reloadCertificates().catch(this.fatal);
   }
 
-  async #close(node: RunningNode, transferFirst: boolean): Promise<void> {
+  async #close(node: RunningNode, transferFirst: boolean, waitMsMax: number): Promise<void> {
+    if (waitMsMax > 0) await node.delayStop(waitMsMax);
     if (transferFirst && (await withTimeout(LEADERSHIP_TRANSFER_MS_MAX, node.transferLeadership())) === "late") {
       this.#log.process.warn(`leadership transfer did not finish within ${LEADERSHIP_TRANSFER_MS_MAX} ms`);
     }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../core/base/index.ts";
-import type { NodeApi, PeerQueries, QueryFailure } from "../../core/node/index.ts";
+import type { NodeApi, PeerQueries } from "../../core/node/index.ts";
 import type { Reporter, Reports, Topic } from "../../core/service/console/index.ts";
-import { STATUS_TIMEOUT_MS } from "../limits.ts";
+import { askPeer, type NoReplyReason } from "../ask-peer.ts";
 
 /** Replies are cached for this long, so that more open browser tabs cause the other nodes no more work. */
 const REPLY_CACHE_MS = 500;
@@ -10,7 +10,7 @@ const RECENT_MS = 60_000;
 /** The topics whose reports are samples over time. */
 const SERIES: readonly Topic[] = ["history", "load"];
 
-export type NoReplyReason = QueryFailure | "late";
+export type { NoReplyReason };
 export type Replies<T extends Topic> = ReadonlyMap<NodeId, Reports[T] | NoReplyReason>;
 
 /**
@@ -50,16 +50,6 @@ export class ReportCollector {
 
   #ask(node: NodeId, query: unknown): Promise<unknown> {
     if (node === this.#node.id) return Promise.resolve(this.#reporter.answer(query));
-    return new Promise((resolve) => {
-      const withdraw = this.#queries.ask(node, query, (result) => {
-        clearTimeout(timer);
-        resolve("reply" in result ? result.reply : result.failure);
-      });
-      if (typeof withdraw === "string") return resolve(withdraw);
-      const timer = setTimeout(() => {
-        withdraw();
-        resolve("late");
-      }, STATUS_TIMEOUT_MS).unref();
-    });
+    return askPeer(this.#queries, node, query);
   }
 }

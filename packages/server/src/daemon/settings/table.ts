@@ -16,6 +16,7 @@ export interface SettingValues {
   readonly zone?: string;
   readonly join?: readonly string[];
   readonly joinToken?: string;
+  readonly stopWaitSeconds?: number;
   readonly data?: string;
   readonly nodes?: number;
   readonly shards?: number;
@@ -82,7 +83,7 @@ interface Row<Value> {
 
 export interface NumberSetting extends Row<number> {
   readonly type: "integer" | "port";
-  readonly unit?: "milliseconds" | "MiB";
+  readonly unit?: "milliseconds" | "seconds" | "MiB";
   readonly min: number;
   readonly max: number;
 }
@@ -177,6 +178,16 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["node"],
     defaultText: "none",
     secret: true,
+  },
+  stopWaitSeconds: {
+    type: "integer",
+    group: "Cluster",
+    help: "after SIGTERM, keep serving for up to this long while stopping would cost a shard its quorum",
+    commands: ["node"],
+    unit: "seconds",
+    min: 0,
+    max: 86_400,
+    default: 0,
   },
   data: {
     type: "path",

@@ -77,6 +77,8 @@ export class StatusCollector {
   diskFreeBytes: number | undefined;
   /** Problems that only the daemon can detect. */
   daemonProblems: readonly Problem[] = [];
+  /** The state of a stop that the daemon delays. Other stopping nodes read it, to take turns. */
+  stopProblems: readonly Problem[] = [];
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly #self: NodeInfo;
   readonly #deps: CollectorDependencies;
@@ -113,7 +115,7 @@ export class StatusCollector {
 
   collect(): StatusModel {
     const observed = this.#observe();
-    const problems = [...findProblems(observed), ...this.daemonProblems];
+    const problems = [...findProblems(observed), ...this.daemonProblems, ...this.stopProblems];
     return { ...observed, problems, ready: !problems.some(({ unready }) => unready) };
   }
 

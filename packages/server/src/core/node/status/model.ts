@@ -186,6 +186,8 @@ export interface ReplicationOffsets {
 export interface Problem {
   readonly kind:
     | "stopping"
+    | "stop-announced"
+    | "stop-delayed"
     | "not-met"
     | "recovering"
     | "map-unknown"

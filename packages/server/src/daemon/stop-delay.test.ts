@@ -1,0 +1,90 @@
+import { expect, test } from "vitest";
+import { type NodeId, SeededRandom } from "../core/base/index.ts";
+import type { NodeStatus, Problem } from "../core/node/index.ts";
+import type { NoReplyReason } from "./ask-peer.ts";
+import { bootstrapPlan } from "./plan.ts";
+import { ANNOUNCED, nextStopStep } from "./stop-delay.ts";
+import { fileWith, statusOf } from "./testing/status-replies.ts";
+
+/** Every node has a replica of every group. */
+function clusterOf(count: number) {
+  const plan = bootstrapPlan({
+    ...fileWith([1, 2, 3, 4, 5].slice(0, Math.max(3, count))),
+    replicas: Math.max(3, count),
+  });
+  const ids = [...plan.nodes.keys()].slice(0, count);
+  const shards = plan.shards.map((shard) => ({
+    ...shard,
+    replicas: shard.replicas.filter(({ node }) => ids.includes(node)),
+  }));
+  return { ids, map: { ...plan, shards, metaReplicas: shards[0]?.replicas ?? [] } };
+}
+
+test.for([
+  ["ready ready", "stop"],
+  ["ready down", "wait"],
+  ["ready late", "wait"],
+  ["late late", "wait"],
+  ["ready unready", "wait"],
+  ["down unready", "wait"],
+  ["ready stop-announced", "wait"],
+  ["ready stop-delayed", "stop"],
+  ["down stop-delayed", "stop"],
+  ["stop-announced stop-announced", "stop"],
+  ["ready", "stop"],
+  ["ready ready ready down", "stop"],
+  ["ready ready down down", "wait"],
+  ["unready down down down", "stop"],
+] as const)("with peers that are %s, the node must %s", ([states, expected]) => {
+  const words = states.split(" ");
+  const { ids, map } = clusterOf(words.length + 1);
+  const peers = words.map((word, at): [NodeId, NodeStatus | NoReplyReason] => {
+    const id = ids[at + 1] as NodeId;
+    if (word === "down" || word === "late") return [id, word];
+    const problems = word.startsWith("stop") ? [{ ...ANNOUNCED, kind: word as Problem["kind"] }] : [];
+    return [id, { ...statusOf(map, id), ready: word !== "unready", problems }];
+  });
+  expect(nextStopStep(ids[0] as NodeId, ANNOUNCED, map, new Map(peers)) === "stop" ? "stop" : "wait").toBe(expected);
+});
+
+test.for([3, 5])(
+  "if all but one of %i nodes are told to stop, they take turns in any order of their queries",
+  (count) => {
+    const { ids, map } = clusterOf(count);
+    for (let seed = 1; seed <= 200; seed += 1) {
+      const random = new SeededRandom(seed, 0);
+      const nodes = ids.map((id) => ({
+        status: statusOf(map, id),
+        state: "running" as "running" | Problem | "down" | "restarted",
+        replies: new Map<NodeId, NodeStatus | "down">(),
+      }));
+      type Model = (typeof nodes)[number];
+      const replyOf = ({ state, status }: Model): NodeStatus | "down" =>
+        state === "down" ? state : { ...status, problems: typeof state === "string" ? [] : [state] };
+      const advance = (node: Model): Model["state"] => {
+        const { state, replies, status } = node;
+        if (state === "running") return ANNOUNCED;
+        if (typeof state === "string") return random.below(10) === 0 ? "restarted" : state;
+        const other = nodes.find((one) => one !== node && !replies.has(one.status.id));
+        if (other !== undefined) {
+          replies.set(other.status.id, replyOf(other));
+          return state;
+        }
+        const next = nextStopStep(status.id, state, map, replies);
+        replies.clear();
+        return next === "stop" ? "down" : next;
+      };
+      let downMax = 0;
+      for (let step = 0; step < 2_000; step += 1) {
+        const node = nodes[1 + random.below(count - 1)] as Model;
+        node.state = advance(node);
+        downMax = Math.max(downMax, nodes.filter(({ state }) => state === "down").length);
+      }
+      expect(downMax, `seed ${seed}`).toBeLessThan(count / 2);
+      expect(
+        nodes.filter(({ state }) => state === "restarted"),
+        `seed ${seed}`,
+      ).toHaveLength(count - 1);
+    }
+  },
+);

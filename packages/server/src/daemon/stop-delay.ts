@@ -1,0 +1,90 @@
+/**
+ * Delays a node's stop while that would cost a Raft group its quorum.
+ *
+ * Several nodes may be told to stop at once. As in Dekker's algorithm, a node first announces its stop in its status, and
+ * only then reads the status of the others. Of two such nodes at least one sees the other's announcement, and the one with
+ * the higher id withdraws. The queries use the links between nodes, so they need no password, DNS or quorum.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { NodeId } from "../core/base/index.ts";
+import type { Node, NodeStatus, Problem } from "../core/node/index.ts";
+import { type ClusterMap, placementsOf } from "../core/replication/cluster/index.ts";
+import { askPeer, type NoReplyReason } from "./ask-peer.ts";
+import { STOP_POLL_MS } from "./limits.ts";
+
+/** The replies of all other nodes. */
+export type PeerStatuses = ReadonlyMap<NodeId, NodeStatus | NoReplyReason>;
+
+export const ANNOUNCED: Problem = {
+  kind: "stop-announced",
+  unready: false,
+  text: "the node was told to stop, and is checking that the shards keep their quorums",
+};
+
+const reports = (status: NodeStatus | NoReplyReason, ...kinds: readonly Problem["kind"][]): boolean =>
+  typeof status !== "string" && status.problems.some(({ kind }) => kinds.includes(kind));
+
+/** Returns the nodes that `self` must wait for. An announced stop counts as done if `goesFirst` holds for its node. */
+function awaitedNodes(
+  self: NodeId,
+  map: ClusterMap,
+  peers: PeerStatuses,
+  goesFirst: (node: NodeId) => boolean,
+): NodeId[] {
+  const awaited = placementsOf(map).flatMap(({ group, replicas }) => {
+    const others = replicas.map(({ node }) => node).filter((node) => node !== self);
+    // While replicas move, the map lists old and new ones, and a Raft configuration may have only some of them.
+    const voters = replicas.filter(({ leaves }) => leaves !== true).length;
+    const failuresMax = Math.floor((voters - 1) / 2);
+    const running = 1 + others.filter((node) => peers.get(node) !== "down").length;
+    // Waiting does not help a group that tolerates no failure, or that has lost its quorum already.
+    if (others.length === replicas.length || failuresMax < 1 || running <= voters / 2) return [];
+    const missing = others.filter((node) => {
+      const status = peers.get(node) ?? "down";
+      if (typeof status === "string" || !status.ready) return true;
+      return (
+        !status.groups.some((one) => one.group === group) || (reports(status, "stop-announced") && goesFirst(node))
+      );
+    });
+    return missing.length < failuresMax ? [] : missing;
+  });
+  return [...new Set(awaited)];
+}
+
+/**
+ * Decides whether the node stops now, or else what its status shows next. `shown` must have been in its status since
+ * before the peers were asked.
+ */
+export function nextStopStep(self: NodeId, shown: Problem, map: ClusterMap, peers: PeerStatuses): Problem | "stop" {
+  const isClusterStopping = [...peers.values()].every(
+    (status) => status === "down" || reports(status, "stop-announced", "stop-delayed", "stopping"),
+  );
+  if (isClusterStopping) return "stop";
+  if (shown === ANNOUNCED && awaitedNodes(self, map, peers, () => true).length === 0) return "stop";
+  const awaited = awaitedNodes(self, map, peers, (node) => node < self);
+  if (awaited.length === 0) return ANNOUNCED;
+  const names = awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ");
+  const text = `the node was told to stop, but waits for ${names} to be ready, because a quorum would be lost`;
+  return { kind: "stop-delayed", unready: false, text };
+}
+
+/** Resolves when the node may stop, or after `msMax` and one more round of queries. The node serves meanwhile. */
+export async function delayStop(node: Node, msMax: number, warn: (text: string) => void): Promise<void> {
+  const { collector, queries } = node.components;
+  const untilMs = performance.now() + msMax;
+  const ask = async (id: NodeId) =>
+    [id, await askPeer<NodeStatus>(queries, id, { topic: "status", afterMs: 0 })] as const;
+  let shown = ANNOUNCED;
+  collector.stopProblems = [shown];
+  while (performance.now() < untilMs) {
+    const { id, map } = node;
+    const replies = await Promise.all([...map.nodes.keys()].filter((other) => other !== id).map(ask));
+    const next = nextStopStep(id, shown, map, new Map(replies));
+    if (next === "stop") return;
+    if (next !== ANNOUNCED && next.text !== shown.text) warn(next.text);
+    shown = next;
+    collector.stopProblems = [shown];
+    await sleep(STOP_POLL_MS);
+  }
+  warn(`the node has waited for ${msMax / 1_000} s (stopWaitSeconds), and stops although a quorum may be lost`);
+}
