@@ -13,6 +13,8 @@ import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
+import { Commits } from "./lost-quorum/commits.ts";
+import { RecoveryOperator } from "./lost-quorum/operator.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 import { RollingUpgrade } from "./upgrade.ts";
@@ -119,6 +121,52 @@ describe("the coordinator's shard", () => {
     }
     expect(new Set(levels())).toEqual(new Set([LEVEL_4]));
     expect(client.ask("sherd.snapshot open")).toMatch(/^\["[\d-]+" \d+ 4 /);
+  });
+
+  test("is followed to a new level by a shard whose queue of reads is full", () => {
+    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: LEVEL_3, createdLevel: LEVEL_3 });
+    const { hosts } = scenario.cluster;
+    const { requests, stateMachine } = scenario.leader().node!.replicaOf(scenario.group)!;
+    vi.spyOn(requests, "hasRoomForReads", "get").mockImplementation(() => stateMachine.level === LEVEL_4);
+    expect(new RollingUpgrade(scenario.world, hosts, false).ask(hosts[0]!, [])).toBe(true);
+    scenario.runFor(2_000);
+    expect(new Client(scenario, 0).ask("mset a 1 b 2 c 3")).toBe("OK");
+  });
+
+  test.each([
+    [LEVEL_2, LEVEL_4],
+    [LEVEL_3, LEVEL_3],
+  ])("works after a recovery from a lost quorum at level %i, which ends at level %i", (before, after) => {
+    const scenario = new Scenario(
+      8n,
+      undefined,
+      {},
+      0,
+      { ...LEVEL_1_DIRECTORY, directoryLevel: before },
+      {},
+      3,
+      (world) => {
+        // The usual checkers do not allow a recovery to replace a group's configuration.
+        const commits = new Commits(world);
+        return { watch: (name) => commits.watch(name) };
+      },
+    );
+    const survivor = scenario.cluster.hosts[0]!;
+    const lost = scenario.others(survivor);
+    const levels = (): Set<number> => new Set(survivor.node!.status().groups.map(({ level }) => level));
+    expect(new Client(scenario, 0).ask("mset a 1 b 2")).toBe("OK");
+    scenario.runFor(100);
+    expect(levels()).toEqual(new Set([before]));
+    for (const host of lost) host.process?.crash("power");
+    survivor.onEnded = () => scenario.world.after(100, () => survivor.start());
+    new RecoveryOperator(scenario.world, [survivor]).recover(lost.map(({ name }) => name));
+    scenario.runFor(3_000);
+    expect(new Client(scenario, 0).ask("rename a c", "mget a b c")).toBe('[(nil) "2" "1"]');
+    expect(levels()).toEqual(new Set([after]));
+    expect(survivor.node!.inspect().levels.directoryLevel).toBe(after);
+    expect(new RollingUpgrade(scenario.world, [survivor], false).ask(survivor, lost)).toBe(true);
+    scenario.runFor(2_000);
+    expect(levels()).toEqual(new Set([LEVEL_4]));
   });
 
   test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {

@@ -2,7 +2,7 @@ import { type GroupId, groupId } from "sherd/core/base";
 import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, type ClusterOptions } from "../cluster.ts";
 import type { Sabotage, SimHost, Sizes } from "../node/index.ts";
 import { call, interpretReply } from "../workload/index.ts";
 import { World } from "../world/index.ts";
@@ -24,6 +24,7 @@ export class Scenario {
     newDirectoryLevels: RecordedLevels = NEW_DIRECTORY,
     limits: Partial<Sizes> = {},
     shards = 1,
+    optionsFor?: (world: World) => Partial<ClusterOptions>,
   ) {
     this.world = new World(seed);
     this.cluster = new Cluster(this.world, {
@@ -46,6 +47,7 @@ export class Scenario {
       engineMs: [0.02, 1],
       sabotage,
       newDirectoryLevels,
+      ...optionsFor?.(this.world),
     });
     this.cluster.start();
     this.waitUntil("a leader", () => this.leaders().length === 1);

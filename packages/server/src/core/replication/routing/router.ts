@@ -353,7 +353,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  * version might be unable to apply it. Reads never need a higher level, because they are not logged.
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
-  !fitsLevel(stateMachine.level, spec, slot, args) && spec.flags.includes("write");
+  spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, slot, args);
 
 /**
  * Whether a write in a client's own session must wait until the leader is sure of the shard's format level. From level

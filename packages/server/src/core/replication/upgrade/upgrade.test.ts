@@ -30,7 +30,7 @@ class Side {
   readonly saved: RecordedLevels[] = [];
   readonly up: Set<NodeId> = new Set();
   readonly raised: Request[] = [];
-  readonly replicas: { group: GroupId; leads: boolean; canSubmit: boolean; stateMachine: { level: number } }[];
+  readonly replicas: { group: GroupId; leads: boolean; stateMachine: { level: number } }[];
   readonly upgrade: Upgrade;
   leaderless = false;
   nowMs = 0;
@@ -40,12 +40,11 @@ class Side {
     this.replicas = GROUPS.map((group) => ({
       group,
       leads: name === "a",
-      canSubmit: true,
       stateMachine: { level: LEVEL_1 },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
     const replicas = new Map(
-      this.replicas.map((replica) => [replica.group, { ...replica, requests: { canSubmit: true, submitWrite } }]),
+      this.replicas.map((replica) => [replica.group, { ...replica, requests: { submitWrite } }]),
     );
     const nodes = new Map(["a", "b", "c"].map((each) => [idOf(each), { id: idOf(each), name: each }]));
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;

@@ -290,8 +290,12 @@ export class Upgrade {
     return out.copy();
   }
 
+  /**
+   * The entry does not wait for room in the replica's queues. Reads may fill them while they wait for a batch's locks,
+   * which the coordinator releases only after the shard has raised its level.
+   */
   #raise(replica: Replica, level: Level): void {
-    if (this.#proposed.has(replica) || !replica.requests.canSubmit) return;
+    if (this.#proposed.has(replica)) return;
     coverageProbe("upgrade: format level raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
