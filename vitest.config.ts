@@ -34,7 +34,7 @@ const SLOW_UNIT = [
 ];
 const SLOW_E2E = [
   "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,keyspace,large-pipelines}.test.ts",
-  "test/e2e/{chaos-environment,clocks,old-copy,operations,refusals,reshard,restart,tls,users}.test.ts",
+  "test/e2e/{chaos-environment,clocks,migration,old-copy,operations,refusals,reshard,restart,tls,users}.test.ts",
   "test/compat/redis-tools.test.ts",
 ];
 /** Tests that take minutes or download packages. `npm run long` runs them. */

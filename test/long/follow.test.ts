@@ -37,6 +37,7 @@ beforeEach(async () => {
     rmSync(directory, { recursive: true });
   });
   await ask(node, "FLUSHALL");
+  await ask(node, "SHERD.EXPIRY RESUME");
 });
 
 type Source = Pick<RedisServer, "port">;
@@ -289,6 +290,27 @@ test("a gap beyond the backlog leads to a new copy, but another history does not
     expect(output).toContain(line);
 });
 
+test.each(REDIS_PROGRAMS)(
+  "%s is copied again after freeing its backlog, but not after copying another server",
+  async (program) => {
+    const source = await startRedis(program, [...SOURCE_OPTIONS, "--repl-backlog-ttl", "1"]);
+    for (const count of ["1", "2"]) {
+      await ask(source.connection, "INCR n");
+      const copier = startCopier(source);
+      await whileCopying(copier, async () => /following/.test(copier.output) && (await ask(node, "GET n")) === count);
+      await copier.signal("SIGKILL");
+      await untilReply(source.connection, "INFO replication", /repl_backlog_active:0/);
+    }
+    const empty = await startRedis(program, SOURCE_OPTIONS);
+    await ask(source.connection, "CONFIG SET repl-backlog-ttl 3600");
+    await ask(source.connection, `REPLICAOF 127.0.0.1 ${empty.port}`);
+    await untilReplicated(empty, source);
+    await ask(source.connection, "REPLICAOF NO ONE");
+    expect(await copy(source, "--follow")).toMatchObject(exits(2, /cannot continue its earlier stream/));
+    expect(await ask(node, "GET n")).toBe("2");
+  },
+);
+
 test("--start-over deletes nothing if the target is the source, is its master, or cannot replay commands", async () => {
   const source = await startRedis("redis-server", SOURCE_OPTIONS);
   const replica = await startRedis("redis-server", [...SOURCE_OPTIONS, "--replicaof", "127.0.0.1", `${source.port}`]);
@@ -339,7 +361,12 @@ test("each master of a Redis Cluster is followed, also across a failover, and a 
     Promise.all(Array.from({ length: keys }, (_, n) => connections.call(Buffer.from(`n:${n}`), ["INCR", `n:${n}`])));
 
   await increment(300);
-  const copier = startCopier(first);
+  await ask(node, "SET old 1");
+  await ask(failing.connection, "ACL SETUSER default -psync");
+  expect(await copy(first, "--follow", "--start-over")).toMatchObject(exits(2, /refused PSYNC/));
+  expect(await ask(node, "KEYS *")).toEqual(["old"]);
+  await ask(failing.connection, "ACL SETUSER default +psync");
+  const copier = startCopier(first, "--start-over");
   await whileCopying(copier, async () => Number(await ask(node, "DBSIZE")) >= 303);
   await increment(200);
   await ask(first.connection, "FLUSHALL");

@@ -18,6 +18,7 @@ import {
   RespReplyParser,
   type RespValue,
 } from "./protocol/index.ts";
+import { withServerName } from "./server-name.ts";
 
 /** Options of {@link RespConnection}. */
 export interface RespConnectionOptions {
@@ -280,7 +281,7 @@ export class RespConnection {
         },
       },
     };
-    return tls === undefined ? connect(where) : connectTls({ ...tls, ...where }).setNoDelay(true);
+    return tls === undefined ? connect(where) : connectTls({ ...withServerName(tls, host), ...where }).setNoDelay(true);
   }
 
   #connected(): void {

@@ -51,6 +51,7 @@ export {
 } from "./protocol/index.ts";
 export type { CallOptions } from "./requests.ts";
 export type { Scan, ScanOptions } from "./scan.ts";
+export { withServerName } from "./server-name.ts";
 export { type Address, addressName, parseAddress, parseClusterSlots, SLOT_COUNT, type SlotRange } from "./slot-map.ts";
 export type { StaleOptions, StaleValue } from "./stale-reads.ts";
 export type { Message, SubscribeOptions, Subscription } from "./subscription.ts";

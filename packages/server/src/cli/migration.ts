@@ -45,7 +45,7 @@ export function addMigrationOptions(command: Command): Command {
     .addOption(mode("finish", "end --follow: apply the last writes, and make the target ready for clients"))
     .addOption(mode("verify", "only compare all keys of both sides; exit code 1 if they differ"))
     .option("--spool <directory>", "where --follow keeps the data that the target does not have yet", "sherd-copy")
-    .option("--start-over", "with --follow: delete all keys of the target first")
+    .option("--start-over", "with --follow: delete all keys of the target, once the source's snapshot has arrived")
     .option("--without-source", "with --finish: the source is lost, so apply only what the spool has")
     .addOption(skipUnsupportedOption("with --follow and --finish: "));
 }

@@ -1,6 +1,8 @@
 /** Finds out which protocol a port speaks, to explain why a connection has failed. */
+
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { withServerName } from "@sherd/client";
 import type { ClientTls } from "./tls-options.ts";
 
 export interface PortAddress {
@@ -17,7 +19,8 @@ const PROBE = "PING\r\n";
 /** Sends PING, and returns the first bytes that arrive. Returns undefined if the port is closed or does not respond. */
 export function responseToPing({ host, port, tls }: PortAddress): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
-    const socket = tls === undefined ? connect({ host, port }) : connectTls({ host, port, ...tls });
+    const socket =
+      tls === undefined ? connect({ host, port }) : connectTls({ host, port, ...withServerName(tls, host) });
     const done = (response: Buffer | undefined): void => {
       socket.destroy();
       resolve(response);

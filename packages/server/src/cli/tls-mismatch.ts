@@ -1,4 +1,5 @@
 import { connect as connectTls } from "node:tls";
+import { withServerName } from "@sherd/client";
 import { SherdError } from "../core/base/index.ts";
 import { type PortAddress, PROBE_MS, responseToPing } from "./port-probe.ts";
 
@@ -40,7 +41,7 @@ function speaksTls({ host, port, tls }: PortAddress): Promise<boolean> {
   return new Promise((resolve) => {
     // Nothing is sent after the handshake, so the server's certificate need not be verified. The probe presents the
     // user's certificate and closes in an orderly way, because a node logs every handshake that fails.
-    const socket = connectTls({ host, port, ...tls, rejectUnauthorized: false });
+    const socket = connectTls({ host, port, ...withServerName(tls ?? {}, host), rejectUnauthorized: false });
     let usesTls = false;
     socket.setTimeout(PROBE_MS, () => socket.destroy());
     socket.on("secureConnect", () => {

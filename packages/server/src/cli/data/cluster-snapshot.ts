@@ -40,6 +40,8 @@ export interface SnapshotRefusal {
 export class ClusterSnapshot {
   readonly timeMs: number;
   readonly cluster: string;
+  /** The databases in which expiry is suspended. */
+  readonly suspended: readonly number[];
   /** Includes keys that have expired and were not deleted yet. */
   readonly keys: number;
   readonly #store: Store;
@@ -48,11 +50,12 @@ export class ClusterSnapshot {
   readonly #renewal: NodeJS.Timeout;
   #isInUse = false;
 
-  private constructor(store: Store, [id, timeMs, , shards, cluster]: readonly RespValue[]) {
+  private constructor(store: Store, [id, timeMs, , shards, cluster, suspended]: readonly RespValue[]) {
     this.#store = store;
     this.#id = textOf(id);
     this.timeMs = Number(timeMs);
     this.cluster = textOf(cluster);
+    this.suspended = listOf(suspended).map(Number);
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();
@@ -82,7 +85,7 @@ export class ClusterSnapshot {
       const shards = this.#shards.filter(({ keyCounts }) => keyCounts[database] !== 0);
       await runWorkers(shards, SHARDS_AT_ONCE_MAX, async (shard) => {
         const reader = new ShardReader(this.#store, this.#id, shard, database, () => this.keepAlive());
-        await reader.read(this.timeMs, sink).finally(() => reader.disconnect());
+        await reader.read(this.suspended.includes(database) ? 0 : this.timeMs, sink).finally(() => reader.disconnect());
       });
     }
   }

@@ -1,7 +1,7 @@
 import { SherdError } from "../../core/base/index.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
 import { databasesOf, totalKeys } from "./databases.ts";
-import type { Extras } from "./extras.ts";
+import { describeSuspension, type Extras } from "./extras.ts";
 import { describeFunctions, readFunctions } from "./functions.ts";
 import { readStore } from "./read-store.ts";
 import type { Sink } from "./record.ts";
@@ -45,10 +45,15 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
       return {
         total: snapshot.keys || undefined,
         isSnapshot: true,
-        extras: { ...extras, snapshotAtMs: snapshot.timeMs, cluster: snapshot.cluster },
+        extras: {
+          ...extras,
+          snapshotAtMs: snapshot.timeMs,
+          cluster: snapshot.cluster,
+          expirySuspended: snapshot.suspended,
+        },
         isPartlyDenied,
         keepAlive: () => snapshot.keepAlive(),
-        note: `a snapshot of ${new Date(snapshot.timeMs).toISOString()}\n${note}`,
+        note: `a snapshot of ${new Date(snapshot.timeMs).toISOString()}\n${describeSuspension(snapshot.suspended)}${note}`,
         read: (sink) => snapshot.read(sink),
         close: () => snapshot.close(),
       };

@@ -1,3 +1,5 @@
+import { databaseSetOf, describeDatabases } from "../../core/base/index.ts";
+
 /** What an export holds besides keys. */
 export interface Extras {
   /** The sources of the scripts that SCRIPT LOAD has stored. */
@@ -10,6 +12,14 @@ export interface Extras {
   readonly snapshotAtMs?: number | undefined;
   /** The id of the cluster that the snapshot was taken from. */
   readonly cluster?: string | undefined;
+  /** The databases in which expiry was suspended, if there were any. */
+  readonly expirySuspended?: readonly number[] | undefined;
 }
 
 export const NO_EXTRAS: Extras = { scripts: [], functions: [], users: [] };
+
+/** A line for the report of an export, or nothing. */
+export const describeSuspension = (databases: readonly number[]): string =>
+  databases.length === 0
+    ? ""
+    : `warning: expiry is suspended in ${describeDatabases(databaseSetOf(databases))}, so the keys are those of an unfinished migration\n`;

@@ -29,7 +29,7 @@ export { COMPRESSIONS, type Compression, compressionOfName } from "./compression
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
 export { digestOf } from "./digest.ts";
 export { type ExportSource, openSource, type SourceOptions } from "./export-source.ts";
-export { type Extras, NO_EXTRAS } from "./extras.ts";
+export { describeSuspension, type Extras, NO_EXTRAS } from "./extras.ts";
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
 export { type Input, openInput } from "./input.ts";
@@ -40,7 +40,16 @@ export { type ExportHandlers, type ExportSummary, readInput } from "./read-file.
 export { readRows, type StoredKey } from "./read-rows.ts";
 export { readDatabase, readStore } from "./read-store.ts";
 export { type DataRecord, type KeyName, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-export { bulksOf, type Command, type Fields, firstError, listOf, textOf, type Word } from "./replies.ts";
+export {
+  bulksOf,
+  type Command,
+  type Fields,
+  firstError,
+  isUnknownCommand,
+  listOf,
+  textOf,
+  type Word,
+} from "./replies.ts";
 export {
   countOfKeys,
   describeLeftOut,

@@ -17,6 +17,9 @@ const EARLY_KEY =
 const EARLY_FIELD =
   '"fieldsExpireAtMs" has a time before September 2001, so that field has expired. ' +
   "Each must be a Unix time in milliseconds, or 0 for a field without a TTL.";
+const SUSPENDED_EXPIRY =
+  "the export was taken during a migration, while expiry was suspended. It may lack some of the source's keys, and " +
+  "has the keys sherd-copy:checkpoint:*, which you can delete. The imported keys expire at their real times.";
 const otherDatabase = (database: number): string =>
   `"database" is ignored on the line of a key, so the key goes to database ${database}. ` +
   "Put the keys of each database into a section whose first line names it.";
@@ -39,6 +42,10 @@ export class LineWarnings {
       if (field !== "database") this.#add(`the field ${quoted(field)} is unknown, and is ignored.`, number);
       else if (fields[field] !== database) this.#add(otherDatabase(database), number);
     }
+  }
+
+  noteSuspendedExpiry(number: number): void {
+    this.#add(SUSPENDED_EXPIRY, number);
   }
 
   /** One text for each kind of mistake. `name` names the input. */

@@ -45,7 +45,12 @@ export interface KeyLine {
 }
 
 export type Line =
-  | { readonly kind: "header"; readonly database: number; readonly cluster: string | undefined }
+  | {
+      readonly kind: "header";
+      readonly database: number;
+      readonly cluster: string | undefined;
+      readonly wasExpirySuspended: boolean;
+    }
   | KeyLine
   /** Only the type on the key's line tells how to read the items. */
   | { readonly kind: "chunk"; readonly number: unknown; readonly itemsAs: (type: ValueType) => Chunk }
@@ -65,7 +70,7 @@ export const headerLine = (
   version: number,
   database: number,
   startedAt: Date,
-  { snapshotAtMs, cluster }: Partial<Extras> = {},
+  { snapshotAtMs, cluster, expirySuspended = [] }: Partial<Extras> = {},
 ): string =>
   lineOf({
     format: FORMAT,
@@ -73,6 +78,7 @@ export const headerLine = (
     ...(version > VERSION.plain && { database }),
     startedAt: startedAt.toISOString(),
     ...(snapshotAtMs !== undefined && { snapshotAt: new Date(snapshotAtMs).toISOString() }),
+    ...(expirySuspended.length > 0 && { expirySuspended }),
     cluster,
   });
 
@@ -130,7 +136,7 @@ const isObject = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
-function parseHeader({ format, version, database = 0, cluster }: Fields): Line {
+function parseHeader({ format, version, database = 0, cluster, expirySuspended }: Fields): Line {
   if (format !== FORMAT) throw new InvalidLine(`the format is ${quoted(format)}, not "${FORMAT}"`);
   if (typeof version === "string")
     throw new InvalidLine(`"version" is ${quoted(version)}, but must be a number without quotes`);
@@ -142,7 +148,12 @@ function parseHeader({ format, version, database = 0, cluster }: Fields): Line {
   if (!isCount(database) || database >= DATABASES) {
     throw new InvalidLine(`"database" is ${quoted(database)}, but must be 0 to ${DATABASES - 1}`);
   }
-  return { kind: "header", database, cluster: typeof cluster === "string" ? cluster : undefined };
+  return {
+    kind: "header",
+    database,
+    cluster: typeof cluster === "string" ? cluster : undefined,
+    wasExpirySuspended: expirySuspended !== undefined,
+  };
 }
 
 function parseUser({ user }: Fields): Line {

@@ -74,6 +74,7 @@ async function readLines(
         last = lines.number;
         parser.accept(line);
         if (line.kind === "key") warnings.check(line, last, parser.database);
+        else if (line.kind === "header" && line.wasExpirySuspended) warnings.noteSuspendedExpiry(last);
       } catch (error) {
         if (!(error instanceof InvalidLine)) throw error;
         last = lines.number;

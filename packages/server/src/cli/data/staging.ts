@@ -84,6 +84,8 @@ export interface StagedWrite {
   readonly record: DataRecord;
   readonly value: ChunkedValue;
   readonly replaces: boolean;
+  /** Returns the time up to which hash fields are skipped as expired. */
+  readonly cutoffMs: () => number;
   /** Called each time that the last step is sent. */
   readonly onCommit: () => void;
 }
@@ -127,13 +129,20 @@ async function create(
   return reply === 1 ? "stored" : "exists";
 }
 
-async function runSteps({ store, record, value, replaces, onCommit }: StagedWrite): Promise<Outcome | "lost"> {
+async function runSteps({
+  store,
+  record,
+  value,
+  replaces,
+  cutoffMs,
+  onCommit,
+}: StagedWrite): Promise<Outcome | "lost"> {
   const { key, expiresAtMs } = record;
   const stagingKey = stagingKeysOf(key);
   const hasCounters = !/^[0-6]\./.test(store.topology.version ?? "");
   let step = 0;
   let isStaged = false;
-  for (const { words, isLast, isScript } of stepsOf(commandsOf(value, hasCounters))) {
+  for (const { words, isLast, isScript } of stepsOf(commandsOf(value, hasCounters, cutoffMs))) {
     if (!isScript) {
       if (!(await runLargeCommand(store, key, stagingKey(step), words, isStaged))) return "lost";
       isStaged = true;
@@ -261,14 +270,14 @@ function membersOf(command: Command): number {
 }
 
 /** The commands, without the key, that build the value. */
-function* commandsOf(value: ChunkedValue, hasCounters: boolean): Generator<Command> {
+function* commandsOf(value: ChunkedValue, hasCounters: boolean, cutoffMs: () => number): Generator<Command> {
   const { type } = value;
   if (type === "stream") yield* commandsOfSteps(value.items(), hasCounters);
   else if (type === "string") for (const piece of value.items()) yield ["append", ...piece];
   else {
     for (const chunk of value.chunks()) {
       for (let from = 0; from < chunk.length; from += STEP_MEMBERS_MAX) {
-        const nowMs = Date.now();
+        const nowMs = cutoffMs();
         const items = chunk.slice(from, from + STEP_MEMBERS_MAX).filter((item) => !isFieldExpired(item, nowMs));
         if (items.length > 0) yield addCommandOf(type, items);
         for (const [field, , expiresAtMs] of items) {

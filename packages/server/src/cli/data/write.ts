@@ -57,20 +57,28 @@ export class Writer implements Sink {
   /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
   #usesRestore: boolean;
   #failure: unknown;
+  /** Returns the time up to which keys and fields are skipped as expired. */
+  readonly #cutoffMs: () => number;
 
-  private constructor(store: Store, existing: Existing) {
+  private constructor(store: Store, existing: Existing, keepsExpired: boolean) {
+    this.#cutoffMs = keepsExpired ? () => 0 : () => Date.now();
     this.#store = store;
     this.#existing = existing;
     this.#usesRestore = store.topology.kind === "sherd";
   }
 
-  static async open(store: Store, existing: Existing): Promise<Writer> {
+  /** `keepsExpired` also stores what has expired, for a target in which expiry is suspended. */
+  static async open(
+    store: Store,
+    existing: Existing,
+    { keepsExpired = false }: { readonly keepsExpired?: boolean } = {},
+  ): Promise<Writer> {
     const { version = "" } = store.topology;
     if (/^([0-5]|6\.[01])\./.test(version)) {
       const detail = `${store.name} runs Redis ${version}, which has no SET with PXAT. Writing needs Redis 6.2 or newer.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-    const writer = new Writer(store, existing);
+    const writer = new Writer(store, existing, keepsExpired);
     await writer.#readerOf(store.database);
     return writer;
   }
@@ -119,7 +127,7 @@ export class Writer implements Sink {
   /** Most records need one command, and those are sent together. The others are written one by one at the same time. */
   async #writeBatch(batch: readonly DataRecord[]): Promise<void> {
     const reader = await this.#readerOf((batch[0] as DataRecord).database);
-    const nowMs = Date.now();
+    const nowMs = this.#cutoffMs();
     const [calls, others]: [RecordCall[], DataRecord[]] = [[], []];
     for (const record of batch) {
       const command = hasExpired(record, nowMs) ? undefined : this.#commandOf(record);
@@ -158,7 +166,7 @@ export class Writer implements Sink {
   async #writeAlone(reader: Reader, record: DataRecord, isRetry = false): Promise<void> {
     const { key, value } = record;
     const { source } = reader;
-    if (hasExpired(record, Date.now())) {
+    if (hasExpired(record, this.#cutoffMs())) {
       this.written.expired += 1;
       return;
     }
@@ -170,7 +178,7 @@ export class Writer implements Sink {
     if (reason !== undefined) return this.leaveOut({ ...record, reason });
 
     let sends = 0;
-    const outcome = await storeRecord(source.store, record, this.#existing === "replace", () => {
+    const outcome = await storeRecord(source.store, record, this.#existing === "replace", this.#cutoffMs, () => {
       sends += 1;
     });
     if (outcome === "exists") await this.#keep(reader, [{ record, sends }], isRetry);
@@ -276,10 +284,11 @@ async function storeRecord(
   store: Store,
   record: DataRecord,
   replaces: boolean,
+  cutoffMs: () => number,
   onCommit: () => void,
 ): Promise<Outcome> {
   const { key, value } = record;
-  if (value instanceof ChunkedValue) return storeStaged({ store, record, value, replaces, onCommit });
+  if (value instanceof ChunkedValue) return storeStaged({ store, record, value, replaces, cutoffMs, onCommit });
   const reply = await store.call(key, setCommand(record, value, replaces), onCommit);
   if (reply !== "OK" && reply !== null) throw store.failure("storing", key, reply);
   return reply === null ? "exists" : "stored";

@@ -6,10 +6,19 @@ import { SherdError } from "../../core/base/index.ts";
 import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { namingFile, type Store } from "../data/index.ts";
-import { type Checkpoint, CheckpointKey, mustBeEmpty, releaseTtls, type Scope, slotsMove } from "../replay/index.ts";
+import {
+  type Checkpoint,
+  CheckpointKey,
+  describeLostSuspension,
+  mustBeEmpty,
+  resumeExpiry,
+  type Scope,
+  slotsMove,
+} from "../replay/index.ts";
 import { Follower } from "./follower.ts";
 import { layoutOf, type Master, type MasterState, Masters, slotsOfLayout } from "./masters.ts";
 import { StreamSpool } from "./stream-spool.ts";
+import { expiryModeOf, TargetSetup } from "./target-setup.ts";
 import { untilAborted } from "./until-aborted.ts";
 
 const POLL_MS = 20;
@@ -39,20 +48,16 @@ export function follow(
   options: FollowOptions & { readonly source: Store; readonly startsOver: boolean },
 ): Promise<void> {
   return withSpool(options, async () => {
-    const { target, only, notify } = options;
+    const { target, notify } = options;
     const masters = new Masters(options.source);
     if (await masters.sharesDataWith(target)) {
       const detail = `${target.name} is the source itself, or its master or replica. Name another store in --to.`;
       throw new SherdError("SHERD_CONFIG_INVALID", detail);
     }
     const keys = masters.list.map((_, index) => new CheckpointKey(target, String(index)));
-    if (options.startsOver) await clearTarget(keys[0] as CheckpointKey, only);
-    for (const [index, key] of keys.entries()) {
-      const found = await key.claim();
-      if (found?.phase === "releasing") throw stopped("The copy is being finished. Run the command with --finish.");
-      const advice = "Use --start-over to delete its keys first.";
-      if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, advice);
-    }
+    // The old checkpoints are not read when starting over, so each follower asks for a snapshot.
+    if (options.startsOver) await keys[0]?.mustAllowTransactions();
+    else await claimToFollow(options, keys, masters);
     if ((await masters.stateOf(0)).backlogBytes < BACKLOG_BYTES_MIN)
       notify(
         "The source has a small backlog, so an interruption may need a new full copy. Raise it with CONFIG SET repl-backlog-size.\n",
@@ -69,9 +74,16 @@ export async function finish(options: FollowOptions): Promise<number> {
   const { target, only, notify, spoolDirectory } = options;
   const omissions = await withSpool(options, async () => {
     const keys = await claimAll(target);
+    for (const key of keys) mustCopySameDatabases(key, only);
     const checkpoints = (): Checkpoint[] => keys.flatMap(({ current }) => current ?? []);
     if (!checkpoints().some(({ phase }) => phase === "releasing")) {
       const masters = options.source && new Masters(options.source);
+      const lost = await describeLostSuspension(target, { only }, expiryModeOf(keys));
+      if (lost !== undefined && masters !== undefined)
+        throw stopped(
+          `${lost} --follow --start-over copies all keys again, and --finish --without-source keeps those that are left.`,
+        );
+      if (lost !== undefined) notify(`warning: ${lost}\n`);
       if (
         masters === undefined &&
         (checkpoints().length < keys.length || checkpoints().some(({ phase }) => phase !== "replaying"))
@@ -83,15 +95,13 @@ export async function finish(options: FollowOptions): Promise<number> {
       options.signal.throwIfAborted();
     }
     for (const key of keys) if (key.current !== undefined) await key.update({ phase: "releasing" });
-    const held = {
-      key: checkpoints().some(({ held }) => held.key),
-      field: checkpoints().some(({ held }) => held.field),
-    };
-    const writes = options.source === undefined ? "all writes that the spool had" : "all writes";
-    notify(
-      `The target has ${writes}, and clients can use it.${held.key || held.field ? " Its keys now get their real TTLs." : ""}\n`,
+    await resumeExpiry(
+      target,
+      { only },
+      checkpoints().map(({ held }) => held),
     );
-    await releaseTtls(target, { only }, held);
+    const writes = options.source === undefined ? "all writes that the spool had" : "all writes";
+    notify(`The target has ${writes}, and clients can use it.\n`);
     const total = checkpoints().reduce((sum, checkpoint) => sum + checkpoint.omissions, 0);
     // The first checkpoint records the number of checkpoints, so it is deleted last.
     for (const [index, key] of [...keys.entries()].reverse()) {
@@ -131,15 +141,30 @@ async function withSpool<T>({ spoolDirectory }: FollowOptions, body: () => Promi
   });
 }
 
-/** Deletes the target's keys, including all checkpoints. */
-async function clearTarget(key: CheckpointKey, only: Scope["only"]): Promise<void> {
-  const command = [only === undefined ? "FLUSHALL" : "FLUSHDB"];
-  // Claiming fails for a target that cannot replay commands, so such a target keeps its keys.
-  await key.claim().catch((error: unknown) => {
-    // A checkpoint that cannot be parsed is deleted too.
-    if (!(error instanceof SherdError && error.code === "SHERD_REPLAY_STOPPED")) throw error;
-  });
-  await key.commit(undefined, [{ database: only?.to ?? 0, command }]);
+/** Throws unless the target is empty, or has a copy that can be continued. */
+async function claimToFollow(
+  { target, only }: FollowOptions,
+  keys: readonly CheckpointKey[],
+  masters: Masters,
+): Promise<void> {
+  const advice = "Use --start-over to delete its keys first.";
+  for (const [index, key] of keys.entries()) {
+    const found = await key.claim();
+    if (found?.phase === "releasing") throw stopped("The copy is being finished. Run the command with --finish.");
+    if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, advice);
+    mustCopySameDatabases(key, only);
+  }
+  const lost = await describeLostSuspension(target, { only }, expiryModeOf(keys));
+  if (lost !== undefined) throw stopped(`${lost} ${advice}`);
+}
+
+const describeScope = (only: Scope["only"]): string =>
+  only === undefined ? "all databases" : `database ${only.from} to database ${only.to}`;
+
+function mustCopySameDatabases({ current }: CheckpointKey, only: Scope["only"]): void {
+  const recorded = current?.source?.databases;
+  if (recorded !== undefined && recorded !== describeScope(only))
+    throw stopped(`The copy was started for ${recorded}. Give the same database numbers in --from and --to.`);
 }
 
 async function claimAll(target: Store): Promise<CheckpointKey[]> {
@@ -154,13 +179,14 @@ async function claimAll(target: Store): Promise<CheckpointKey[]> {
 
 /** Runs a follower for each master until `body` resolves, the signal aborts, or anything fails. */
 async function withFollowers(
-  options: FollowOptions,
+  options: FollowOptions & { readonly startsOver?: boolean },
   keys: readonly CheckpointKey[],
   masters: Masters | undefined,
   body: (followers: readonly Follower[], signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   if (masters !== undefined && masters.list.length !== keys.length) throw slotsMove();
-  const named = keys.map((key, index) => followerOf(options, key, index, masters));
+  const setup = new TargetSetup(options, keys);
+  const named = keys.map((key, index) => followerOf(options, key, index, masters, setup));
   const followers = named.map(({ follower }) => follower);
   const done = new AbortController();
   const signal = AbortSignal.any([options.signal, done.signal]);
@@ -184,13 +210,17 @@ async function withFollowers(
   }
 }
 
-function followerOf(options: FollowOptions, key: CheckpointKey, index: number, masters: Masters | undefined) {
+function followerOf(
+  options: FollowOptions,
+  key: CheckpointKey,
+  index: number,
+  masters: Masters | undefined,
+  setup: TargetSetup,
+) {
   const { only, skipsUnsupported, notify, timeoutMs } = options;
   const master = masters?.list[index];
   const recorded = key.current?.source;
-  const databases = only === undefined ? "all databases" : `database ${only.from} to database ${only.to}`;
-  if (recorded !== undefined && recorded.databases !== databases)
-    throw stopped(`The copy was started for ${recorded.databases}. Give the same database numbers in --from and --to.`);
+  const databases = describeScope(only);
   const source =
     masters === undefined
       ? (recorded as NonNullable<typeof recorded>)
@@ -205,7 +235,16 @@ function followerOf(options: FollowOptions, key: CheckpointKey, index: number, m
   const scope = { only, slots: slotsOfLayout(source.layout) };
   return {
     name,
-    follower: new Follower(key, spool, { name, scope, skipsUnsupported, notify, timeoutMs, source, master: access }),
+    follower: new Follower(key, spool, {
+      name,
+      scope,
+      skipsUnsupported,
+      notify,
+      timeoutMs,
+      source,
+      master: access,
+      setup,
+    }),
   };
 }
 

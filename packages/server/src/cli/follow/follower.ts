@@ -4,18 +4,12 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../options.ts";
 import { countOf, formatNumber } from "../output.ts";
-import {
-  type Checkpoint,
-  type CheckpointKey,
-  type ReplayOptions,
-  type SourcePart,
-  TtlHolder,
-} from "../replay/index.ts";
+import { type Checkpoint, type CheckpointKey, type SourcePart } from "../replay/index.ts";
 import { sentence } from "../target/types.ts";
 import { LagClock } from "./lag.ts";
-import { LinkLost, MasterLink, type Position } from "./master-link.ts";
+import { LinkLost, MasterLink, type Start } from "./master-link.ts";
 import type { MasterState } from "./masters.ts";
-import { SpoolApplier } from "./spool-applier.ts";
+import { type ApplierOptions, type FirstCheckpoint, SpoolApplier } from "./spool-applier.ts";
 import type { StreamSpool } from "./stream-spool.ts";
 import { untilAborted } from "./until-aborted.ts";
 import { WriteWatch } from "./write-watch.ts";
@@ -33,7 +27,7 @@ interface MasterAccess {
   state(): Promise<MasterState>;
 }
 
-export interface FollowerOptions extends ReplayOptions {
+export interface FollowerOptions extends ApplierOptions {
   /** What the checkpoint records about the source. */
   readonly source: SourcePart;
   /** Without it, only the spool is applied. */
@@ -146,12 +140,12 @@ export class Follower {
         notify(`${name}: the spool has nothing of this copy, so only the target's keys remain.\n`);
       await spool.begin(run, { replicationId: source?.replicationId ?? "?", offset });
     }
-    if (!spool.has(run, offset) || (phase !== "replaying" && !spool.hasSnapshot)) return spool.clear();
+    if (!spool.has(run, offset) || (phase !== "replaying" && !spool.hasSnapshot)) return spool.forget();
     this.#lag.arrived(this.receivedOffset, performance.now());
     this.#startApplying(undefined);
   }
 
-  #startApplying(first: Checkpoint | undefined): void {
+  #startApplying(first: FirstCheckpoint | undefined): void {
     const controller = new AbortController();
     const applier = new SpoolApplier(this.key, this.#spool, this.#options, controller.signal);
     const done = applier
@@ -198,6 +192,7 @@ export class Follower {
       const start = await link.start(from);
       if (start.isFull) await this.#receiveSnapshot(link, start, addressName(address));
       else this.#spool.continueAs(start.replicationId);
+      if (this.#applying !== undefined) this.#applying.applier.processId = start.processId;
       if (this.#outage !== undefined) this.#options.notify(`${this.#options.name}: connected again\n`);
       [this.#linkState, this.#outage] = ["streaming", undefined];
       this.#acknowledge();
@@ -213,20 +208,25 @@ export class Follower {
   }
 
   /** Whether the master has all writes that the copier has received. The target must have a whole snapshot. */
-  async #continuesHistory({ replicationId }: Position): Promise<boolean> {
+  async #continuesHistory(start: Start): Promise<boolean> {
     const { offset, source } = this.key.current as Checkpoint;
     const known = this.#spool.position ?? { replicationId: source?.replicationId, offset };
-    if (known.replicationId === replicationId) return true;
-    const { inherited } = await (this.#options.master as MasterAccess).state();
-    return inherited.replicationId === known.replicationId && inherited.offset >= known.offset;
+    if (known.replicationId === start.replicationId) return true;
+    const { inherited, isReplica } = await (this.#options.master as MasterAccess).state();
+    if (inherited.replicationId === known.replicationId) return inherited.offset >= known.offset;
+    // A master without replicas frees its backlog after `repl-backlog-ttl`, and takes a new replication id. It keeps its
+    // offset. Unlike a server that has copied another one's data, it is no replica and has no inherited history.
+    const knownProcess = this.#applying?.applier.processId ?? source?.processId;
+    const isSameProcess = knownProcess !== undefined && knownProcess === start.processId;
+    return isSameProcess && !isReplica && inherited.offset < 0 && start.offset >= known.offset;
   }
 
-  async #receiveSnapshot(link: MasterLink, start: Position, name: string): Promise<void> {
+  async #receiveSnapshot(link: MasterLink, start: Start, name: string): Promise<void> {
     if (this.key.current?.phase === "replaying") {
       // The source may have restarted without its data. Then the target has the only copy.
-      if (!(await this.#continuesHistory(start))) throw historyLost(name);
+      if (!(await this.#continuesHistory(start))) throw historyLost(name, this.key.current);
       this.#options.notify(
-        `${name} no longer has the missed writes in its backlog (repl-backlog-size), so all keys are copied again.\n`,
+        `${name} no longer has the missed writes in its backlog (repl-backlog-size, repl-backlog-ttl), so all keys are copied again.\n`,
       );
     }
     this.#linkState = "snapshot";
@@ -243,9 +243,8 @@ export class Follower {
       keys: 0,
       offset: start.offset,
       database: 0,
-      held: new TtlHolder().held,
       omissions: 0,
-      source: { ...this.#options.source, replicationId: start.replicationId },
+      source: { ...this.#options.source, replicationId: start.replicationId, processId: start.processId },
     });
   }
 }
@@ -253,8 +252,8 @@ export class Follower {
 /** The reason of an aborted signal after a failure, as opposed to a requested stop. */
 class Failure extends Error {}
 
-const historyLost = (name: string): SherdError =>
+const historyLost = (name: string, { source }: Checkpoint): SherdError =>
   new SherdError(
     "SHERD_REPLAY_STOPPED",
-    `${name} cannot continue its earlier stream, because it has restarted, is another server, or has taken over without the latest writes. The target is unchanged. --start-over replaces its keys with those that the source has now, and --finish --without-source keeps them.`,
+    `${name} cannot continue its earlier stream, because it has restarted, ${source?.processId === undefined ? "has freed its backlog, " : ""}is another server, or has taken over without the latest writes. The target is unchanged. --start-over replaces its keys with those that the source has now, and --finish --without-source keeps them.`,
   );

@@ -8,6 +8,7 @@
  * Invariants
  * - The source is only read. It never waits for the target.
  * - The target's checkpoint alone decides what is applied next. The spool can be lost at any time.
+ * - No key of the target is deleted before the snapshot that replaces it has arrived and has been checked.
  * - A complete copy is replaced without `--start-over` only by a later snapshot of the same replication history.
  *
  * It does not follow a cluster while its slots move, or parse options.

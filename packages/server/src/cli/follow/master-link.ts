@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { addressName, encodeCommand } from "@sherd/client";
+import { addressName, encodeCommand, withServerName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../options.ts";
 import { ByteStream } from "../rdb/index.ts";
@@ -24,6 +24,13 @@ export interface Position {
   readonly offset: number;
 }
 
+/** How a master has answered the request for its stream. */
+export interface Start extends Position {
+  readonly isFull: boolean;
+  /** The server's `run_id`, which changes at each restart. */
+  readonly processId: string | undefined;
+}
+
 /** A replica's connection to a Redis or Valkey master. */
 export class MasterLink {
   readonly #name: string;
@@ -36,7 +43,8 @@ export class MasterLink {
     const { host, port, tls } = address;
     this.#address = address;
     this.#name = addressName(address);
-    this.#socket = tls === undefined ? connect({ host, port }) : connectTls({ ...tls, host, port });
+    this.#socket =
+      tls === undefined ? connect({ host, port }) : connectTls({ ...withServerName(tls, host), host, port });
     // Errors reach the reader of the socket.
     this.#socket.setNoDelay(true).on("error", () => {});
     this.#timer = this.#failAfter(CONNECT_TIMEOUT_MS);
@@ -63,13 +71,14 @@ export class MasterLink {
    * Asks for the stream from a position on. With `isFull`, the master sends a snapshot first, and its stream begins at
    * the returned position. Otherwise only the id may be new, after a failover.
    */
-  async start(from: Position | undefined): Promise<Position & { readonly isFull: boolean }> {
+  async start(from: Position | undefined): Promise<Start> {
     await this.#connected();
     const { credentials } = this.#address;
     if (credentials !== undefined) {
       const { username, password } = credentials;
       await this.#ask(["AUTH", ...(username === undefined ? [] : [username]), password]);
     }
+    const processId = await this.#processId();
     await this.#ask(["REPLCONF", "capa", "eof", "capa", "psync2"]);
     // Otherwise Valkey 9 writes an older RDB version, and fails at a hash with field TTLs. Redis replies with an error.
     this.#socket.write(encodeCommand(["REPLCONF", "version", "9.0.0"]));
@@ -81,10 +90,19 @@ export class MasterLink {
     ]);
     const [kind, replicationId, offset] = reply.split(" ");
     if (kind === "+CONTINUE" && from !== undefined)
-      return { ...from, replicationId: replicationId ?? from.replicationId, isFull: false };
+      return { ...from, replicationId: replicationId ?? from.replicationId, isFull: false, processId };
     if (kind === "+FULLRESYNC" && /^\d+$/.test(offset ?? ""))
-      return { replicationId: replicationId as string, offset: Number(offset), isFull: true };
+      return { replicationId: replicationId as string, offset: Number(offset), isFull: true, processId };
     throw this.#unexpected(reply);
+  }
+
+  /** It is read on this connection, because another one could reach another server under the same address. */
+  async #processId(): Promise<string | undefined> {
+    const header = await this.#ask(["INFO", "server"]);
+    if (!/^\$\d{1,6}$/.test(header)) throw this.#unexpected(header);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of this.#stream.take(Number(header.slice(1)))) chunks.push(chunk);
+    return /^run_id:(\S+)/m.exec(Buffer.concat(chunks).toString("latin1"))?.[1];
   }
 
   async #connected(): Promise<void> {
@@ -147,10 +165,14 @@ export class MasterLink {
     return this.#stream;
   }
 
-  /** The master drops a replica that does not call this regularly. WAIT at the master counts up to this offset. */
+  /**
+   * The master drops a replica that does not call this regularly. It is told one byte less than the offset, because
+   * FAILOVER chooses any replica that has acknowledged the whole stream. WAIT still counts this replica: it appends a
+   * REPLCONF GETACK to the stream, and waits only for the bytes before that.
+   */
   acknowledge(offset: number): void {
     if (this.#socket.writable && !this.#socket.writableNeedDrain)
-      this.#socket.write(encodeCommand(["REPLCONF", "ACK", String(offset)]));
+      this.#socket.write(encodeCommand(["REPLCONF", "ACK", String(Math.max(0, offset - 1))]));
   }
 
   close(): void {

@@ -11,6 +11,14 @@ import {
   type ReplayOptions,
 } from "../replay/index.ts";
 import type { StreamSpool } from "./stream-spool.ts";
+import { type TargetSetup } from "./target-setup.ts";
+
+export interface ApplierOptions extends ReplayOptions {
+  readonly setup: TargetSetup;
+}
+
+/** The checkpoint for a new snapshot, before the target has been prepared. */
+export type FirstCheckpoint = Omit<Checkpoint, "held">;
 
 /** Takes what is in the spool to the target: first the snapshot, and then the commands as they arrive. */
 export class SpoolApplier {
@@ -21,12 +29,14 @@ export class SpoolApplier {
   replayer: Replayer | undefined;
   /** The offset up to which the replayer has taken the stream. */
   takenOffset: number | undefined;
+  /** The `run_id` of the master, once it is connected. */
+  processId: string | undefined;
   readonly #key: CheckpointKey;
   readonly #spool: StreamSpool;
-  readonly #options: ReplayOptions;
+  readonly #options: ApplierOptions;
   readonly #signal: AbortSignal;
 
-  constructor(key: CheckpointKey, spool: StreamSpool, options: ReplayOptions, signal: AbortSignal) {
+  constructor(key: CheckpointKey, spool: StreamSpool, options: ApplierOptions, signal: AbortSignal) {
     this.#key = key;
     this.#spool = spool;
     this.#options = options;
@@ -37,7 +47,7 @@ export class SpoolApplier {
    * Runs until the signal aborts it. `first` is the checkpoint for a new snapshot. It is stored, and earlier keys are
    * deleted, only if the target can take that snapshot. `onApplied` is called after each transaction.
    */
-  async run(first: Checkpoint | undefined, onApplied: () => void): Promise<never> {
+  async run(first: FirstCheckpoint | undefined, onApplied: () => void): Promise<never> {
     const [key, spool] = [this.#key, this.#spool];
     if (first !== undefined || key.current?.phase !== "replaying") await this.#load(first);
     spool.releaseSnapshot();
@@ -48,20 +58,23 @@ export class SpoolApplier {
       const bytes = await spool.read(offset, this.#signal);
       offset += bytes.length;
       const replicationId = spool.position?.replicationId as string;
-      replayer.fields = { source: source && { ...source, replicationId } };
+      replayer.fields = {
+        source: source && { ...source, replicationId, processId: this.processId ?? source.processId },
+      };
       await replayer.take(bytes);
       spool.release((key.current as Checkpoint).offset);
       onApplied();
     }
   }
 
-  async #load(first: Checkpoint | undefined): Promise<void> {
+  async #load(first: FirstCheckpoint | undefined): Promise<void> {
     const options = this.#options;
     const databaseFor = (database: number): number | undefined => databaseIn(options.scope, database);
     const contents = await this.#reading((stream) => readRdb(stream, options.name, { databaseFor }));
     mustBeSupported(describeUnsupported(contents), options);
     this.totalKeys = contents.keys;
-    if (first !== undefined) await this.#key.commit(first);
+    if (first !== undefined)
+      await this.#key.commit({ ...first, held: await options.setup.prepare(this.#key, this.#signal) });
     await clearIfNeeded(this.#key, options.scope);
     const onProgress = (keys: number): void => {
       this.loadedKeys = keys;

@@ -87,7 +87,12 @@ export class StreamSpool {
     return statSync(this.#path(SNAPSHOT), { throwIfNoEntry: false }) !== undefined;
   }
 
-  clear(): void {
+  /** Makes the spool count as empty. Its files stay until the next `begin`. */
+  forget(): void {
+    this.#state = undefined;
+  }
+
+  #clear(): void {
     this.close();
     this.#state = undefined;
     rmSync(this.#path(STATE), { force: true });
@@ -97,7 +102,7 @@ export class StreamSpool {
 
   /** Starts an empty stream at a position, after the snapshot if there is one. */
   async begin(run: string, { replicationId, offset }: Position, snapshot?: AsyncIterable<Uint8Array>): Promise<void> {
-    this.clear();
+    this.#clear();
     if (snapshot !== undefined) {
       const file = openSync(this.#path(SNAPSHOT), "w", 0o600);
       try {

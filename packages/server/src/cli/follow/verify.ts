@@ -18,7 +18,7 @@ import {
   type Value,
   withFieldExpiry,
 } from "../data/index.ts";
-import { CHECKPOINT_PREFIX, isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
+import { CheckpointKey, isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
 
 /**
  * A key may differ only because a write has not reached the target yet. So it is compared again this many times, at
@@ -40,8 +40,10 @@ export interface Verified {
   hasOtherFunctions: boolean;
   /** Why the function libraries were not compared, if they were not. */
   functionsRefusal: string | undefined;
-  /** The target still has the checkpoint and the long TTLs of a copy or an import that has not been finished. */
+  /** The target still has the checkpoint of a copy or an import that has not been finished. */
   readonly isUnfinished: boolean;
+  /** That copy or import holds its expiry times (`held-ttls.ts`). */
+  readonly holdsTtls: boolean;
 }
 
 /** Undefined for a side that has no keys in the database, and so may not even have that database. */
@@ -57,8 +59,8 @@ export async function verify(
   only: Scope["only"],
   onProgress: (keys: number) => void,
 ): Promise<Verified> {
-  const checkpoints = ["0", "import"].map((suffix) => Buffer.from(CHECKPOINT_PREFIX + suffix));
-  const isUnfinished = (await Promise.all(checkpoints.map((key) => target.call(key, ["EXISTS", key])))).includes(1);
+  const stored = await Promise.all(["0", "import"].map((suffix) => new CheckpointKey(target, suffix).read()));
+  const checkpoints = stored.filter((checkpoint) => checkpoint !== undefined);
   const [wanted, found] = [await readFunctions(source), await readFunctions(target)];
   const libraries = new Set(found.texts.map(textOf));
   const result: Verified = {
@@ -66,7 +68,8 @@ export async function verify(
     differences: new LeftOut(),
     hasOtherFunctions: wanted.texts.some((text) => !libraries.has(textOf(text))),
     functionsRefusal: wanted.refusal ?? found.refusal,
-    isUnfinished,
+    isUnfinished: checkpoints.length > 0,
+    holdsTtls: checkpoints.some(({ held }) => held !== "suspended"),
   };
   const [inSource, inTarget] =
     only === undefined ? [await databasesToRead(source), await databasesToRead(target)] : [[only.from], [only.to]];
@@ -126,7 +129,7 @@ class DatabaseComparison {
     const nowMs = Date.now();
     const [wanted, found] = await Promise.all([
       summariesOf(this.#source, keys, nowMs, false),
-      summariesOf(this.#target, keys, nowMs, this.#result.isUnfinished),
+      summariesOf(this.#target, keys, nowMs, this.#result.holdsTtls),
     ]);
     for (const key of keys) {
       const reason = differenceOf(wanted.get(textOf(key)), found.get(textOf(key)));

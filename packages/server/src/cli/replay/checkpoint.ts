@@ -4,7 +4,7 @@ import { z } from "zod";
 import { SherdError } from "../../core/base/index.ts";
 import { type Command, firstError, keyInSlot, listOf, outageOf, type Store, textOf } from "../data/index.ts";
 import { sentence } from "../target/types.ts";
-import type { Held } from "./held-ttls.ts";
+import type { ExpiryMode } from "./held-ttls.ts";
 import { CHECKPOINT_PREFIX } from "./scope.ts";
 
 /** The progress of a replay, which is stored in the target. */
@@ -17,11 +17,14 @@ export interface Checkpoint {
   /** The offset of the next command in the source's log, and the source's database at that point. */
   readonly offset: number;
   readonly database: number;
-  readonly held: Held;
+  /** Release 0.3.0 rejects a checkpoint with "suspended", which is right, because it would never resume expiry. */
+  readonly held: ExpiryMode;
   /** The keys and commands that were skipped or have failed. */
   readonly omissions: number;
-  /** Undefined for a file. */
-  readonly source?: (SourcePart & { readonly replicationId: string }) | undefined;
+  /** Undefined for a file. `processId` is the `run_id` of the master that has sent the stream. */
+  readonly source?:
+    | (SourcePart & { readonly replicationId: string; readonly processId?: string | undefined })
+    | undefined;
 }
 
 /** Which part of a source a replication stream covers. */
@@ -39,9 +42,17 @@ const CHECKPOINT: z.ZodType<Checkpoint> = z.object({
   keys: count,
   offset: count,
   database: count,
-  held: z.object({ key: z.boolean(), field: z.boolean() }),
+  held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
   omissions: count,
-  source: z.object({ replicationId: z.string(), masters: count, layout: z.string(), databases: z.string() }).optional(),
+  source: z
+    .object({
+      replicationId: z.string(),
+      processId: z.string().optional(),
+      masters: count,
+      layout: z.string(),
+      databases: z.string(),
+    })
+    .optional(),
 });
 
 /** A command with the database of the target that it runs in. */
@@ -93,7 +104,7 @@ export class CheckpointKey {
 
   /** Reads the checkpoint and writes it again, after which no other process can commit. */
   async claim(): Promise<Checkpoint | undefined> {
-    await this.#mustAllowTransactions();
+    await this.mustAllowTransactions();
     for (let attempt = 0; attempt < CLAIM_ATTEMPTS_MAX; attempt += 1) {
       const found = await this.read();
       if (found === undefined) return undefined;
@@ -132,7 +143,8 @@ export class CheckpointKey {
     return new SherdError("SHERD_OPERATION_FAILED", `${this.store.name} refused a transaction: ${sentence(message)}`);
   }
 
-  async #mustAllowTransactions(): Promise<void> {
+  /** Throws if the target cannot replay commands. It changes nothing. */
+  async mustAllowTransactions(): Promise<void> {
     const reads = [0, SLOT_COUNT - 1].map((slot) => ["EXISTS", keyInSlot(slot)]);
     const refusal = firstError(await this.store.retry(() => this.#send([["MULTI"], ...reads, ["EXEC"]])));
     if (refusal === undefined && !/^[0-6]\./.test(this.store.topology.version ?? "")) return;

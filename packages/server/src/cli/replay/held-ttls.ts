@@ -3,11 +3,7 @@ import { bulksOf, type Command, listOf, type Store, textOf } from "../data/index
 import { type Scope, scanScope } from "./scope.ts";
 
 /*
- * Suspends expiry in the target during a replay.
- *
- * A replayed command must find its keys as they were at the source, however late it arrives. If the target let a key
- * expire whose TTL the source has renewed meanwhile, the renewal would find nothing. So, like a Redis replica, the
- * target leaves expiry to the source, which logs a DEL for each key that expires.
+ * The fallback of `target-expiry.ts`, for a target that cannot suspend expiry and for a replay that 0.3.0 has begun.
  *
  * To hold an expiry time is to store it about 1,100 years later, so that it is never reached. At the end of the replay,
  * each held time is released: it is set back to its real value.
@@ -28,29 +24,57 @@ export interface Held {
   readonly field: boolean;
 }
 
-/** Holds expiry times, and remembers whether there were any. */
-export class TtlHolder {
-  held: Held;
+export const NOTHING_HELD: Held = { key: false, field: false };
 
-  constructor(held: Held = { key: false, field: false }) {
+/** How a replay keeps keys from expiring: the target has suspended expiry, or their times are held. */
+export type ExpiryMode = "suspended" | Held;
+
+/** Holds expiry times, and remembers whether there were any. While expiry is suspended, the times stay real. */
+export class TtlHolder {
+  held: ExpiryMode;
+
+  constructor(held: ExpiryMode = NOTHING_HELD) {
     this.held = held;
   }
 
   /** A real time within the range of held times is moved to the end of that range. */
   readonly hold = (ms: number, of: keyof Held): number => {
+    if (this.held === "suspended") return Math.max(1, Math.min(ms, Number.MAX_SAFE_INTEGER));
     if (ms >= HELD_RANGE_MS) return isHeld(ms) ? HOLD_MS + HELD_RANGE_MS : Math.min(ms, Number.MAX_SAFE_INTEGER);
     if (!this.held[of]) this.held = { ...this.held, [of]: true };
     return HOLD_MS + Math.max(1, ms);
   };
+
+  /**
+   * Makes the conditions GT and LT of HPEXPIREAT compare real times. A held time is later than a distant one that is
+   * not held, so the target would compare them wrongly. Other commands are returned unchanged.
+   */
+  withRealConditions(command: Command): Command {
+    if (this.held === "suspended" || command[0] !== "hpexpireat") return command;
+    const fieldsAt = command.findIndex((word, at) => at > 2 && textOf(word).toLowerCase() === "fields");
+    const conditions = command.slice(3, fieldsAt).map(textOf).join(" ").toLowerCase();
+    if (!/gt|lt/.test(conditions)) return command;
+    return ["eval", EXPIRE_FIELDS_IF, "1", ...command.slice(1, 3), conditions, ...command.slice(fieldsAt + 2)];
+  }
 }
 
-/** The scripts change only a time that is still held, so that clients can already use the target. */
+/** The scripts change only a time that is still held, so they can be repeated. */
 const HELD_IN_LUA = `ms >= ${HOLD_MS} and ms < ${HOLD_MS + HELD_RANGE_MS}`;
 const RELEASED_IN_LUA = `string.format('%.0f', ms - ${HOLD_MS})`;
 const RELEASE_KEY = `local ms = redis.call('pexpiretime', KEYS[1])
 if ${HELD_IN_LUA} then redis.call('pexpireat', KEYS[1], ${RELEASED_IN_LUA}) end`;
 const RELEASE_FIELDS = `for at, ms in ipairs(redis.call('hpexpiretime', KEYS[1], 'fields', #ARGV, unpack(ARGV))) do
   if ${HELD_IN_LUA} then redis.call('hpexpireat', KEYS[1], ${RELEASED_IN_LUA}, 'fields', 1, ARGV[at]) end
+end`;
+/** ARGV: the new time, the conditions, and the fields. A field without a TTL counts as expiring last. */
+const EXPIRE_FIELDS_IF = `local function real(ms) if ${HELD_IN_LUA} then return ms - ${HOLD_MS} end return ms end
+local new = real(tonumber(ARGV[1]))
+for at = 3, #ARGV do
+  local old = real(redis.call('hpexpiretime', KEYS[1], 'fields', 1, ARGV[at])[1])
+  if old == -1 and not ARGV[2]:find('xx') then old = math.huge end
+  if old >= 0 and (ARGV[2]:find('gt') and new > old or ARGV[2]:find('lt') and new < old) then
+    redis.call('hpexpireat', KEYS[1], ARGV[1], 'fields', 1, ARGV[at])
+  end
 end`;
 /** The fields that are asked for at a time. Up to 4,000 hashes are in flight. */
 const HSCAN_COUNT = 100;

@@ -12,7 +12,7 @@ import {
   readRdb,
 } from "../rdb/index.ts";
 import { type Checkpoint, CheckpointKey } from "./checkpoint.ts";
-import { releaseTtls, TtlHolder } from "./held-ttls.ts";
+import { TtlHolder } from "./held-ttls.ts";
 import {
   describeModules,
   describeUnsupported,
@@ -22,6 +22,7 @@ import {
   mustBeSupported,
 } from "./load.ts";
 import { Replayer, type ReplayOptions } from "./replayer.ts";
+import { describeLostSuspension, resumeExpiry, suspendExpiry } from "./target-expiry.ts";
 import { Translator } from "./translator.ts";
 
 /** `redis-cli --rdb -` leaves the marker that ends the transfer behind the file. */
@@ -69,7 +70,7 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
 
 async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
   const parser = new CommandParser(0);
-  const translator = new Translator(scope, new TtlHolder(), 0);
+  const translator = new Translator(scope, new TtlHolder("suspended"), 0);
   const unsupported = new LeftOut();
   let [commands, commandBytes, bytes] = [0, 0, 0];
   for await (const chunk of stream) {
@@ -127,16 +128,20 @@ export async function replayFile(
       keys: 0,
       offset: 0,
       database: 0,
-      held: new TtlHolder().held,
+      held: await suspendExpiry(store, options.scope, options.notify),
       omissions: 0,
     });
   } else if (earlier.run !== found.digest) {
-    const detail = `${store.name} has a part of another append-only file, or the file has changed. Import that file again, or delete all keys with FLUSHALL.`;
+    const detail = `${store.name} has a part of another append-only file, or the file has changed. Import that file again, or delete all keys with FLUSHALL first.`;
     throw new SherdError("SHERD_REPLAY_STOPPED", detail);
+  } else if (earlier.phase !== "releasing") {
+    const lost = await describeLostSuspension(store, options.scope, earlier.held);
+    if (lost !== undefined)
+      throw new SherdError("SHERD_REPLAY_STOPPED", `${lost} Delete all keys with FLUSHALL, and import the file again.`);
   }
   if (key.current?.phase !== "releasing") await applyFile(key, new ByteStream(input.open()), found, options);
   const { held, omissions } = key.current as Checkpoint;
-  await releaseTtls(store, options.scope, held);
+  await resumeExpiry(store, options.scope, [held]);
   await key.commit(undefined);
   return omissions;
 }

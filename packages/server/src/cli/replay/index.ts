@@ -5,17 +5,18 @@
  * Invariants
  * - Each command takes effect exactly once, however often the process or the target is interrupted, because the target
  *   stores the position in the same transaction as the data (`checkpoint.ts`).
- * - No key expires at the target before the end (`held-ttls.ts`).
+ * - No key expires at the target before the end (`target-expiry.ts`).
  * - A command that the target cannot run stops the work or is counted. The exception is a command that fails inside a
  *   transaction whose reply is lost. The replayer then warns that it cannot tell, unless it was killed itself.
  *
  * It does not connect to the source, or parse options.
  */
 export { type Checkpoint, CheckpointKey, type SourcePart } from "./checkpoint.ts";
-export { releasedTime, releaseTtls, TtlHolder } from "./held-ttls.ts";
+export { type ExpiryMode, releasedTime } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
 export { Replayer, type ReplayOptions } from "./replayer.ts";
 export { keyword } from "./rewrite.ts";
-export { CHECKPOINT_PREFIX, databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { describeLostSuspension, resumeExpiry, suspendExpiry } from "./target-expiry.ts";
 export { slotsMove } from "./translator.ts";

@@ -50,7 +50,7 @@ export interface LoadHooks {
 }
 
 /**
- * Stores the snapshot that the commands start from, with held TTLs. The checkpoint must be in the phase `loading`, and
+ * Stores the snapshot that the commands start from, expired keys too. The checkpoint must be in the phase `loading`, and
  * is in the phase `replaying` afterwards. No command has run before that, so a key can safely be stored twice.
  */
 export async function loadSnapshot(
@@ -60,8 +60,8 @@ export async function loadSnapshot(
 ): Promise<void> {
   const { store } = key;
   const start = key.current as Checkpoint;
-  const writer = await Writer.open(store, "replace");
-  const holder = new TtlHolder();
+  const writer = await Writer.open(store, "replace", { keepsExpired: true });
+  const holder = new TtlHolder(start.held);
   const omissions = (): number => start.omissions + countOf(writer.written.leftOut);
   let [keys, savedAtMs] = [start.keys, performance.now()];
   const reading = readRdb(stream, options.name, {

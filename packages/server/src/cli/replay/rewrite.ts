@@ -15,8 +15,8 @@ import type { Held, TtlHolder } from "./held-ttls.ts";
 
 /*
  * A server logs only commands that have had an effect, and mostly in a deterministic form. So they need few changes for
- * the target. The main ones are to postpone expiry times (see `held-ttls.ts`), and to drop the options that a server
- * accepts only from its master.
+ * the target. The main ones are to make expiry times absolute, to hold them if necessary (see `held-ttls.ts`), and to
+ * drop the options that a server accepts only from its master.
  */
 
 type Words = readonly Uint8Array[];

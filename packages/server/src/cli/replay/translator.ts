@@ -75,7 +75,7 @@ export class Translator {
     if (name === "flushdb") return this.#clear(database);
     if (name === "swapdb") return action(words);
     const command = rewrite(name, words, this.#holder.hold, this.#target);
-    return command instanceof Promise ? command.then(action) : action(command);
+    return command instanceof Promise ? command.then(action) : action(this.#holder.withRealConditions(command));
   }
 
   /** Undefined means all databases. */

@@ -1,5 +1,14 @@
 import { readFileSync } from "node:fs";
-import { DATABASES, type GroupId, isInRange, latin1, SherdError } from "../../core/base/index.ts";
+import {
+  DATABASES,
+  databasesIn,
+  type GroupId,
+  hasDatabase,
+  isInRange,
+  latin1,
+  NO_DATABASES,
+  SherdError,
+} from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import {
   LuaRuntimes,
@@ -18,6 +27,7 @@ import {
 import {
   describeFunctions,
   describeScripts,
+  describeSuspension,
   describeUsers,
   type ExportSource,
   type Extras,
@@ -81,15 +91,19 @@ async function sourceOf(nodes: readonly StoppedNode[], options: StoppedOptions):
   const repair = await reconcile(shards, map, all.get(map.coordinator as GroupId));
   for (const { store } of nodes) await new Promise<void>((done) => store.flush(done));
   const extras = extrasOf(shards, options.users ? map : undefined);
+  const expirySuspended = databasesIn(
+    repair.claims.reduce((set, { group }) => set | (shards.get(group)?.machine.keyspace.suspended ?? 0), NO_DATABASES),
+  );
   const times = [...shards.values()].map(({ machine }) => machine.applied.logTimeMs);
   const lastMs = Math.max(0, ...times);
   const end = lastMs === 0 ? "" : ` The latest write is from ${new Date(lastMs).toISOString()}.`;
   return {
     total: [...shards.values()].reduce((sum, { machine }) => sum + machine.keyspace.keys, 0) || undefined,
     isSnapshot: false,
-    extras,
+    extras: { ...extras, expirySuspended },
     note:
       `not a snapshot, so different shards may be from different moments: a stopped node may lack the latest writes of any shard.${end}\n` +
+      describeSuspension(expirySuspended) +
       describeScripts({ texts: extras.scripts }) +
       describeFunctions({ texts: extras.functions }) +
       describeUsers(extras.users.length),
@@ -172,7 +186,7 @@ function* unreadableWrites(nodes: readonly StoppedNode[], chosen: Shards, map: C
   }
 }
 
-async function readAll(shards: Shards, { claims, emptied }: SlotRepair, timeMs: number, sink: Sink): Promise<void> {
+async function readAll(shards: Shards, { claims, emptied }: SlotRepair, nowMs: number, sink: Sink): Promise<void> {
   if (emptied.length > 0) {
     const slots = emptied.map(describeRange).join(",");
     await leaveOutUnknown(sink, `all keys of the slots ${slots}, of which no given directory has a complete copy`);
@@ -180,6 +194,7 @@ async function readAll(shards: Shards, { claims, emptied }: SlotRepair, timeMs: 
   for (let database = 0; database < DATABASES; database += 1) {
     for (const [group, shard] of shards) {
       const ranges = claims.filter((claim) => claim.group === group && !claim.isEmptied);
+      const timeMs = hasDatabase(shard.machine.keyspace.suspended, database) ? 0 : nowMs;
       if (ranges.length > 0) await readStoredKeys(shard, { database, ranges, timeMs }, sink);
     }
   }

@@ -1,0 +1,31 @@
+import { readFileSync } from "node:fs";
+import { RespConnection } from "@sherd/client";
+import { expect, onTestFinished, test } from "vitest";
+import { bulk, FakeServer, OK } from "../../../../client/src/testing/fake-server.ts";
+import { TestAuthority } from "../../platform/tls/testing/authority.ts";
+import { MasterLink } from "./master-link.ts";
+
+test.each([
+  ["localhost", ["localhost", "localhost"]],
+  ["127.0.0.1", []],
+])("both kinds of connections to %s send the TLS server names %j", async (host, expected) => {
+  const authority = await TestAuthority.create();
+  const { cert, key } = await authority.issue("server");
+  const names: string[] = [];
+  const replies: Record<string, string> = { INFO: bulk("run_id:abc\r\n"), PSYNC: "+FULLRESYNC id 7\r\n" };
+  const server = await FakeServer.start(([name = ""]) => replies[name] ?? OK, 0, {
+    cert: readFileSync(cert),
+    key: readFileSync(key),
+    SNICallback(name, done) {
+      names.push(name);
+      done(null);
+    },
+  });
+  onTestFinished(() => server.stop());
+  const address = { host, port: server.port, tls: { ca: authority.text, checkServerIdentity: () => undefined } };
+  (await RespConnection.open(address)).destroy();
+  const link = new MasterLink(address);
+  onTestFinished(() => link.close());
+  expect(await link.start(undefined)).toEqual({ replicationId: "id", offset: 7, isFull: true, processId: "abc" });
+  expect(names).toEqual(expected);
+});

@@ -1,0 +1,60 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { SherdError } from "../../core/base/index.ts";
+import type { Store } from "../data/index.ts";
+import { CheckpointKey, type ExpiryMode, type Scope, suspendExpiry } from "../replay/index.ts";
+
+const POLL_MS = 20;
+
+interface SetupOptions {
+  readonly target: Store;
+  readonly only: Scope["only"];
+  readonly startsOver?: boolean;
+  readonly notify: (line: string) => void;
+}
+
+/** Prepares the target for its first snapshot, once for all masters. Until then the target is unchanged. */
+export class TargetSetup {
+  readonly #options: SetupOptions;
+  readonly #keys: readonly CheckpointKey[];
+  readonly #withSnapshot = new Set<CheckpointKey>();
+  #mode: Promise<ExpiryMode> | undefined;
+
+  /** There is one key for each master. */
+  constructor(options: SetupOptions, keys: readonly CheckpointKey[]) {
+    this.#options = options;
+    this.#keys = keys;
+  }
+
+  /**
+   * Call this when the snapshot of the key's master has arrived and has been checked. With `startsOver`, it waits for
+   * the snapshots of all masters, because the target's keys may be the only copy until then.
+   */
+  async prepare(key: CheckpointKey, signal: AbortSignal): Promise<ExpiryMode> {
+    this.#withSnapshot.add(key);
+    while (this.#options.startsOver === true && this.#withSnapshot.size < this.#keys.length)
+      await sleep(POLL_MS, undefined, { signal });
+    signal.throwIfAborted();
+    this.#mode ??= this.#prepareOnce();
+    return this.#mode;
+  }
+
+  async #prepareOnce(): Promise<ExpiryMode> {
+    const { target, only, startsOver, notify } = this.#options;
+    if (startsOver === true) await clearTarget(target, only);
+    return expiryModeOf(this.#keys) ?? suspendExpiry(target, { only }, notify);
+  }
+}
+
+/** All masters of a copy use the mode with which it began. Returns undefined if it has not begun. */
+export const expiryModeOf = (keys: readonly CheckpointKey[]): ExpiryMode | undefined =>
+  keys.find(({ current }) => current !== undefined)?.current?.held;
+
+/** Deletes the target's keys, including all checkpoints. */
+async function clearTarget(target: Store, only: Scope["only"]): Promise<void> {
+  const key = new CheckpointKey(target, "0");
+  await key.claim().catch((error: unknown) => {
+    // A checkpoint that cannot be parsed is deleted too.
+    if (!(error instanceof SherdError && error.code === "SHERD_REPLAY_STOPPED")) throw error;
+  });
+  await key.commit(undefined, [{ database: only?.to ?? 0, command: [only === undefined ? "FLUSHALL" : "FLUSHDB"] }]);
+}
