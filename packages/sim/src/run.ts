@@ -236,7 +236,9 @@ class Run {
   #transactionClients(): TransactionClients | undefined {
     const { sizes, isFaultFree } = this.#profile;
     if (!this.#hasTransactions) return undefined;
-    const options = { isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
+    const hasMigrations =
+      this.#options.commandNames?.includes("sherd.expiry") ?? this.#world.random.stream("has migrations").chance(0.3);
+    const options = { isLimited: sizes.command !== undefined, isFaultFree: isFaultFree, hasMigrations };
     return new TransactionClients(this.#world, { ...options, hosts: this.#hosts, recorder: this.#recorder });
   }
 

@@ -5,6 +5,7 @@ import type { Bug } from "./bug.ts";
 import { functionBugs } from "./function-bugs.ts";
 import { notificationBugs } from "./notification-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
+import { suspensionBugs } from "./suspension-bugs.ts";
 import { typeBugs } from "./type-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
@@ -91,6 +92,7 @@ export const level3Bugs: readonly Bug[] = [
     foundBySeed: 2n,
   },
   ...functionBugs,
+  ...suspensionBugs,
   ...typeBugs,
   ...notificationBugs,
 ];

@@ -6,6 +6,7 @@ import type { Program, WorkloadOptions } from "./exchange.ts";
 import { expiringPair } from "./expiring-pairs.ts";
 import { Exports } from "./exports.ts";
 import { ListAppend, type Session } from "./list-append.ts";
+import { MIGRATION_DATABASE, Migrations } from "./migrations.ts";
 
 const LIST_DATABASE = 11;
 const LIST_CLIENTS = 3;
@@ -29,11 +30,14 @@ const setupOf = (database: number, isOrdered = false): Argv[] => [
   ["sherd.option", "ordered-pipelines", isOrdered ? "yes" : "no"],
 ];
 
-/** The clients of all multi-key workloads. They use the databases 11 to 13, which nobody else may change. */
+/** The clients of all multi-key workloads. They use the databases 7 and 11 to 13, which nobody else may change. */
 export class TransactionWorkloads {
   readonly clients: readonly TransactionClient[];
   /** Its replies are binary, so it needs connections that give one character for each byte. */
   readonly exporter: TransactionClient;
+  /** It is optional, because it locks all shards now and then, which hides races of the other clients. */
+  readonly migrator: TransactionClient;
+  readonly #migrations: Migrations;
   readonly #lists: ListAppend;
   readonly #bank: Bank;
   readonly #deployments: Deployments;
@@ -56,6 +60,8 @@ export class TransactionWorkloads {
     this.#deployments = deployments;
     const exports = new Exports(options, LIST_DATABASE);
     this.exporter = client("exports", setupOf(LIST_DATABASE), (_name, own) => exports.next(own));
+    this.#migrations = new Migrations(options);
+    this.migrator = client("migrations", setupOf(MIGRATION_DATABASE), (_name, own) => this.#migrations.next(own));
     this.clients = [
       ...Array.from({ length: LIST_CLIENTS }, (_, at) =>
         client(`lists-${at + 1}`, setupOf(LIST_DATABASE, at === 0), (name, own) =>
@@ -91,6 +97,7 @@ export class TransactionWorkloads {
       { name: "final reads", setup: setupOf(LIST_DATABASE), next: () => this.#lists.readAll("final") },
       { name: "final audit", setup: setupOf(BANK_DATABASES[0]), next: () => this.#bank.audit() },
       { name: "final calls", setup: setupOf(LIST_DATABASE), next: () => this.#deployments.audit() },
+      { name: "final migration", setup: setupOf(MIGRATION_DATABASE), next: () => this.#migrations.audit() },
     ];
   }
 

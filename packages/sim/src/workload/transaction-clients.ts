@@ -11,6 +11,8 @@ export interface TransactionOptions {
   /** The run has tiny limits for commands. */
   readonly isLimited: boolean;
   readonly isFaultFree: boolean;
+  /** A client suspends and resumes expiry. */
+  readonly hasMigrations: boolean;
 }
 
 /** Runs the workloads of `transactions/` on simulated connections, from the moment at which there is a coordinator. */
@@ -38,7 +40,10 @@ export class TransactionClients {
       isFaultFree: options.isFaultFree,
       ...(options.isLimited && { overLimits: OVER_LIMITS }),
     });
-    this.#runners = [...this.#workloads.clients, this.#workloads.exporter].map((client) => this.#runnerOf(client));
+    const { clients, exporter, migrator } = this.#workloads;
+    this.#runners = [...clients, exporter, ...(options.hasMigrations ? [migrator] : [])].map((client) =>
+      this.#runnerOf(client),
+    );
   }
 
   #runnerOf(client: TransactionClient): ProgramRunner {

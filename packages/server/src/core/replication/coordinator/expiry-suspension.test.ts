@@ -41,7 +41,7 @@ test.each(["direct", "run"] as const)("past times are stored, and take effect wh
   expect(["incr a", "pexpiretime a", "pttl a", "hlen h", "hexists h f"].map(run)).toEqual(["3", "7", "0", "3", "1"]);
   expect(["hpexpiretime h fields 2 f g", "hpttl h fields 1 f"].map(run)).toEqual(["[8 9]", "[0]"]);
   expect(coordinate(cluster, "status", "resume", "status")).toEqual(["[0]", "OK", "[]"]);
-  expect(["exists a", "exists b", "hlen h"].map(run)).toEqual(["0", "0", "1"]);
+  expect(["exists a", "exists b", "hexists h f", "hexists h kept"].map(run)).toEqual(["0", "0", "0", "1"]);
 });
 
 test("other databases keep expiring, and one with an expired key cannot be suspended", () => {

@@ -1,0 +1,37 @@
+import { Databases, ParticipantFeature } from "sherd/core/execution/state-machine";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const MIGRATIONS = { commandNames: ["multi", "sherd.expiry"], startsNew: true } as const;
+
+export const suspensionBugs: readonly Bug[] = [
+  {
+    name: "suspension-not-loaded",
+    what: "a shard forgets that expiry is suspended when it restarts or installs a snapshot",
+    make: () =>
+      patched(Databases, ({ load }) => ({
+        load(row) {
+          load.call(this, row);
+          if (this.suspended !== 0) this.setSuspended(0);
+        },
+      })),
+    ...MIGRATIONS,
+    profile: "crashes",
+    foundBySeed: 2n,
+  },
+  {
+    name: "suspension-stays-behind",
+    what: "a handover does not bring the suspension of expiry, so keys expire in a new shard",
+    make: () =>
+      patched(ParticipantFeature, ({ prepare }) => ({
+        prepare(given, bytes) {
+          const { changes } = given;
+          const suspended = changes.acquisition === undefined ? changes.suspended : undefined;
+          return prepare.call(this, { ...given, changes: { ...changes, suspended } }, bytes);
+        },
+      })),
+    ...MIGRATIONS,
+    profile: "moves",
+    foundBySeed: 2n,
+  },
+];
