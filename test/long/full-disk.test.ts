@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespError } from "@sherd/client";
@@ -63,4 +63,33 @@ test("a node with a nearly full disk refuses writes that add data, accepts delet
   const again = cluster.connect();
   expect(await again.call(bytes("after"), ["GET", "after"])).toEqual(bytes("1"));
   expect(await again.call(bytes("before"), ["GET", "before"])).toBeNull();
+});
+
+test("a nearly full disk survives a flood of refused scripts, and gets the space of scattered deletes back", async (context) => {
+  const disk = mountTmpfs(1024 * MIB);
+  if ("reason" in disk) return context.skip(disk.reason);
+  const data = join(disk.path, "data");
+  mkdirSync(data);
+  const connections = (await TestCluster.start({ nodes: 1, data })).connect();
+  const value = "x".repeat(50_000);
+  const set = (key: string): Promise<unknown> => connections.call(bytes(key), ["SET", key, value]);
+  const script = (text: string, key: string): Promise<unknown> =>
+    connections.call(bytes(key), ["EVAL", text, "1", key, value]);
+  const keys = Array.from({ length: 4_000 }, (_, at) => `key:${at}`);
+  for (const key of keys) expect(await set(key)).toBe("OK");
+  // Only the deletes may free space later.
+  await eventually("the WAL to shrink", 120_000, async () => {
+    const files = readdirSync(data, { recursive: true, encoding: "utf8" });
+    return files.filter((name) => name.endsWith(".segment")).length <= 2 ? true : undefined;
+  });
+  const { bavail, bsize } = statfsSync(disk.path);
+  writeFileSync(join(disk.path, "filler"), new Uint8Array(bavail * bsize - DISK_RESERVE_BYTES + 16 * MIB));
+  await eventually("a write to be refused", 60_000, async () => ((await set("probe")) === "OK" ? undefined : true));
+
+  // These requests go through the WAL, and are together larger than the free space.
+  for (const key of keys)
+    expect(await script("return redis.call('set', KEYS[1], ARGV[1])", key)).toMatchObject({ kind: "MISCONF" });
+  for (const key of keys.filter((_, at) => at % 7 === 0))
+    expect(await script("return redis.call('unlink', KEYS[1])", key)).toBe(1);
+  await eventually("writes to be taken again", 60_000, async () => ((await set("probe")) === "OK" ? true : undefined));
 });

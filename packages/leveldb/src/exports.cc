@@ -108,8 +108,8 @@ EXPORT("runBackgroundWork") int RunBackgroundWork() {
 
 // Runs one step of reclaiming disk space (see reclaim.h), and fails like runBackgroundWork().
 // Output: the Reclaimer::Step.
-EXPORT("reclaim") int Reclaim(double free_bytes) {
-  const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes)).Run();
+EXPORT("reclaim") int Reclaim(double free_bytes, int effort) {
+  const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes), effort).Run();
   output.clear();
   AppendOutput(step);
   return ToResultCode(db->BackgroundError());

@@ -1,7 +1,9 @@
 #include "reclaim.h"
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
+#include <type_traits>
 #include <vector>
 
 #include "corruption.h"
@@ -16,10 +18,16 @@
 namespace leveldb {
 namespace {
 
-// A table is rewritten once this fraction of it is garbage, so at most about three bytes are written per byte freed.
-constexpr double kGarbageFractionMin = 0.25;
-// At that fraction, this many samples give a standard deviation of at most 5% of the table's size.
-constexpr int kSamples = 64;
+struct Effort {
+  // A table is rewritten once this fraction of it is garbage.
+  double garbage_fraction_min;
+  // At that fraction, at least eight of the samples are expected to be garbage.
+  int samples;
+};
+// These write at most about 3, 15 and 127 bytes for each byte that they free.
+constexpr Effort kEfforts[] = {{1.0 / 4, 64}, {1.0 / 16, 128}, {1.0 / 128, 1024}};
+static_assert(std::size(kEfforts) == std::extent_v<decltype(FileMetaData::next_sample_sequence)>);
+
 // A corrupt table is sampled again after this many entries have been written.
 constexpr uint64_t kWritesAfterCorruption = 100000;
 
@@ -84,7 +92,7 @@ Reclaimer::Step Reclaimer::Run() {
   const bool may_run = db_->bg_error_.ok() && db_->pending_corruptions_.empty() && db_->snapshots_.empty();
   version_ = db_->versions_->current();
   sequence_ = db_->versions_->LastSequence();
-  if (!may_run || !PickTable()) return kIdle;
+  if (!may_run || !(effort_ == 0 ? PickOldestTable() : PickMostOverdueTable())) return kIdle;
   version_->Ref();
   const Step step = ReclaimTable();
   version_->Unref();
@@ -96,10 +104,10 @@ Reclaimer::Step Reclaimer::Run() {
 
 // Picks the oldest table that is due for sampling, starting at the deepest LSM level. Old tables come first, because a
 // tombstone becomes garbage only after the older versions of its key have been removed.
-bool Reclaimer::PickTable() {
+bool Reclaimer::PickOldestTable() {
   for (level_ = config::kNumLevels - 1; level_ >= 0; --level_) {
     for (FileMetaData* file : version_->files_[level_]) {
-      if (file->next_sample_sequence <= sequence_ && (table_ == nullptr || file->number < table_->number))
+      if (file->next_sample_sequence[effort_] <= sequence_ && (table_ == nullptr || file->number < table_->number))
         table_ = file;
     }
     if (table_ != nullptr) return true;
@@ -107,25 +115,41 @@ bool Reclaimer::PickTable() {
   return false;
 }
 
+// Picks the table that has been due for longest. At a higher effort, a few writes make a table due again, so the
+// oldest tables would starve the others.
+bool Reclaimer::PickMostOverdueTable() {
+  SequenceNumber earliest = sequence_ + 1;
+  for (int level = config::kNumLevels - 1; level >= 0; --level) {
+    for (FileMetaData* file : version_->files_[level]) {
+      if (file->next_sample_sequence[effort_] >= earliest) continue;
+      earliest = file->next_sample_sequence[effort_];
+      table_ = file;
+      level_ = level;
+    }
+  }
+  return table_ != nullptr;
+}
+
 // Samples the picked table, and rewrites it if it has enough garbage.
 Reclaimer::Step Reclaimer::ReclaimTable() {
   // Collects the corruptions that this step encounters, and skips those that compactions have been told to skip.
   CorruptionCollector corruptions(&db_->skipped_corruptions_);
+  const double garbage_min = kEfforts[effort_].garbage_fraction_min;
   Estimate estimate;
   Status status = EstimateGarbage(&estimate);
   const double garbage = estimate.garbage + estimate.shadowed_by_memtable;
-  if (status.ok() && garbage < kGarbageFractionMin) {
+  if (status.ok() && garbage < garbage_min) {
     // Each new write turns at most one entry of this table into garbage, which bounds how soon it can reach the
     // threshold.
-    const double missing_bytes = (kGarbageFractionMin - garbage) * table_->file_size;
+    const double missing_bytes = (garbage_min - garbage) * table_->file_size;
     ScheduleNextSample(missing_bytes / estimate.largest_entry_bytes,
-                       garbage + estimate.needed_tombstones >= kGarbageFractionMin);
+                       garbage + estimate.needed_tombstones >= garbage_min);
     return kSampled;
   }
   if (status.ok()) {
     const bool needs_memtable_write = estimate.shadowed_by_memtable > 0;
     if (needs_memtable_write && db_->mem_->ApproximateMemoryUsage() <= free_bytes_) return kNeedsMemtableWrite;
-    bool fits = estimate.garbage >= kGarbageFractionMin && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
+    bool fits = estimate.garbage >= garbage_min && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
     if (fits) status = Rewrite(&fits);
     if (status.ok() && fits) return kRewritten;
     if (status.ok()) ScheduleNextSample(1, true);
@@ -136,8 +160,8 @@ Reclaimer::Step Reclaimer::ReclaimTable() {
 }
 
 void Reclaimer::ScheduleNextSample(uint64_t writes, bool resample_after_rewrite) {
-  table_->next_sample_sequence = sequence_ + std::max<uint64_t>(writes, 1);
-  table_->resample_after_rewrite = resample_after_rewrite;
+  table_->next_sample_sequence[effort_] = sequence_ + std::max<uint64_t>(writes, 1);
+  table_->resample_after_rewrite[effort_] = resample_after_rewrite;
 }
 
 Reclaimer::OverlappingTables Reclaimer::FindOverlapping(bool newer) const {
@@ -167,10 +191,11 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
   MemTable* const memtable = db_->mem_;
   memtable->Ref();
   db_->mutex_.Unlock();
+  const int count = kEfforts[effort_].samples;
   std::vector<Sample> samples;
   Table* table = nullptr;
   const std::unique_ptr<Iterator> table_pin = OpenTable(db_->table_cache_, *table_, &table);
-  Status status = table == nullptr ? table_pin->status() : SampleTable(*table, kSamples, table_->number, &samples);
+  Status status = table == nullptr ? table_pin->status() : SampleTable(*table, count, table_->number, &samples);
   OverlappingTables newer = FindOverlapping(true), older = FindOverlapping(false);
   std::string value;
   for (const Sample& sample : samples) {
@@ -181,7 +206,7 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
     else if (sample.tombstone)
       fraction = older.Contains(key, &status) ? &estimate->needed_tombstones : &estimate->garbage;
     else if (memtable->Get(key, &value, &deleted)) fraction = &estimate->shadowed_by_memtable;
-    if (fraction != nullptr) *fraction += 1.0 / kSamples;
+    if (fraction != nullptr) *fraction += 1.0 / count;
     estimate->largest_entry_bytes = std::max(estimate->largest_entry_bytes, sample.bytes);
   }
   db_->mutex_.Lock();
@@ -214,7 +239,10 @@ Status Reclaimer::Rewrite(bool* fits) {
     if (!status.ok()) db_->RecordBackgroundError(status);
     for (const std::vector<FileMetaData*>& files : version_->files_) {
       for (FileMetaData* file : files) {
-        if (file->resample_after_rewrite) file->next_sample_sequence = 0;
+        for (size_t effort = 0; effort < std::size(kEfforts); ++effort) {
+          SequenceNumber& next = file->next_sample_sequence[effort];
+          if (file->resample_after_rewrite[effort]) next = std::min(next, sequence_);
+        }
       }
     }
   }

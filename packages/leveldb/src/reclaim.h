@@ -26,8 +26,9 @@ class Reclaimer {
     kNeedsMemtableWrite = 3,
   };
 
-  // `free_bytes` is the most that the step may write to the disk.
-  Reclaimer(DBImpl* db, uint64_t free_bytes) : db_(db), free_bytes_(free_bytes) {}
+  // `free_bytes` is the most that the step may write to the disk. `effort` is 0, 1 or 2. The higher it is, the less
+  // garbage a table needs in order to be rewritten. Each effort has its own schedule for sampling the tables.
+  Reclaimer(DBImpl* db, uint64_t free_bytes, int effort) : db_(db), free_bytes_(free_bytes), effort_(effort) {}
 
   // Samples one table and rewrites it if that is worthwhile, yielding to reads and writes meanwhile. An I/O error
   // becomes the database's background error. A corrupt table is skipped, because reads and compactions report it.
@@ -45,7 +46,8 @@ class Reclaimer {
     uint64_t largest_entry_bytes = 1;
   };
 
-  bool PickTable();
+  bool PickOldestTable();
+  bool PickMostOverdueTable();
   Step ReclaimTable();
   OverlappingTables FindOverlapping(bool newer) const;
   Status EstimateGarbage(Estimate* estimate);
@@ -58,6 +60,7 @@ class Reclaimer {
 
   DBImpl* const db_;
   const uint64_t free_bytes_;
+  const int effort_;
   Version* version_ = nullptr;
   SequenceNumber sequence_ = 0;  // The last sequence number when the step began.
   FileMetaData* table_ = nullptr;

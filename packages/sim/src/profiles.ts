@@ -241,6 +241,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.3,
   },
+  "full-disks": {
+    what: "all disks are nearly full at times, with crashes, retries and requests over several shards",
+    faults: ["crash", "cut", "transfer leader"],
+    share: 0.7,
+    network: "any",
+    leveldb: 0.5,
+    targeted: { "all disks nearly full": 1, "answers lost": 0.7, "restart to lead": 0.7 },
+    retryingClients: { share: 0.7, count: 1 },
+    transactions: 0.6,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

@@ -6,6 +6,7 @@ import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
+import { fullDiskBugs } from "./full-disk-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
@@ -478,6 +479,7 @@ export const bugs: readonly Bug[] = [
   },
   ...blockingReadBugs,
   ...crossShardBugs,
+  ...fullDiskBugs,
   ...readBugs,
   ...moveBugs,
   ...clockBugs,

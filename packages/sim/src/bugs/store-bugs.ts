@@ -338,7 +338,7 @@ export const tableNotAwaited: Sabotage = {
     database.mustWait = (rotates) => !rests && mustWait(rotates);
     // Reclamation would ask for the delayed flush forever.
     const reclaim = database.reclaim.bind(database);
-    database.reclaim = (freeBytes) => (rests ? "idle" : reclaim(freeBytes));
+    database.reclaim = (freeBytes, effort) => (rests ? "idle" : reclaim(freeBytes, effort));
     database.rotate = () => {
       if (rests) claimed = database.currentLog;
       else rotate();

@@ -119,6 +119,7 @@ export class SimTransport implements Transport {
     this.#awake = false;
     this.#steps += 1;
     this.#database.setCompactionPolicy(Math.floor(this.#steps / POLICY_STEPS) % 2 === 0 ? ROOMY : SCARCE);
+    this.#service.setFreeBytes(this.#options.freeBytes());
     this.#serveProbability = random.pick(SERVE_PROBABILITIES);
     if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? POSTPONE_PROBABILITY : 0.3)) {
       // Requests that are not served first can interleave with the background work.

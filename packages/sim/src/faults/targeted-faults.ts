@@ -1,6 +1,7 @@
 import { type GroupId, META_GROUP } from "sherd/core/base";
 import type { ConfState } from "sherd/core/raft";
 import type { SimHost } from "../node/index.ts";
+import { NEARLY_FULL_BYTES } from "./disk-faults.ts";
 import { type Fault, type FaultContext, fault } from "./fault.ts";
 import { crash } from "./process-faults.ts";
 
@@ -37,6 +38,19 @@ export const targetedFaults: Readonly<Record<string, Fault>> = {
       context.after(forMs, () => {
         network.repliesLostTo.delete(info.id);
         if (cuts) for (const other of hosts) network.cut(info.id, other.info.id);
+      });
+      return true;
+    },
+  }),
+
+  /** No leader can move to a node with space. The nodes notice the start and the end at different times. */
+  "all disks nearly full": fault<{ forMs: number }>({
+    draw: (random) => ({ forMs: random.between(500, 3_000) }),
+    inject(context, { forMs }) {
+      if (context.hosts.some(({ disk }) => Number.isFinite(disk.capacityBytes))) return false;
+      for (const { disk } of context.hosts) disk.capacityBytes = disk.usedBytes() + NEARLY_FULL_BYTES;
+      context.after(forMs, () => {
+        for (const { disk } of context.hosts) disk.capacityBytes = Number.POSITIVE_INFINITY;
       });
       return true;
     },

@@ -221,6 +221,8 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       return context.workLeft;
     },
     escalate: () => context.escalate?.() === true,
+    speculativeWorkLeft: () => context.speculativeWorkLeft?.() ?? Number.POSITIVE_INFINITY,
+    requireDiskSpace: () => context.requireDiskSpace?.() !== false,
     scripts: context.scripts,
     slices: context.slices,
     history: context.history,

@@ -137,6 +137,8 @@ const FIRST_LEVELS = {
   // Level 4: replication and disk space
   /** Only a slot's owner opens a client session for it, or says that a session is unknown. */
   leavesSessionsToSlotOwner: 4,
+  /** A leader whose disk is nearly full logs scripts with a flag, which makes them fail only if they add data. */
+  runsScriptsOnFullDisk: 4,
 
   // Level 4: commands
   /** An expiry time after EXPIRES_AT_MS_MAX is lowered to it, instead of being refused or taken for no TTL. */

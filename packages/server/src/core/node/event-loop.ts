@@ -212,7 +212,7 @@ export class EventLoop {
     log.setDiskNearlyFull(eligibility.diskFull);
     log.tick();
     this.#deps.history.tick();
-    store.tick();
+    store.tick(eligibility.diskFull);
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();
     this.#deps.reconciler.tick();

@@ -2,6 +2,7 @@ import { assert, type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Corruption } from "../../core/env/index.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { Files } from "./files.ts";
+import type { ReclaimEffort } from "./reclaim-policy.ts";
 
 /** What `packages/leveldb/src/exports.cc` exports. Pointers are byte offsets into `memory`. */
 interface Exports {
@@ -26,7 +27,7 @@ interface Exports {
   close(): void;
   hasBackgroundWork(): number;
   runBackgroundWork(): number;
-  reclaim(freeBytes: number): number;
+  reclaim(freeBytes: number, effort: number): number;
   writeWouldWait(rotate: number): number;
   newBatch(bytes: number): number;
   write(asTable: number): number;
@@ -149,8 +150,8 @@ export class Database {
    * Samples one table, and rewrites it if enough of it is garbage and the rest fits into `freeBytes`. This is
    * background work: it yields to requests, and fails like `work`.
    */
-  reclaim(freeBytes: number): ReclaimStep {
-    this.#check(this.#exports.reclaim(freeBytes));
+  reclaim(freeBytes: number, effort: ReclaimEffort = 0): ReclaimStep {
+    this.#check(this.#exports.reclaim(freeBytes, effort));
     return RECLAIM_STEPS[this.#output()[0] as number] as ReclaimStep;
   }
 

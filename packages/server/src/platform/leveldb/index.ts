@@ -10,8 +10,8 @@
  * - Every write batch is synced: a small one in LevelDB's log, a large one as an SSTable. A second thread waits for the
  *   sync, so that reads continue.
  * - Checksums are verified on reading. Corrupt bytes are reported with the affected rows, never skipped silently.
- * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. After that the
- *   thread sleeps until the next request.
+ * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. On a nearly full
+ *   disk, that needs no pause, and few such rows.
  * - A failed write, or background work that fails, ends the node.
  *
  * `Database` and `Service` depend on neither threads nor a real disk, so the simulator can run them.

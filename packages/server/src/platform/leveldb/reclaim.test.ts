@@ -1,6 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LAZY } from "./compaction-policy.ts";
+import { DATABASE_DEFAULTS } from "./open.ts";
+import { Service } from "./service.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -78,6 +80,28 @@ test.each([0.02, 0.3, 0.9])("deleting a share of %d writes in proportion to what
   expect(files.writtenBytes - written).toBeLessThanOrEqual(4 * (bytes - files.tableBytes));
   const live = lengths(rows, keys).filter((length) => length !== undefined).length;
   expect(files.tableBytes).toBeLessThan(1.5 * live * KIB);
+});
+
+test.each([
+  [14, 400],
+  [3, 100],
+])("scattered deletes of %d percent are reclaimed once only %d MiB are free", (percent, freeMib) => {
+  const { files, rows, keys } = filled(4 * KIB);
+  const deleted = keys.toSorted().filter((_, at) => at % Math.round(100 / percent) === 0);
+  rows.write(all(deleted, null));
+  const service = new Service(rows.database, { ...DATABASE_DEFAULTS, path: "" }, () => undefined);
+  const before = { bytes: files.tableBytes, lengths: lengths(rows, keys) };
+  const freedShareWith = (freeBytes: number): number => {
+    service.setFreeBytes(freeBytes);
+    while (service.hasWork || service.canReclaim) {
+      if (service.hasWork) service.work();
+      else service.reclaim(freeBytes / 2);
+    }
+    return (before.bytes - files.tableBytes) / (deleted.length * 4 * KIB);
+  };
+  expect(freedShareWith(1024 * MIB)).toBeLessThan(0.3);
+  expect(freedShareWith(freeMib * MIB)).toBeGreaterThan(0.9);
+  expect(lengths(rows, keys)).toEqual(before.lengths);
 });
 
 test("deleting one key rewrites nothing, and tables are not sampled again until they could have enough garbage", () => {

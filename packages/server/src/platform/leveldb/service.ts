@@ -1,6 +1,7 @@
 import { SherdError } from "../../core/base/index.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import type { Reply, Request } from "./messages.ts";
+import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt } from "./reclaim-policy.ts";
 
 /** These requests are queued, and run in order. Reads never wait. */
 type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
@@ -13,7 +14,8 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
  * The service has no thread of its own. Its owner calls:
  * - `serve` whenever a request has arrived, even from inside a call of the database (see `Database`)
  * - `work` when it has time
- * - `reclaim` when writes have paused
+ * - `reclaim` when writes have paused, or at once if `isReclaimUrgent`
+ * - `setFreeBytes` periodically
  */
 export class Service {
   readonly #database: Database;
@@ -33,6 +35,8 @@ export class Service {
   #isCorruptionReported = false;
   /** False from when reclamation has found nothing to do until something happens that may change that. */
   #mayHaveGarbage = true;
+  #reclaimEffortMax: ReclaimEffort = 0;
+  #reclaimSteps = 0;
 
   constructor(database: Database, { directTableBytesMin }: DatabaseOptions, reply: (reply: Reply) => void) {
     this.#database = database;
@@ -103,6 +107,18 @@ export class Service {
     this.#reportProgress();
   }
 
+  /** Reports the free space on the disk, which decides how little garbage is worth reclaiming. */
+  setFreeBytes(freeBytes: number): void {
+    const effortMax = reclaimEffortMaxFor(freeBytes);
+    if (effortMax > this.#reclaimEffortMax) this.#mayHaveGarbage = true;
+    this.#reclaimEffortMax = effortMax;
+  }
+
+  /** The disk is so full that reclamation must not wait for a pause in the writes. */
+  get isReclaimUrgent(): boolean {
+    return this.#reclaimEffortMax === 2;
+  }
+
   /** There may be disk space to give back, and nothing more urgent to do. */
   get canReclaim(): boolean {
     return this.#mayHaveGarbage && !this.hasWork && !this.isWorkAwaited;
@@ -115,7 +131,10 @@ export class Service {
     let step: ReclaimStep = "idle";
     this.#mayHaveGarbage = false;
     this.#attempt(0, () => {
-      step = this.#database.reclaim(freeBytes);
+      this.#reclaimSteps += 1;
+      for (const effort of reclaimEffortsAt(this.#reclaimSteps)) {
+        if (step === "idle" && effort <= this.#reclaimEffortMax) step = this.#database.reclaim(freeBytes, effort);
+      }
       if (step === "needsMemtableWrite") this.#rotateForReclaim();
       if (step !== "idle") this.#mayHaveGarbage = true;
     });

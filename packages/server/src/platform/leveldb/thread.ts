@@ -33,8 +33,10 @@ const WORK_MS_MAX = 1;
 let busyUntilMs = 0;
 /** Reclamation runs only with this much free disk space, because a failed write of the manifest ends the node. */
 const RECLAIM_FREE_BYTES_MIN = 1 << 20;
-/** Reclamation waits until this time. Each write batch postpones it. */
+/** Reclamation waits until this time. Each write batch postpones it, unless it is urgent. */
 let reclaimAtMs = performance.now() + reclaimAfterMs;
+/** An idle thread checks the free space at this interval, because the WAL and other programs can fill the disk too. */
+const IDLE_DISK_CHECK_MS = 10_000;
 let service: Service | undefined;
 
 /**
@@ -50,7 +52,7 @@ function serve(): void {
   if (service === undefined) return;
   for (let got = receiveMessageOnPort(port); got !== undefined; got = receiveMessageOnPort(port)) {
     const request = got.message as Request;
-    if (request.kind === "write") reclaimAtMs = performance.now() + reclaimAfterMs;
+    if (request.kind === "write" && !service.isReclaimUrgent) reclaimAtMs = performance.now() + reclaimAfterMs;
     service.take(request);
     if (request.kind === "piece") free(request.bytes);
   }
@@ -95,7 +97,9 @@ function run(running: Service): void {
   let checkDiskAtMs = 0;
   while (true) {
     if (performance.now() >= checkDiskAtMs) {
-      database.setCompactionPolicy(compactionPolicyFor(freeBytesIn(options.path)));
+      const freeBytes = freeBytesIn(options.path);
+      database.setCompactionPolicy(compactionPolicyFor(freeBytes));
+      running.setFreeBytes(freeBytes);
       checkDiskAtMs = performance.now() + DISK_CHECK_MS;
     }
     serve();
@@ -104,7 +108,7 @@ function run(running: Service): void {
     const leftMs = (hasWork ? pausedUntilMs : Math.max(pausedUntilMs, reclaimAtMs)) - performance.now();
     if (hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
     else if (canReclaim && leftMs <= 0) reclaim(running);
-    else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : undefined);
+    else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : IDLE_DISK_CHECK_MS);
   }
 }
 

@@ -28,6 +28,7 @@ export { NUMBER_BYTES_MAX } from "./decimal.ts";
 export { defineInternalCommand, type FixedLevel } from "./define.ts";
 export { hasOtherShards, ONE_SHARD } from "./derived-keys.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
+export { diskFullError, isKnownToAddData } from "./disk-space.ts";
 export {
   crossShard,
   crossSlot,

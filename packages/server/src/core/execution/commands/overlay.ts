@@ -94,6 +94,18 @@ export class Overlay implements TransactionRows {
     return this.#base.escalate?.() === true;
   }
 
+  speculativeWorkLeft(): number {
+    return this.#base.speculativeWorkLeft?.() ?? Number.POSITIVE_INFINITY;
+  }
+
+  abandonSpeculation(): void {
+    this.#base.abandonSpeculation?.();
+  }
+
+  requireDiskSpace(): boolean {
+    return this.#base.requireDiskSpace?.() !== false;
+  }
+
   /**
    * Returns the key under which `#changes` holds a Redis key: its bytes as Latin-1 text. Outside database 0, a first
    * character above 0xff identifies the database.

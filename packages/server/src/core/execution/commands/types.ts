@@ -93,6 +93,18 @@ export interface CommandContext extends RowAccess, WorkLimits {
    * return `ABORTED`. It returns false below format level 3, where there is no coordinator.
    */
   escalate?(): boolean;
+  /**
+   * The work that scripts may still do in a *speculative* run, which is one that may have seen wrong data, because of a
+   * cache miss or a guess. It is infinite in any other run. It depends on the cache, so it must not affect a result.
+   */
+  speculativeWorkLeft?(): number;
+  /** Gives up a speculative run, so that the command runs again after a fetch. The handler must return `ABORTED`. */
+  abandonSpeculation?(): void;
+  /**
+   * A script calls this before each command with the flag `denyoom`. If it returns false, the disk is nearly full, and
+   * the handler must return `ABORTED`.
+   */
+  requireDiskSpace?(): boolean;
   /** Undefined if the command must run without a pause. */
   readonly slices?: TransactionSlices | undefined;
   /**

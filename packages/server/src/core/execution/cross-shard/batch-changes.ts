@@ -66,10 +66,10 @@ export function splitByShard(
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
     builderOf(shards.shardOf(slot)).values.push({ slot, valueId, pages: [...pages], unlinked: unlinked.flat() });
   }
-  for (const [index, { spec, slot, clientSessionHeader }] of requests.entries()) {
-    const { reply, writtenShards, isFinal, events = [] } = results[index] as RequestResult;
+  for (const [index, { slot, clientSessionHeader }] of requests.entries()) {
+    const { reply, growingShards, isFinal, events = [] } = results[index] as RequestResult;
     for (const event of events) builderOf(shards.shardOf(slotOfKey(event.key))).events.push(event);
-    for (const group of writtenShards) builderOf(group).mayGrow ||= spec.flags.includes("denyoom");
+    for (const group of growingShards) builderOf(group).mayGrow = true;
     if (clientSessionHeader === undefined || !isFinal) continue;
     const home = builderOf(shards.shardOf(slot));
     home.replies.push({ sessionHeader: clientSessionHeader, slot, reply });

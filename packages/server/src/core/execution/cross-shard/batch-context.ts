@@ -25,6 +25,8 @@ interface Dependencies {
 
 /** The work that a command is charged for visiting one key that the batch has written. */
 const WRITTEN_KEY_WORK_BYTES = 128;
+/** A speculative run gets this many times the budget that it gets in a shard, because each run costs a round trip. */
+const SPECULATION_FACTOR = 4;
 
 /** The coordinator keeps no key counts. Each shard updates its own when it applies the changes. */
 const NO_COUNTS = {
@@ -107,6 +109,21 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
   protected override reportTemporaryKey(slot: Slot, key: Uint8Array): void {
     this.#deps.rows.put(slot, key, TEMPORARY_ROW);
     this.#deps.rows.delete(slot, key);
+  }
+
+  override speculativeWorkLeft(): number {
+    const { hasMissed, isPassSpeculative } = this.#deps.running;
+    return hasMissed || isPassSpeculative ? this.speculativeBudget(SPECULATION_FACTOR) : Number.POSITIVE_INFINITY;
+  }
+
+  abandonSpeculation(): void {
+    this.#deps.running.hasMissed = true;
+  }
+
+  /** The batch checks the disks after the request has run, when it knows the shards that the request writes to. */
+  override requireDiskSpace(): boolean {
+    this.#deps.running.addsData = true;
+    return true;
   }
 
   override keyCount(slot: Slot): number | undefined {

@@ -104,9 +104,11 @@ export class BatchRows implements CommandKeyspace {
     if (cachedKey.firstUsedBy < 0) this.#use(cachedKey);
     if (shards.isDown(cachedKey.group)) running.downShard = cachedKey.group;
     cachedKey.needsValue ||= needsValue;
+    const isConfirmed = cachedKey.confirmedInAttempt === attempt;
+    if (!isConfirmed) running.isPassSpeculative = true;
     const isUnknown =
       (cachedKey.isGuess && !running.mayGuess) ||
-      (running.needsConfirmedRows && cachedKey.confirmedInAttempt !== attempt) ||
+      (running.needsConfirmedRows && !isConfirmed) ||
       (needsValue && !cachedKey.hasValue);
     return isUnknown || this.#disputedKeys.has(cachedKey) ? this.#miss() : cachedKey.row;
   }

@@ -14,6 +14,7 @@ import {
   err,
   errorReply,
   isExec,
+  isKnownToAddData,
   isWrite,
   type Reply,
   recorderFor,
@@ -51,12 +52,8 @@ const WRONG_GUESSES_MAX = 4;
  * for each of them. The other runs still use the cache, because without it a chain of keys needs a round for each key.
  */
 const STALE_RUNS_MAX = 4;
-/**
- * After a cache miss, a script continues speculatively to find more missing rows. That speculation has limits, which
- * are multiplied by a factor, the lookahead. The factor doubles with each run of the batch, up to this value. Every run
- * starts the script from the beginning, so fixed limits would make the script's total time quadratic.
- */
-const LOOKAHEAD_MAX = 128;
+/** A script's run ends after this many cache misses, even if its budget for speculative work would allow more. */
+const SCRIPT_MISSES_MAX = 65_536;
 
 const WRITES_TOO_LARGE = err(
   `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply; nothing was done. Give its keys one hash tag, or write less at once.`,
@@ -129,7 +126,6 @@ export class CrossShardBatch {
   /** The requests that have used a stale row in the last pass. */
   readonly #usedStaleRow: Set<number> = new Set();
   #replyBytes = 0;
-  #lookahead = 1;
 
   constructor(deps: BatchDependencies, requests: readonly BatchRequest[], timeMs: number, attempt: number) {
     const shared = { ...deps, attempt, running: this.#running, undo: this.#undo };
@@ -188,6 +184,7 @@ export class CrossShardBatch {
     this.#usedStaleRow.clear();
     const isOftenStale = wasStale && (this.#staleRunCounts[first] ?? 0) >= STALE_RUNS_MAX;
     this.validCount = this.requests.length;
+    this.#running.isPassSpeculative = false;
     for (let index = first; index < this.requests.length; index += 1) {
       if (env.monotonicMs() >= pauseAtMs) {
         yield;
@@ -200,7 +197,6 @@ export class CrossShardBatch {
       if (isFull || this.context.endsBatch) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
-    this.#lookahead = Math.min(2 * this.#lookahead, LOOKAHEAD_MAX);
   }
 
   /** Drops the requests without a valid result. The batch's first request always stays. */
@@ -261,13 +257,16 @@ export class CrossShardBatch {
       this.rows.forgetUsesFrom(index);
       return this.#undoAndReply(shardDown(running.downShard), false);
     }
-    if (running.hasMissed) this.invalidateFrom(index);
+    if (running.hasMissed) {
+      running.isPassSpeculative = true;
+      this.invalidateFrom(index);
+    }
     if (reply === ABORTED) return this.#undoAndReply(running.hasMissed ? NOT_RUN : this.#abortError(), true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
     // The reply of a write is stored for retries, so it counts as written.
     const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
-    const rejection = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
+    const rejection = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError();
     if (rejection !== undefined) return this.#undoAndReply(rejection, true);
     // A transaction that does not reply with an array was aborted, and must have no effect.
     if (isExec(request.spec) && reply.type !== "array") return this.#undoAndReply(reply, true);
@@ -280,7 +279,7 @@ export class CrossShardBatch {
       reply,
       effects,
       events: events?.list,
-      writtenShards: [...running.writtenShards],
+      growingShards: running.addsData ? [...running.writtenShards] : NO_SHARDS,
       validUntilMs: running.validUntilMs,
       isFinal: true,
     };
@@ -293,9 +292,10 @@ export class CrossShardBatch {
     context.version = this.#running.version;
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
-    this.#scriptRunner.begin(false, this.#lookahead);
+    this.#scriptRunner.begin(false, SCRIPT_MISSES_MAX);
     context.events = recorderFor(this.#deps.scripts.events);
     this.#running.writer = writer;
+    this.#running.addsData = isKnownToAddData(spec, args);
     return runCommand(spec, context, withMultiSlotFlag(slot), args);
   }
 
@@ -305,8 +305,8 @@ export class CrossShardBatch {
     return this.context.abortError();
   }
 
-  #diskFullError({ spec }: BatchRequest): ErrorReply | undefined {
-    if (!spec.flags.includes("denyoom")) return undefined;
+  #diskFullError(): ErrorReply | undefined {
+    if (!this.#running.addsData) return undefined;
     for (const group of this.#running.writtenShards) {
       const error = this.#deps.shards.diskFullError(group);
       if (error !== undefined) return error;
@@ -318,7 +318,7 @@ export class CrossShardBatch {
   #undoAndReply(reply: Reply, isFinal: boolean): RequestResult {
     const { index, validUntilMs } = this.#running;
     this.#undoWritesFrom(index);
-    return { reply, effects: NO_EFFECTS, writtenShards: NO_SHARDS, validUntilMs, isFinal };
+    return { reply, effects: NO_EFFECTS, growingShards: NO_SHARDS, validUntilMs, isFinal };
   }
 }
 

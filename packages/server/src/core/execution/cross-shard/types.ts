@@ -26,8 +26,8 @@ export interface RequestResult {
   /** What scripts have published and logged. These effects must wait until the batch has committed. */
   readonly effects: readonly ScriptEffect[];
   readonly events?: readonly KeyEvent[] | undefined;
-  /** The shards in which the request has changed keys. */
-  readonly writtenShards: readonly GroupId[];
+  /** The shards in which the request has changed keys, if it has run a command that may add data. */
+  readonly growingShards: readonly GroupId[];
   /**
    * The earliest expiry time of the keys and hash fields that the request has seen. The result is stale from then on.
    */
@@ -71,6 +71,13 @@ export class RunningRequest {
   needsConfirmedRows = false;
   /** Whether the request has needed something that must be fetched first. It then has to run again. */
   hasMissed = false;
+  /**
+   * Whether the pass has used a row that its shard has not confirmed, or an earlier request of the pass has had a miss.
+   * Requests see each other's writes, so the rest of the pass may then see wrong data even in confirmed rows.
+   */
+  isPassSpeculative = false;
+  /** Whether the request has a command with the flag `denyoom`, or a script that has called one. */
+  addsData = false;
   /** Set if the request has needed a shard that is down. */
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;

@@ -52,12 +52,7 @@ export const LIBRARY_LOG_LINE_BYTES_MAX = 1_024;
 
 // --- Replicas do not have to agree on the following limits.
 
-/**
- * After its first cache miss, a run continues speculatively for this many instructions, to discover which other rows it
- * needs. A speculative run has no effect.
- */
-export const SPECULATIVE_INSTRUCTIONS_MAX = 200_000;
-/** The maximum number of missing rows that a speculative run collects for one fetch. */
+/** The maximum number of missing rows that a speculative run in a shard collects for one fetch. */
 export const SPECULATIVE_ROWS_MAX = 512;
 /**
  * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.

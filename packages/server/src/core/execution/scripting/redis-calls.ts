@@ -18,7 +18,6 @@ import {
   array,
   bulk,
   bulkText,
-  type CommandContext,
   type CommandSpec,
   databaseNamed,
   type ErrorReply,
@@ -31,6 +30,7 @@ import {
   NOT_AN_INTEGER,
   OK,
   ONE_SHARD,
+  type Overlay,
   parseInt64,
   parseTimeoutMs,
   quoted,
@@ -47,7 +47,7 @@ import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
 import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
 import { commandKnownAt } from "./known-commands.ts";
-import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX } from "./limits.ts";
+import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES } from "./limits.ts";
 import type { CallHandler } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";
 
@@ -83,7 +83,7 @@ export type ScriptEffect =
 /** The parameters of one run. */
 export interface ScriptRun {
   /** An overlay, which buffers the writes until the run has finished. */
-  readonly context: CommandContext;
+  readonly context: Overlay;
   /** The slot of a key in the script's shard. */
   readonly slot: Slot;
   readonly shardOf: ShardOf;
@@ -91,10 +91,8 @@ export interface ScriptRun {
   readonly readOnly: boolean;
   /** True if the script runs on one replica, outside the log. A read-only script in a transaction can be in the log. */
   readonly isRead: boolean;
-  /**
-   * Multiplies the limits of the speculation after a cache miss (see `Speculation`). Only the coordinator raises it.
-   */
-  readonly lookahead: number;
+  /** The number of cache misses after which the run ends (see `Speculation`). */
+  readonly missesMax: number;
   /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
   readonly user: User | undefined;
   readonly instance: LuaInstance;
@@ -121,6 +119,7 @@ export class RedisCalls implements CallHandler {
   readonly #writer: ReplyWriter = new ReplyWriter();
   /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
+  #isBudgetSpeculative = false;
   /** Caches whether some slots belong to other shards. */
   #hasOtherShards: boolean | undefined;
 
@@ -143,6 +142,7 @@ export class RedisCalls implements CallHandler {
     this.#current = run;
     this.#slot = run.slot;
     this.#budget = budget;
+    this.#isBudgetSpeculative = false;
     this.#hasOtherShards = undefined;
     this.missedCalls = 0;
     this.#speculation.reset();
@@ -161,7 +161,7 @@ export class RedisCalls implements CallHandler {
       // The writer may reuse its buffer, because Lua copies the bytes before the next reply is written.
       return true;
     });
-    this.#capBudget();
+    this.#run.instance.budget = this.capBudget();
     return parts;
   }
 
@@ -177,13 +177,34 @@ export class RedisCalls implements CallHandler {
     if (!context.charge(work)) throw RUN_ABORTED;
   }
 
-  /** Lowers the instruction budget to what remains of the command's work limit. */
-  #capBudget(): void {
-    const { instance, context } = this.#run;
-    const left = Math.floor(context.workLeft / INSTRUCTION_WORK_BYTES);
-    if (left >= this.#budget) return;
-    this.#budget = left;
-    instance.budget = left;
+  /**
+   * Lowers the instruction budget to what remains of the command's work limit, or of the budget of a speculative run,
+   * and returns it. Throws `RUN_ABORTED` if a speculative run has no budget left.
+   */
+  capBudget(): number {
+    const { context } = this.#run;
+    const { workLeft } = context;
+    const speculativeLeft = context.speculativeWorkLeft();
+    if (speculativeLeft <= 0) this.#abandon();
+    const left = Math.floor(Math.min(workLeft, speculativeLeft) / INSTRUCTION_WORK_BYTES);
+    if (left < this.#budget) {
+      this.#budget = left;
+      this.#isBudgetSpeculative ||= speculativeLeft < workLeft;
+    }
+    return this.#budget;
+  }
+
+  /** Call this when Lua has run out of instructions. Throws `RUN_ABORTED` if a run on the right data would have more. */
+  onBudgetExhausted(): void {
+    if (!this.#isBudgetSpeculative) return;
+    // The instructions are charged, so that the next script of a transaction does not get the same budget again.
+    this.#run.context.charge(this.#budget * INSTRUCTION_WORK_BYTES);
+    this.#abandon();
+  }
+
+  #abandon(): never {
+    this.#run.context.abandonSpeculation();
+    throw RUN_ABORTED;
   }
 
   #execute(argv: readonly Uint8Array[]): Reply {
@@ -232,6 +253,7 @@ export class RedisCalls implements CallHandler {
       return blockOption(name);
     if (shardOf(slot) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
+    if (spec.flags.includes("denyoom") && !context.requireDiskSpace()) throw RUN_ABORTED;
     const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), slot), args);
     if (reply === ABORTED) return this.#onCacheMiss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
@@ -243,20 +265,16 @@ export class RedisCalls implements CallHandler {
    * there is no coordinator, and the call returns `fallback`.
    */
   #escalate<Result>(fallback: Result): Result {
-    if (this.#run.context.escalate?.() === true) throw RUN_ABORTED;
+    if (this.#run.context.escalate()) throw RUN_ABORTED;
     return fallback;
   }
 
   /** Returns `placeholder` as the call's reply, so that the script continues speculatively. */
   #onCacheMiss(args: readonly Uint8Array[], placeholder: Reply = NIL): Reply {
-    const { instance, context, lookahead } = this.#run;
+    const { context, missesMax } = this.#run;
     this.missedCalls += 1;
     // Abort the run if the command has exceeded a limit, or if the speculation has found enough missing rows.
-    if (!context.charge(0) || !this.#speculation.recordMiss(args, placeholder, lookahead)) throw RUN_ABORTED;
-    if (this.missedCalls === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
-      this.#budget = lookahead * SPECULATIVE_INSTRUCTIONS_MAX;
-      instance.budget = this.#budget;
-    }
+    if (!context.charge(0) || !this.#speculation.recordMiss(args, placeholder, missesMax)) throw RUN_ABORTED;
     return placeholder;
   }
 
@@ -292,7 +310,7 @@ export class RedisCalls implements CallHandler {
       case "publish":
       case "spublish":
         if (rulesAt(context.level).limitsScriptMessages && isTooLargeToPublish(args)) return TOO_LARGE_TO_PUBLISH;
-        context.chargeBuffered?.(EFFECT_BYTES + (first as Uint8Array).length + (second as Uint8Array).length);
+        context.chargeBuffered(EFFECT_BYTES + (first as Uint8Array).length + (second as Uint8Array).length);
         this.effects.push({
           type: "publish",
           sharded: name === "spublish",
@@ -317,7 +335,7 @@ export class RedisCalls implements CallHandler {
 
   log(logLevel: number, text: Uint8Array): void {
     const { context } = this.#run;
-    context.chargeBuffered?.(EFFECT_BYTES + text.length);
+    context.chargeBuffered(EFFECT_BYTES + text.length);
     if (rulesAt(context.level).chargesForScriptLogs) this.charge(CALL_WORK_BYTES);
     this.effects.push({ type: "log", logLevel, text: text.slice() });
   }

@@ -38,6 +38,7 @@ import {
   LIBRARY_LOG_LINE_BYTES_MAX,
   LIBRARY_LOG_LINES_MAX,
   SCRIPT_TEXTS_BYTES_MAX,
+  SPECULATIVE_ROWS_MAX,
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
 import { RedisCalls, RUN_ABORTED, type ScriptEffect } from "./redis-calls.ts";
@@ -103,7 +104,7 @@ export class ShardScripts implements Scripts {
   readonly #calls: RedisCalls = new RedisCalls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #isRead = false;
-  #lookahead = 1;
+  #missesMax = SPECULATIVE_ROWS_MAX;
   /** The scripts and side effects that are committed together with the command. */
   #uses: ScriptUse[] = [];
   #effects: ScriptEffect[] = [];
@@ -133,10 +134,10 @@ export class ShardScripts implements Scripts {
     return lua.at(level).compile(text, meter);
   }
 
-  /** Must be called when a command starts or restarts. For `isRead` and `lookahead`, see `ScriptRun`. */
-  begin(isRead: boolean, lookahead = 1): void {
+  /** Must be called when a command starts or restarts. For `isRead` and `missesMax`, see `ScriptRun`. */
+  begin(isRead: boolean, missesMax: number = SPECULATIVE_ROWS_MAX): void {
     this.#isRead = isRead;
-    this.#lookahead = lookahead;
+    this.#missesMax = missesMax;
     if (this.#runs === 0) return;
     this.#runs = 0;
     this.#uses = [];
@@ -264,7 +265,7 @@ export class ShardScripts implements Scripts {
         shardOf: this.#requireDependencies().shardOf,
         readOnly,
         isRead: this.#isRead,
-        lookahead: this.#lookahead,
+        missesMax: this.#missesMax,
         user: this.#userOf(call.rules),
         instance,
         trace,
@@ -272,7 +273,16 @@ export class ShardScripts implements Scripts {
       budget,
     );
     try {
-      const result = runtime.run(program, call.keys, call.args, this.#seedFor(overlay), budget, calls, meter);
+      const result = runtime.run(
+        program,
+        call.keys,
+        call.args,
+        this.#seedFor(overlay),
+        calls.capBudget(),
+        calls,
+        meter,
+      );
+      if (result === "budget") calls.onBudgetExhausted();
       if (calls.missedCalls > 0) return ABORTED;
       if (result === "budget" && budget < instructionsMax) {
         // The budget came from the command's work limit, not from the script's instruction limit. Exceeding that limit

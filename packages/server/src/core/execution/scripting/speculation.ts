@@ -1,5 +1,4 @@
 import { type Reply, replyBytes } from "../commands/index.ts";
-import { SPECULATIVE_ROWS_MAX } from "./limits.ts";
 
 /** A placeholder reply has to be copied into Lua, so it counts as one more miss per this many bytes. */
 const PLACEHOLDER_BYTES_PER_MISS = 8_192;
@@ -9,6 +8,7 @@ const REPEATED_MISSES_MAX = 256;
 /**
  * Limits how far a script continues after a cache miss. The script then runs speculatively, with placeholders for the
  * replies, and has no effect. The purpose is to find its other missing rows, so that one fetch can get them all.
+ * This class counts the misses, and `CommandContext.speculativeWorkLeft` limits the work.
  */
 export class Speculation {
   /** The hashes of the calls that have missed. A collision can only end the run early. */
@@ -23,13 +23,13 @@ export class Speculation {
   }
 
   /** Records a call that has had a cache miss. Returns whether the script may continue. */
-  recordMiss(args: readonly Uint8Array[], placeholder: Reply, lookahead: number): boolean {
+  recordMiss(args: readonly Uint8Array[], placeholder: Reply, missesMax: number): boolean {
     const weight = 1 + Math.floor(replyBytes(placeholder) / PLACEHOLDER_BYTES_PER_MISS);
     const hash = hashOf(args);
     this.#misses += weight;
     this.#repeatedMisses = this.#calls.has(hash) ? this.#repeatedMisses + weight : 0;
     this.#calls.add(hash);
-    return this.#misses < lookahead * SPECULATIVE_ROWS_MAX && this.#repeatedMisses < REPEATED_MISSES_MAX;
+    return this.#misses < missesMax && this.#repeatedMisses < REPEATED_MISSES_MAX;
   }
 }
 

@@ -23,6 +23,11 @@ const REMEMBER_ALL_AFTER_SHARE = 1 / 64;
 const REMEMBERED_ROW_BYTES = 64;
 /** The work of reading a page again. It is small, because the command then searches the page and does not scan it. */
 const PAGE_REVISIT_WORK_BYTES = 512;
+/**
+ * A speculative run may always do this much work, which is about 500 calls of a script, or 500,000 instructions. The
+ * limit has no effect on results, so replicas need not agree on it.
+ */
+const SPECULATIVE_WORK_BYTES_MIN: number = 2 * 1024 * 1024;
 
 /**
  * Counts what the running command uses against its `CommandLimits`. To count something in this way is to charge it.
@@ -41,6 +46,8 @@ export class CommandBudget {
   replyBytesMax = 0;
   /** The values that have been charged and are not charged again, each named by its database and key. */
   chargedValues: Set<string> = new Set();
+  /** The value of `usedWorkBytes` at which a speculative run ends. It is 0 until a script finds the run speculative. */
+  speculationEndBytes = 0;
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
   /** The shard's format level, which selects the limits and the texts of their errors. */
@@ -69,6 +76,7 @@ export class CommandBudget {
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
     this.#error = undefined;
+    this.speculationEndBytes = 0;
     this.shardLevel = level;
     this.#rememberAllBelow = rulesAt(level).chargesRepeatedReadsAsWork
       ? valuesBytesMax * (1 - REMEMBER_ALL_AFTER_SHARE)
@@ -89,6 +97,16 @@ export class CommandBudget {
   get usedWorkBytes(): number {
     if (this.limits === NO_LIMITS) return 0;
     return (this.#rowsGranted - this.lookupsLeft) * ROW_WORK_BYTES + this.#workGranted - this.workLeft;
+  }
+
+  /**
+   * Returns the work that a speculative run has left. The first call sets its budget: the work so far plus a small
+   * amount, times `factor`. A loop that wrong data keeps alive thus ends soon, and a long script needs few runs.
+   */
+  protected speculativeBudget(factor: number): number {
+    const { usedWorkBytes } = this;
+    this.speculationEndBytes ||= usedWorkBytes + factor * (usedWorkBytes + SPECULATIVE_WORK_BYTES_MIN);
+    return this.speculationEndBytes - usedWorkBytes;
   }
 
   get isWithinLimits(): boolean {

@@ -57,6 +57,7 @@ export class CommandRunner {
     context.begin(limits);
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
+    context.isDiskFull = command.isDiskFull;
     // A reply is sent later, and may point into the bytes of the rows that the command has read. Later writes must then
     // not edit those rows in place. A self-contained reply, such as the integer that HSET returns, points into no row.
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;

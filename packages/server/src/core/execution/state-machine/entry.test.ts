@@ -40,13 +40,15 @@ const command = fc.record({
   ),
   args: fc.array(bytes, { maxLength: 5 }),
   pipelineId: fc.oneof(fc.constant(NO_PIPELINE), fc.integer({ min: 1, max: PIPELINE_ID_MAX })),
+  isDiskFull: fc.boolean(),
 });
 
 test("commands are decoded in the order in which they were encoded", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 20 }), fc.nat(2 ** 42), (commands, timeMs) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId);
+      for (const one of commands)
+        encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId, one.isDiskFull);
       const back = decode(encoder.finish(timeMs));
       expect(encoder.count).toBe(0);
       expect(back.timeMs).toBe(timeMs);
@@ -59,6 +61,7 @@ test("commands are decoded in the order in which they were encoded", () => {
           ackedBelow: one.sessionHeader?.ackedBelow ?? 0,
           isFromClient: one.sessionHeader?.isFromClient ?? false,
           pipelineId: one.pipelineId,
+          isDiskFull: one.isDiskFull,
           args: one.args.map((arg) => [...arg]),
         })),
       );
@@ -70,7 +73,8 @@ test("corrupt entries are rejected with an error code, and never read past their
   fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 5 }), fc.nat(), fc.boolean(), (commands, at, longer) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId);
+      for (const one of commands)
+        encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId, one.isDiskFull);
       const whole = encoder.finish(1);
       const damaged = longer ? new Uint8Array([...whole, 1]) : whole.slice(0, at % whole.length);
       expect(() => decode(damaged)).toThrow(SherdError);
@@ -103,6 +107,7 @@ test("skimming yields the same first arguments as decoding, and stops where an e
           one.sessionHeader,
           one.args,
           one.pipelineId,
+          one.isDiskFull,
         );
         return encoder.bytes;
       });

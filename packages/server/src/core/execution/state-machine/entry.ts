@@ -41,6 +41,9 @@ export const NO_PIPELINE = 0;
 export const PIPELINE_ID_MAX: number = 2 ** 30 - 1;
 /** This bit in the upper half of the session field says that a pipeline id follows. It needs format level 3. */
 const HAS_PIPELINE_ID = 0x2000_0000;
+/** This bit in the same half is `DecodedCommand.isDiskFull`. It needs the rule `runsScriptsOnFullDisk`. */
+const IS_DISK_FULL = 0x1000_0000;
+const SESSION_FLAGS = HAS_PIPELINE_ID | IS_DISK_FULL;
 
 /** The low 14 bits of a `Slot` are the hash slot. The next bit says that the command has keys in several slots. */
 const SLOT_BITS = 0x7fff;
@@ -102,7 +105,7 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  */
 export function decodeSequence(
   input: ByteReader,
-  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "args">,
+  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "isDiskFull" | "args">,
 ): void {
   sessionHeader.sequence = input.u64();
   const low = input.u32();
@@ -162,16 +165,18 @@ export class EntryEncoder {
     sessionHeader: SessionHeader | undefined,
     args: readonly Uint8Array[],
     pipelineId: number = NO_PIPELINE,
+    isDiskFull = false,
   ): void {
     const out = this.#out;
     const session = sessionHeader === undefined ? NO_SESSION : sessionHeader.session;
     out.u16(opcode);
     out.u16(slotField(slot));
-    if (pipelineId === NO_PIPELINE) out.u64(session);
+    const flags = (pipelineId === NO_PIPELINE ? 0 : HAS_PIPELINE_ID) | (isDiskFull ? IS_DISK_FULL : 0);
+    if (flags === 0) out.u64(session);
     else {
       out.u32(session >>> 0);
-      out.u32(Math.floor(session / 2 ** 32) | HAS_PIPELINE_ID);
-      out.u32(pipelineId);
+      out.u32(Math.floor(session / 2 ** 32) | flags);
+      if (pipelineId !== NO_PIPELINE) out.u32(pipelineId);
     }
     if (sessionHeader !== undefined && session !== NO_SESSION) encodeSequence(out, sessionHeader);
     encodeCommandArgs(out, args);
@@ -211,6 +216,8 @@ export interface DecodedCommand {
   ackedBelow: number;
   isFromClient: boolean;
   pipelineId: number;
+  /** The leader's disk was nearly full. The command fails without effect if one of its scripts tries to add data. */
+  isDiskFull: boolean;
   args: Uint8Array[];
 }
 
@@ -236,6 +243,7 @@ export class EntryDecoder {
     ackedBelow: 0,
     isFromClient: false,
     pipelineId: NO_PIPELINE,
+    isDiskFull: false,
     args: [],
   };
 
@@ -288,7 +296,7 @@ export class EntryDecoder {
       const field = u16At(bytes, at + 2);
       const high = u32At(bytes, at + 8);
       // The opcode, slot and session id take 12 bytes. With a session, two sequence numbers add 16 more.
-      at += (u32At(bytes, at + 4) | (high & ~HAS_PIPELINE_ID)) === NO_SESSION ? 12 : 28;
+      at += (u32At(bytes, at + 4) | (high & ~SESSION_FLAGS)) === NO_SESSION ? 12 : 28;
       if ((high & HAS_PIPELINE_ID) !== 0) at += 4;
       const args = u16At(bytes, at);
       const first = at + 6;
@@ -316,7 +324,8 @@ export class EntryDecoder {
     const low = input.u32();
     const high = input.u32();
     const hasPipelineId = (high & HAS_PIPELINE_ID) !== 0;
-    const upper = hasPipelineId ? high - HAS_PIPELINE_ID : high;
+    command.isDiskFull = (high & IS_DISK_FULL) !== 0;
+    const upper = high - (high & SESSION_FLAGS);
     command.session = upper === 0 ? low : upper * 2 ** 32 + low;
     if (!Number.isSafeInteger(command.session)) throw new ShortInput("The session id is too large.");
     command.pipelineId = hasPipelineId ? input.u32() : NO_PIPELINE;

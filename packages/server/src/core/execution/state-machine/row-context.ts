@@ -6,6 +6,7 @@ import { ROW_WORK_BYTES, WorkMeter } from "../admission/index.ts";
 import {
   type CommandContext,
   type DatabaseChanges,
+  diskFullError,
   type KeyEvents,
   type RowChange,
   type RowEdit,
@@ -63,6 +64,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   /** Set while `change` runs. It names the values that the new rows refer to, whose pages must not be freed. */
   #retainedValues: ReadonlySet<string> | undefined;
   #isApplyingRemoteChanges = false;
+  /** See `DecodedCommand.isDiskFull`. The caller sets this field after `begin`. */
+  isDiskFull = false;
 
   constructor(
     env: Env,
@@ -94,9 +97,16 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   begin(limits: CommandLimits, shardLevel: Level = this.level): void {
     this.resetBudget(limits, shardLevel);
     this.resetLookups();
+    this.isDiskFull = false;
     this.slices = undefined;
     this.events = undefined;
     this.pages.begin();
+  }
+
+  requireDiskSpace(): boolean {
+    // Every replica must give the same reply, so the error does not name the node.
+    if (this.isDiskFull) this.abortWith(diskFullError("the shard's leader"));
+    return !this.isDiskFull;
   }
 
   /** Returns the same hash slot in another database. `database` is the client's number for it. */

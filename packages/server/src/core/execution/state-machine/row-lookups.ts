@@ -333,6 +333,10 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     return this.missingRows.length > 0 || this.databaseToList !== undefined;
   }
 
+  speculativeWorkLeft(): number {
+    return this.hasCacheMiss ? this.speculativeBudget(1) : Number.POSITIVE_INFINITY;
+  }
+
   protected recordMissingMetadata(slot: Slot, key: Uint8Array): void {
     this.missingRows.push({ slot, key: this.latin1(key), metadataOnly: true });
   }

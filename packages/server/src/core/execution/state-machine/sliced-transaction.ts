@@ -29,6 +29,7 @@ export interface RunState {
   valuesLeft: number;
   workLeft: number;
   chargedValues: Set<string>;
+  speculationEndBytes: number;
 }
 
 /** The context of a command that can be suspended between time slices. */
@@ -78,6 +79,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
       valuesLeft: context.valuesLeft,
       workLeft: context.workLeft,
       chargedValues: context.chargedValues,
+      speculationEndBytes: context.speculationEndBytes,
     };
     context.missingRows = [];
     context.chargedValues = new Set();

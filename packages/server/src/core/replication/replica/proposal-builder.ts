@@ -186,7 +186,7 @@ export class ProposalBuilder {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }
 
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level, isDiskFull = false): void {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());
     this.#cost += cost;
@@ -199,6 +199,7 @@ export class ProposalBuilder {
       sessionHeaderAt(level, request.sessionHeader),
       args,
       pipelineId,
+      isDiskFull && rulesAt(level).runsScriptsOnFullDisk,
     );
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);

@@ -83,10 +83,10 @@ export class Proposals {
   }
 
   /** `level` is the group's format level, which limits what the entry may contain. */
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level, isDiskFull = false): void {
     if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
-    } else this.#builder.add(request, args, clocks, level);
+    } else this.#builder.add(request, args, clocks, level, isDiskFull);
   }
 
   // --- Writes that have not been proposed

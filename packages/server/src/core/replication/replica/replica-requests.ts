@@ -83,7 +83,7 @@ export class ReplicaRequests {
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
-    this.proposals.add(request, args, this.#clocks, this.#replica.stateMachine.level);
+    this.proposals.add(request, args, this.#clocks, this.#replica.stateMachine.level, this.#node.isDiskNearlyFull());
     this.#replica.wake();
   }
 

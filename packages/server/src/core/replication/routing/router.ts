@@ -2,6 +2,7 @@ import {
   COORDINATED_MS_MAX,
   coverageProbe,
   type GroupId,
+  isLargeRequest,
   LEADER_CHANGE_MS,
   LEADER_WAIT_MS,
   META_GROUP,
@@ -11,10 +12,12 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
 import {
+  diskFullError,
   type ErrorReply,
   err,
   errorReply,
   fitsLevel,
+  isKnownToAddData,
   levelOf,
   movedReply,
   type Reply,
@@ -284,7 +287,7 @@ export class Router {
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
     if (this.#dependencies.clock.isSettling && replica.group !== META_GROUP) return false;
-    let refusal = leaderErrorFor(request, this.#dependencies);
+    let refusal = leaderErrorFor(replica, request, args, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if
       // an operator has to act first, for example because a node still runs an older version.
@@ -370,13 +373,20 @@ const levelTooLowError = (why: string): ErrorReply => err(new SherdError("SHERD_
 /**
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.
  */
-function leaderErrorFor(request: Request, { eligibility, name }: RoutingDependencies): ErrorReply | undefined {
+function leaderErrorFor(
+  { stateMachine }: Replica,
+  request: Request,
+  args: readonly Uint8Array[],
+  { eligibility, largeRequests, name }: RoutingDependencies,
+): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
-  return errorReply(
-    "MISCONF",
-    `The disk of node ${name} is nearly full, so writes that add data are refused. Free some space; deletes still work.`,
-  );
+  // Only running a script shows whether it adds data. A large write always does, because its parts are stored as rows.
+  const isCheckedWhenRun =
+    rulesAt(stateMachine.level).runsScriptsOnFullDisk &&
+    !isKnownToAddData(request.spec, args) &&
+    !isLargeRequest(args, largeRequests);
+  return isCheckedWhenRun ? undefined : diskFullError(`node ${name}`);
 }
 
 /** Fails a request with the error `reply`. A forwarded request is returned to the node that sent it instead. */

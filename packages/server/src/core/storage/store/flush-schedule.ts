@@ -9,6 +9,8 @@ export class FlushSchedule {
   applyTimeMs = 0;
   /** True if clients wait for notifications of expired keys. Each tick resets this. */
   hasExpirySubscribers = false;
+  /** Deleted rows give their space back only after a flush, so flushes are more frequent while this is true. */
+  isDiskNearlyFull = false;
   readonly #env: Pick<Env, "monotonicMs" | "wallMs">;
   readonly #ageMsMax: number;
   /** The time of the first tick that saw unflushed changes. */
@@ -34,7 +36,7 @@ export class FlushSchedule {
       ageMs >= this.#ageMsMax ||
       this.applyTimeMs >= FLUSH_APPLIED_MS ||
       (ageMs >= expiredAgeMs && this.#hasExpiredKeys(keyspaces)) ||
-      (ageMs >= FLUSH_EXPIRED_AGE_MS && keyspaces.some(wasCleared));
+      (ageMs >= FLUSH_EXPIRED_AGE_MS && (this.isDiskNearlyFull || keyspaces.some(wasCleared)));
     if (isDue) this.#changedSinceMs = undefined;
     return isDue;
   }

@@ -69,6 +69,20 @@ describe("flushing", () => {
     }
   });
 
+  test("on a nearly full disk, changes are flushed after FLUSH_EXPIRED_AGE_MS", () => {
+    const world = new World();
+    const owner = new Owner();
+    const keyspace = makeKeyspace(world);
+    keyspace.setOwner(owner);
+    put(keyspace, 1, { a: "1" });
+    for (const durable of [[], [1]]) {
+      world.elapse(0.6 * FLUSH_EXPIRED_AGE_MS);
+      world.store?.tick(true);
+      world.runUntilIdle();
+      expect(owner.durable).toEqual(durable);
+    }
+  });
+
   test("changes that took FLUSH_APPLIED_MS to apply do not wait for their age", () => {
     const world = new World();
     const owner = new Owner();

@@ -78,7 +78,7 @@ class NodeStore implements Store {
     writes.runIteration();
   }
 
-  tick(): void {
+  tick(isDiskNearlyFull = false): void {
     if (this.#closed) return;
     const { env, rows, keyspaces, gc, incomingSnapshots, keyIndexLoader, pausedCompactions, flusher, writes } =
       this.#parts;
@@ -88,6 +88,7 @@ class NodeStore implements Store {
     rows.frequencies.tick(env.monotonicMs());
     if (!pausedCompactions.isEmpty)
       writes.addCallback(() => pausedCompactions.resolve([...keyspaces.all, ...incomingSnapshots.keyspaces]));
+    flusher.schedule.isDiskNearlyFull = isDiskNearlyFull;
     flusher.flushIfOld();
   }
 

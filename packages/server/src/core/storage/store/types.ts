@@ -416,7 +416,7 @@ export interface Store {
   /** Reports time spent applying entries. Recovery would spend that time again, so enough of it triggers a flush. */
   addApplyTime(ms: number): void;
   /** Must be called every TICK_MS. It drives background work, and starts a flush when the changes are old enough. */
-  tick(): void;
+  tick(isDiskNearlyFull?: boolean): void;
   /** The present size of the row cache. */
   readonly cacheBytes: number;
   /** Changes the limit of the row cache. Rows beyond it are evicted over the following event-loop iterations. */

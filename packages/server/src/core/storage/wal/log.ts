@@ -380,8 +380,7 @@ class WriteAheadLog implements Log {
     const mustWait =
       segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.segmentNumber + 1));
     if (mustWait) return this.#segments.prepareUpTo(frame.segmentNumber + 1);
-    // Prepare the next segment ahead of time, so that later frames need not wait.
-    this.#segments.prepareUpTo(this.#frames.segmentNumber + 1);
+    this.#prepareAhead();
     this.#isSubmitted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
     // To write part of an uncached 4 KiB page, the kernel would first read that page. Padding with zeros avoids this.
@@ -412,8 +411,14 @@ class WriteAheadLog implements Log {
   #onSegmentPrepared(): void {
     this.#stats.segments += 1;
     this.startWrite();
-    this.#segments.prepareUpTo(this.#frames.segmentNumber + 1);
+    this.#prepareAhead();
     this.#closeWhenIdle();
+  }
+
+  /** Prepares the next segment, so that later frames need not wait. On a nearly full disk, it creates no file. */
+  #prepareAhead(): void {
+    if (this.#retention.diskNearlyFull && !this.#segments.hasFreeFile) return;
+    this.#segments.prepareUpTo(this.#frames.segmentNumber + 1);
   }
 
   // --- retention and timers

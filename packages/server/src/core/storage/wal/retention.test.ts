@@ -153,6 +153,21 @@ test("the log shrinks after the requested flush", () => {
   expect(log.retainedBytes).toBeLessThanOrEqual((SMALL.retainedBytesMax as number) + (SMALL.segmentBytes as number));
 });
 
+test.each([true, false])("the log stays within its two files only if the disk is nearly full: %s", (isFull) => {
+  // A follower is down, and needs all entries.
+  const { world, log } = opened({ onFlushNeeded: () => log.release(G1, log.last(G1), index(1)) });
+  world.run();
+  log.setDiskNearlyFull(isFull);
+  for (let next = 1; log.stats.segments < 12; next += 1) {
+    world.append(log, G1, entries(next, next, 1, 200), hardState(1, 1, next));
+    log.tick();
+  }
+  expect(world.disk.paths().length === 2).toBe(isFull);
+  const kept = held(log, G1);
+  world.disk.crash();
+  expect(held(world.open(), G1).slice(-kept.length)).toEqual(kept);
+});
+
 test("idle groups are rewritten: their hard state, position and live entries outlive their segment", () => {
   const { world, log } = opened();
   world.append(log, G1, entries(1, 8, 3), hardState(4, 9, 6));

@@ -56,7 +56,7 @@ export class Retention {
   readonly #reader: EntryReader;
   readonly #handler: LogHandler;
   readonly #writeImage: WriteImage;
-  readonly #retainedBytesMax: number;
+  readonly #configuredBytesMax: number;
   readonly #pinnedBytesMax: number;
   readonly #voteOnlyBytesMax: number;
   readonly #rewriteBytesMax: number;
@@ -65,7 +65,8 @@ export class Retention {
   #nextQuietFlushMs = 0;
   rewrites = 0;
   /**
-   * While this is true, pins are ignored. A wasted snapshot costs less than a full disk, which stops the whole node.
+   * While this is true, pins are ignored, and the WAL keeps only what fits into its existing files. A snapshot costs
+   * less than a full disk, which stops the whole node.
    */
   diskNearlyFull = false;
 
@@ -87,7 +88,7 @@ export class Retention {
     this.#reader = options.reader;
     this.#handler = options.handler;
     this.#writeImage = options.writeImage;
-    this.#retainedBytesMax = options.retainedBytesMax;
+    this.#configuredBytesMax = options.retainedBytesMax;
     this.#pinnedBytesMax = options.pinnedBytesMax;
     this.#voteOnlyBytesMax = options.voteOnlyBytesMax;
     this.#rewriteBytesMax = options.rewriteBytesMax;
@@ -97,6 +98,11 @@ export class Retention {
     let bytes = this.#frames.usedBytes;
     for (let at = this.#frames.firstLive; at < this.#frames.segmentNumber; at += 1) bytes += this.#segments.bytesOf(at);
     return bytes;
+  }
+
+  get #retainedBytesMax(): number {
+    const configured = this.#configuredBytesMax;
+    return this.diskNearlyFull ? Math.min(configured, this.#segments.retainableBytes) : configured;
   }
 
   /** The WAL size beyond which pins are ignored. */
@@ -112,7 +118,7 @@ export class Retention {
 
   tick(nowMs: number): void {
     // There is nothing to release while only one segment is in use.
-    if (this.#frames.firstLive === this.#frames.segmentNumber) return;
+    if (this.#frames.firstLive === this.#frames.segmentNumber) return this.#flushRequests.clear();
     this.#dropBefore(this.#firstNeeded(lastUnneededIndex));
     if (this.retainedBytes <= this.#retainedBytesMax) {
       this.#flushRequests.clear();

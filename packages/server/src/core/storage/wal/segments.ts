@@ -86,6 +86,19 @@ export class Segments {
     return this.#live.get(segmentNumber)?.bytes ?? this.#bytes;
   }
 
+  get hasFreeFile(): boolean {
+    return this.#free.length > 0;
+  }
+
+  /**
+   * The most that the WAL can retain without ever creating another file. The oldest segment is released when a quarter
+   * of the last file is used, which leaves time for the flush that this may need.
+   */
+  get retainableBytes(): number {
+    const files = this.#live.size + this.#free.length + (this.#preparing ? 1 : 0);
+    return (Math.max(files, 2) - 3 / 4) * this.#bytes;
+  }
+
   /** True while a file is being created or its header is being written. */
   get busy(): boolean {
     return this.#preparing;

@@ -108,7 +108,7 @@ export interface Log {
    * once this returns true. See LOG_VOTE_ONLY_BYTES_MAX.
    */
   exceedsRetention(group: GroupId): boolean;
-  /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
+  /** While the disk is nearly full, the WAL retains less, so that it recycles files instead of creating new ones. */
   setDiskNearlyFull(nearlyFull: boolean): void;
   /** Must be called every TICK_MS. It releases old segments and watches for slow writes. */
   tick(): void;
