@@ -41,6 +41,7 @@ class World {
     },
   } as Keyspace;
   readonly counts = { expiring: 1, hashesWithTtls: 1 };
+  readonly databases = { suspended: 0 };
   readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowToFetch[] => {
     this.looked.push(`${latin1(key)} ${membersMax}`);
     return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
