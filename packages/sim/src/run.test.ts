@@ -20,3 +20,8 @@ test("the same seed produces the same trace, and another seed a different one", 
 test.each([1, 5])("%d nodes keep what they acknowledged", { timeout: 240_000 }, (nodes) => {
   expect(runSeed({ ...small, nodes, seed: 1n })).toMatchObject(PASSED);
 });
+
+test("small hashes keep their insertion order while slots move", { timeout: 240_000 }, () => {
+  const run = { ...small, profile: "moves", commandNames: ["hvals"], startsNew: true, seed: 1n };
+  expect(runSeed(run)).toMatchObject(PASSED);
+});

@@ -25,9 +25,11 @@ import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
   FUZZED_KEYS,
+  HashOrderClient,
   ModelledClients,
   MovingKeyClients,
   makeClients,
+  ORDERED_KEYS,
   Recorder,
   STREAM_KEY,
   slotOf,
@@ -364,10 +366,12 @@ class Run {
 
   #checkHistories(): void {
     const { keys, surveys } = this.#recorder;
+    // Each key without a history widens the range that DBSIZE may return.
+    const hasOrderedKeys = this.#clients.some((client) => client instanceof HashOrderClient);
     checkSurveys(
       keys.map((key) => this.#recorder.of(key)),
       surveys,
-      OTHER_KEYS,
+      hasOrderedKeys ? new Set([...OTHER_KEYS, ...ORDERED_KEYS]) : OTHER_KEYS,
     );
     checkStream(this.#recorder.stream);
     this.#transactions?.check();

@@ -1,5 +1,11 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { ABORTED, type CollectionPages, type CommandSpec, NIL_ARRAY } from "sherd/core/execution/commands";
+import {
+  ABORTED,
+  type CollectionPages,
+  type CommandSpec,
+  commandByName,
+  NIL_ARRAY,
+} from "sherd/core/execution/commands";
 import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
 import { idOf } from "sherd/core/storage/btree";
@@ -32,6 +38,17 @@ const trimKeepsOneMore = commands(["ltrim"], (run) => (context, slot, args) => {
   const first = Number(latin1(start));
   const isHit = row?.kind === RowKind.list && idOf(row.payload) !== 0 && first > 0;
   return run(context, slot, isHit ? [key, latin1Bytes(`${first - 1}`), stop] : args);
+});
+
+/** Deletes the field and sets it again. The hash must have no pages, so that neither step can miss one. */
+const incrementMovesField = commands(["hincrby"], (run) => (context, slot, args) => {
+  const [key, field] = args as [Uint8Array, Uint8Array];
+  const reply = run(context, slot, args);
+  const row = context.get(slot, key);
+  if (reply === ABORTED || reply.type !== "integer" || row?.kind !== RowKind.hash || idOf(row.payload) !== 0)
+    return reply;
+  commandByName(latin1Bytes("hdel"))?.run?.(context, slot, [key, field]);
+  return run(context, slot, [key, field, latin1Bytes(String(reply.value))]);
 });
 
 const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot, args) => {
@@ -76,6 +93,15 @@ export const modelBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: COLLECTIONS,
     foundBySeed: 4n,
+  },
+  {
+    name: "increment-moves-field",
+    what: "HINCRBY moves a field to the end of a small hash",
+    make: () => incrementMovesField,
+    profile: "crashes",
+    commandNames: ["hvals"],
+    startsNew: true,
+    foundBySeed: 1n,
   },
   {
     name: "failed-script-undone",

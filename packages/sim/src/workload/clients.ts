@@ -5,6 +5,7 @@ import { type CounterClient, counterClients } from "./caching/index.ts";
 import { Client } from "./client.ts";
 import { drawCommandNames, vocabularyOf } from "./command-generator.ts";
 import { Fuzzer } from "./fuzzer.ts";
+import { HashOrderClient } from "./hash-order-client.ts";
 import { KeyspaceScanner } from "./keyspace-scanner.ts";
 import { SessionIntruder, SilentChangeWatcher } from "./level-3-clients.ts";
 import { type Mixture, WORKLOADS, type Workload } from "./planned-operation.ts";
@@ -37,6 +38,7 @@ type SimClient =
   | Client
   | CounterClient
   | Fuzzer
+  | HashOrderClient
   | RetryingClient
   | StaleReader
   | StreamClient
@@ -123,6 +125,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   if (load.commandNames?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
     clients.push(new SilentChangeWatcher("v1", world, hosts, recorder));
   }
+  if (load.commandNames?.includes("hvals") === true) clients.push(new HashOrderClient("o1", world, hosts, recorder));
   for (let at = 1; at <= load.retryingClients; at += 1) {
     clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
   }
