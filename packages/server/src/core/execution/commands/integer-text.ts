@@ -3,21 +3,21 @@ import { latin1 } from "../../base/index.ts";
 const MINUS = 0x2d;
 const DIGIT_0 = 0x30;
 /** A double represents every integer with this many digits exactly. */
-const SHORT_DIGITS_MAX = 15;
+export const SHORT_DIGITS_MAX = 15;
 /** The length of `-9223372036854775808`. */
 export const INT64_TEXT_BYTES_MAX = 20;
 export const INT64_MIN: bigint = -(2n ** 63n);
 const INT64_MAX: bigint = 2n ** 63n - 1n;
 
 /**
- * Returns true if the text from `begin` on is an integer as Redis reads it: an optional minus, then digits without a
+ * Returns true if the text in [begin, end) is an integer as Redis reads it: an optional minus, then digits without a
  * leading zero.
  */
-function isIntegerText(text: Uint8Array, begin: number): boolean {
+function isIntegerText(text: Uint8Array, begin: number, end: number): boolean {
   const from = text[begin] === MINUS ? begin + 1 : begin;
-  const digits = text.length - from;
-  if (digits < 1 || (text[from] === DIGIT_0 && text.length > begin + 1)) return false;
-  for (let at = from; at < text.length; at += 1) {
+  const digits = end - from;
+  if (digits < 1 || (text[from] === DIGIT_0 && end > begin + 1)) return false;
+  for (let at = from; at < end; at += 1) {
     const digit = (text[at] as number) - DIGIT_0;
     if (digit < 0 || digit > 9) return false;
   }
@@ -25,14 +25,14 @@ function isIntegerText(text: Uint8Array, begin: number): boolean {
 }
 
 /**
- * Parses an integer of up to 15 digits that starts at index `begin`. Returns NaN for anything else, including longer
+ * Parses an integer of up to 15 digits in the range [begin, end). Returns NaN for anything else, including longer
  * integers, which need `parseInt64`. This is the fast path of the counters, because it avoids bigints.
  */
-export function parseShortInteger(text: Uint8Array, begin = 0): number {
+export function parseShortInteger(text: Uint8Array, begin = 0, end: number = text.length): number {
   const from = text[begin] === MINUS ? begin + 1 : begin;
-  if (text.length - from > SHORT_DIGITS_MAX || !isIntegerText(text, begin)) return Number.NaN;
+  if (end - from > SHORT_DIGITS_MAX || !isIntegerText(text, begin, end)) return Number.NaN;
   let value = 0;
-  for (let at = from; at < text.length; at += 1) value = value * 10 + (text[at] as number) - DIGIT_0;
+  for (let at = from; at < end; at += 1) value = value * 10 + (text[at] as number) - DIGIT_0;
   return from === begin ? value : -value;
 }
 
@@ -48,7 +48,7 @@ export function parseAnyInteger(text: Uint8Array): number | bigint | undefined {
 export function parseInt64(text: Uint8Array): bigint | undefined {
   const short = parseShortInteger(text);
   if (!Number.isNaN(short)) return BigInt(short);
-  if (text.length > INT64_TEXT_BYTES_MAX || !isIntegerText(text, 0)) return undefined;
+  if (text.length > INT64_TEXT_BYTES_MAX || !isIntegerText(text, 0, text.length)) return undefined;
   const value = BigInt(latin1(text));
   return isInt64(value) ? value : undefined;
 }

@@ -176,22 +176,29 @@ export class Packer {
   score(score: number): void {
     this.#addToSize(0);
     const size = Math.abs(score);
-    if (Number.isSafeInteger(score)) {
-      const digits = digitsOf(size);
-      const sign = score < 0 ? 1 : 0;
-      const raw = this.#reserve(digits + 1 + BULK_BYTES);
-      this.#header(raw, DOLLAR, digits + sign);
-      if (sign === 1) raw[this.#at] = MINUS;
-      this.#at = putDigits(raw, this.#at + sign, digits, size);
-      this.#endLine(raw);
-    } else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
+    if (Number.isSafeInteger(score)) this.#integer(score);
+    else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
   }
 
   /** Writes an integer as a bulk string. */
   integerText(value: number | bigint): void {
+    if (typeof value === "number") return this.#addToSize(this.#integer(value));
     const text = String(value);
     this.#addToSize(text.length);
     this.#text(text);
+  }
+
+  /** Writes a safe integer, and returns the length of its text. */
+  #integer(value: number): number {
+    const size = Math.abs(value);
+    const digits = digitsOf(size);
+    const sign = value < 0 ? 1 : 0;
+    const raw = this.#reserve(digits + 1 + BULK_BYTES);
+    this.#header(raw, DOLLAR, digits + sign);
+    if (sign === 1) raw[this.#at] = MINUS;
+    this.#at = putDigits(raw, this.#at + sign, digits, size);
+    this.#endLine(raw);
+    return digits + sign;
   }
 
   /** Writes a latin1 string. */

@@ -5,7 +5,7 @@
 
 import { rulesAt } from "../../../base/index.ts";
 import type { Cursor } from "../../../storage/btree/index.ts";
-import { INT64_TEXT_BYTES_MAX, parseAnyInteger } from "../integer-text.ts";
+import { INT64_TEXT_BYTES_MAX, parseAnyInteger, parseShortInteger, SHORT_DIGITS_MAX } from "../integer-text.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 
@@ -31,6 +31,20 @@ function sorted(values: readonly (number | bigint)[]): Integers {
  */
 export function sortedIntegersOf(context: CommandContext, tree: Cursor): Integers | undefined {
   if (!mayBeOrdered(context, tree.count)) return undefined;
+  let count = 0;
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
+    if (!tree.locate()) return undefined;
+    const value = parseShortInteger(tree.page, tree.nameFrom, tree.valueFrom);
+    if (Number.isNaN(value))
+      return tree.valueFrom - tree.nameFrom > SHORT_DIGITS_MAX ? sortedLongIntegersOf(tree) : undefined;
+    doubles[count] = value;
+    count += 1;
+  }
+  return doubles.subarray(0, count).sort();
+}
+
+/** The slow path of `sortedIntegersOf`, for members that a double may not hold. */
+function sortedLongIntegersOf(tree: Cursor): Integers | undefined {
   const values: (number | bigint)[] = [];
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
     const isShort = tree.locate() && tree.valueFrom - tree.nameFrom <= INT64_TEXT_BYTES_MAX;
