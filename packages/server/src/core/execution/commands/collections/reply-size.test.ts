@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { firstLevelOf, LEVEL_NEWEST, REPLY_BYTES_MAX } from "../../../base/index.ts";
+import { Entries, Replica } from "../../state-machine/testing/replica.ts";
 import { Rows } from "../testing/rows.ts";
 import { packer } from "./packer.ts";
 import { ReplyItems } from "./reply-items.ts";
@@ -42,6 +43,17 @@ test("HRANDFIELD with a huge count draws nothing from a hash with expired fields
   expect(rows.ask("hrandfield h -1000000000")).toMatch(/more than 2500000 elements/);
   rows.nowMs = 2;
   expect(rows.ask("hrandfield h -1000000000")).toBe("[]");
+});
+
+test("a read outside the log is refused early before the upgrade is finished", () => {
+  const log = new Entries().raise(EARLIER_LEVEL);
+  log.add("sadd s x");
+  const replica = new Replica(1 << 24);
+  replica.apply(log);
+  const add = vi.spyOn(ReplyItems.prototype, "add");
+  onTestFinished(() => add.mockRestore());
+  expect(replica.read("srandmember s -1000000000")).toMatch(/more than 2500000 elements/);
+  expect(add).not.toHaveBeenCalled();
 });
 
 test("a sample that just fits is returned", () => {
