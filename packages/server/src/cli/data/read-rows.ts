@@ -38,10 +38,10 @@ interface Collection {
   itemOf(element: Element, timeMs: number): Item | undefined;
 }
 
-function fieldOf({ name, value }: Element, timeMs: number): Item | undefined {
-  const expiresAtMs = stored.expiryOfField(value);
+function fieldOf({ name, value }: Element, timeMs: number, mayHaveOrdinals = false): Item | undefined {
+  const expiresAtMs = stored.expiryOfField(value, mayHaveOrdinals);
   if (expiresAtMs !== 0 && expiresAtMs <= timeMs) return undefined;
-  return withFieldExpiry([name, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
+  return withFieldExpiry([name, value.subarray(stored.headerBytesOf(value[0], mayHaveOrdinals))], expiresAtMs);
 }
 
 const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
@@ -53,6 +53,11 @@ const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
     itemOf: ({ key, name }) => [name, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
   },
 };
+
+const HASH_WITH_ORDINALS: Collection = { type: "hash", itemOf: (element, timeMs) => fieldOf(element, timeMs, true) };
+
+const collectionOf = (kind: RowKind, head: Uint8Array): Collection | undefined =>
+  kind === RowKind.hash && stored.mayHaveOrdinals(head) ? HASH_WITH_ORDINALS : COLLECTIONS[kind];
 
 /** The large values of all calls share this budget, so that reading several shards at once takes no more memory. */
 const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
@@ -110,7 +115,7 @@ const byOrdinal = (one: Element, other: Element): number =>
 /** Returns the value if it can be decoded from its row alone. Returns undefined if it needs a `ValueWalk`. */
 function inlineValueOf({ kind, payload }: StoredKey, timeMs: number): Value | undefined {
   if (kind === RowKind.string) return payload;
-  const collection = COLLECTIONS[kind];
+  const collection = collectionOf(kind, payload);
   const elements = collection && inlineElementsOf(payload);
   if (collection === undefined || elements === undefined) return undefined;
   const value = new ChunkedValue(collection.type);
@@ -127,7 +132,7 @@ function addElements(value: ChunkedValue, collection: Collection, elements: read
 }
 
 async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Promise<Value> {
-  const collection = COLLECTIONS[kind];
+  const collection = collectionOf(kind, walk.head);
   if (collection !== undefined) {
     return filled(collection.type, async (value) => {
       const batches = walk.elements(0, kind === RowKind.list);

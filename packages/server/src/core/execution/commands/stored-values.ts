@@ -12,9 +12,14 @@ export { scoreOfKey } from "./collections/score.ts";
 export { decodeFields } from "./streams/entry.ts";
 export { decodeGroupRecord, type GroupRecord } from "./streams/groups.ts";
 
+const hashDataOf = (head: Uint8Array): Uint8Array =>
+  new BufferedCollection(HASH.shapes, head, NO_STORE, 0 as Slot).typeData;
+
+/** True if a hash was created with an order, even if it has lost that. */
+export const mayHaveOrdinals = (head: Uint8Array): boolean => hashDataOf(head).length > 0;
+
 /** Returns the ordinal of a hash's next new field, or NO_ORDINAL if the hash is not ordered. */
-export const nextOrdinalOf = (head: Uint8Array): number =>
-  nextOrdinalAt(new BufferedCollection(HASH.shapes, head, NO_STORE, 0 as Slot).typeData, 0);
+export const nextOrdinalOf = (head: Uint8Array): number => nextOrdinalAt(hashDataOf(head), 0);
 
 export interface StreamCounters {
   readonly lastId: Uint8Array;

@@ -175,3 +175,14 @@ test("a value that has lost its pages to another one answers with an error, and 
   shard.pagesLeft("a c");
   expect(shard.replica.machine.keyspace.keys).toBe(0);
 });
+
+test.each(["a", "b", "c"])(
+  "a hash whose page was overwritten with '%s' is read as release 0.3.0 reads it",
+  (letter) => {
+    const long = "v".repeat(LONG);
+    const copy = [`rpush a a ${long}`, "ltrim a 0 0", "copy a b"];
+    const shard = new Shard(LEVEL_2, [...copy, `hset c e ${long} f ${long}`, `rpush b ${letter.repeat(LONG + 2)}`]);
+    // No byte of the list's page counts as a flag.
+    expect(shard.run("hgetex c fields 1 f")).toBe(`["${letter.repeat(LONG)}"]`);
+  },
+);

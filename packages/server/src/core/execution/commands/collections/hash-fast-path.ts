@@ -5,7 +5,14 @@ import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
-import { encodeField, expiryOfField, headerBytesOf, NO_ORDINAL, ORDINAL_MAX } from "./hash-field.ts";
+import {
+  encodeField,
+  expiryOfField,
+  headerBytesOf,
+  NO_ORDINAL,
+  ORDINAL_MAX,
+  shortHeaderBytesOf,
+} from "./hash-field.ts";
 import { eachFieldInOrder, encodeNextOrdinal, nextOrdinalAt, ordinalOf, staysOrdered } from "./hash-order.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
 import { packer } from "./packer.ts";
@@ -32,6 +39,10 @@ class FastHash extends InPlaceEditor {
     return nextOrdinalAt(this.head, this.typeDataAt);
   }
 
+  get #mayHaveOrdinals(): boolean {
+    return this.typeDataAt < this.head.length;
+  }
+
   // --- Writes
 
   /** Refuses a hash in which any field has a TTL, because a write might then have to update the TTL tree. */
@@ -51,7 +62,11 @@ class FastHash extends InPlaceEditor {
    */
   increment(field: Uint8Array, by: number): number | undefined {
     const exists = this.seek(field);
-    const sum = by + (exists ? parseShortInteger(this.fieldValue) : 0);
+    let sum = by;
+    if (exists) {
+      const { value } = this.tree;
+      sum += parseShortInteger(value, shortHeaderBytesOf(value[0], this.#mayHaveOrdinals));
+    }
     if (Number.isNaN(sum)) return undefined;
     return this.#put(field, latin1Bytes(String(sum)), exists) === undefined ? undefined : sum;
   }
@@ -96,7 +111,7 @@ class FastHash extends InPlaceEditor {
     return (
       nextExpiryMs === 0 ||
       nextExpiryMs > context.nowMs ||
-      context.isUnexpired(expiryOfField(this.tree.valuePrefix), this.keySlot)
+      context.isUnexpired(expiryOfField(this.tree.valuePrefix, this.#mayHaveOrdinals), this.keySlot)
     );
   }
 
@@ -105,20 +120,24 @@ class FastHash extends InPlaceEditor {
     const { tree } = this;
     // `locate` sets `page` to the leaf, and `valueFrom` and `valueEnd` to the value's offsets in it. It returns false
     // if the field has overflow pages.
-    if (tree.locate())
-      return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
-    return tree.value.subarray(headerBytesOf(tree.valuePrefix[0]));
+    if (tree.locate()) return tree.page.subarray(this.#fieldValueFrom, tree.valueEnd);
+    return tree.value.subarray(headerBytesOf(tree.valuePrefix[0], this.#mayHaveOrdinals));
+  }
+
+  /** The offset in the leaf at which the field's header ends. Call `tree.locate` first. */
+  get #fieldValueFrom(): number {
+    const { page, valueFrom } = this.tree;
+    return valueFrom + headerBytesOf(page[valueFrom], this.#mayHaveOrdinals);
   }
 
   get fieldValueLength(): number {
-    return this.tree.valueLength - headerBytesOf(this.tree.valuePrefix[0]);
+    return this.tree.valueLength - headerBytesOf(this.tree.valuePrefix[0], this.#mayHaveOrdinals);
   }
 
   /** Appends the value of the field at the cursor to the reply. `packer` builds that reply directly as RESP bytes. */
   packFieldValue(): void {
     const { tree } = this;
-    if (tree.locate())
-      packer.bulkFromPage(tree.page, tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.valueEnd);
+    if (tree.locate()) packer.bulkFromPage(tree.page, this.#fieldValueFrom, tree.valueEnd);
     else packer.bulk(this.fieldValue);
   }
 }

@@ -32,17 +32,33 @@ export function expiryAt(bytes: Uint8Array, at: number): number {
   return ms;
 }
 
+/**
+ * Returns the flags in a header's first byte. A hash from before level 4 has no ordinals, but may have pages that
+ * another value has overwritten (`btree/value-id.ts`). Earlier releases read any byte there but HAS_TTL as no flags,
+ * and all replicas must agree.
+ */
+const flagsOf = (byte: number | undefined, mayHaveOrdinals: boolean): number =>
+  mayHaveOrdinals || byte === HAS_TTL ? (byte as number) : 0;
+
 /** Returns the length of the header that precedes a field's value, given the header's first byte. */
-export const headerBytesOf = (flags = 0): number =>
-  expiryOffsetOf(flags) + ((flags & HAS_TTL) === 0 ? 0 : EXPIRY_BYTES);
+export function headerBytesOf(byte: number | undefined, mayHaveOrdinals: boolean): number {
+  const flags = flagsOf(byte, mayHaveOrdinals);
+  return expiryOffsetOf(flags) + ((flags & HAS_TTL) === 0 ? 0 : EXPIRY_BYTES);
+}
+
+/** Like `headerBytesOf`, for a hash without TTLs. */
+export const shortHeaderBytesOf = (byte: number | undefined, mayHaveOrdinals: boolean): number =>
+  expiryOffsetOf(flagsOf(byte, mayHaveOrdinals));
 
 /** Returns the ordinal in the header at an offset, or NO_ORDINAL. */
 export const ordinalAt = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) & HAS_ORDINAL) === 0 ? NO_ORDINAL : u16At(bytes, at) >>> FLAG_BITS;
 
 /** Returns a field's expiry time, or 0 if it has no TTL. `start` is the stored value, or at least its header. */
-export const expiryOfField = (start: Uint8Array): number =>
-  ((start[0] as number) & HAS_TTL) === 0 ? 0 : expiryAt(start, expiryOffsetOf(start[0] as number));
+export function expiryOfField(start: Uint8Array, mayHaveOrdinals: boolean): number {
+  const flags = flagsOf(start[0], mayHaveOrdinals);
+  return (flags & HAS_TTL) === 0 ? 0 : expiryAt(start, expiryOffsetOf(flags));
+}
 
 /**
  * A buffer that all short values reuse. That is safe, because the slow path copies a value at once, and the fast path
@@ -54,7 +70,7 @@ const { buffer: scratchBuffer } = scratch;
 /** Encodes a field's header and value. The result is valid until the next call. */
 export function encodeField(value: Uint8Array, expiresAtMs: number, ordinal: number): Uint8Array {
   const flags = (expiresAtMs === 0 ? 0 : HAS_TTL) | (ordinal === NO_ORDINAL ? 0 : HAS_ORDINAL);
-  const headerBytes = headerBytesOf(flags);
+  const headerBytes = headerBytesOf(flags, true);
   const length = headerBytes + value.length;
   const bytes = length <= scratch.length ? new Uint8Array(scratchBuffer, 0, length) : new Uint8Array(length);
   bytes[0] = flags | (ordinal << FLAG_BITS);

@@ -3,7 +3,8 @@
  * like any other, but each field has an *ordinal* in its header (`hash-field.ts`), by which readers sort. The head row
  * of such an *ordered* hash ends with the u16 ordinal of the next new field.
  *
- * A hash that exceeds a threshold loses that counter, and is never ordered again. Its remaining ordinals are ignored.
+ * When a hash exceeds a threshold, that counter becomes NO_ORDINAL for good, and the remaining ordinals are ignored.
+ * A hash from before level 4 has neither the counter nor ordinals.
  */
 
 import { assert, EMPTY_BYTES, u16At } from "../../../base/index.ts";
@@ -29,7 +30,6 @@ const typeData = new Uint8Array(2);
 
 /** The reverse of `nextOrdinalAt`. The result is valid until the next call. */
 export function encodeNextOrdinal(ordinal: number): Uint8Array {
-  if (ordinal === NO_ORDINAL) return EMPTY_BYTES;
   typeData[0] = ordinal;
   typeData[1] = ordinal >>> 8;
   return typeData;

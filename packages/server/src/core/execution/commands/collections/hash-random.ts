@@ -38,7 +38,8 @@ function checkSize(hash: Hash, count: number, withValues: boolean): void {
   // Expired fields can shorten the reply. With a negative count, they do so only if no other field is left.
   if (hash.mayHaveExpiredFields && (count >= 0 || hash.isFullyExpired)) return;
   const { tree } = hash;
-  checkSampleSize(hash, count, withValues ? () => tree.valueLength - headerBytesOf(tree.valuePrefix[0]) : undefined);
+  const valueBytes = (): number => tree.valueLength - headerBytesOf(tree.valuePrefix[0], hash.mayHaveOrdinals);
+  checkSampleSize(hash, count, withValues ? valueBytes : undefined);
 }
 
 export function randomFields(context: CommandContext, slot: Slot, args: Args): Reply {

@@ -39,6 +39,8 @@ export class Hash extends Collection {
   #expiriesChanged = false;
   /** The ordinal of the next new field, or NO_ORDINAL if the hash is not ordered (`hash-order.ts`). */
   #nextOrdinal: number;
+  /** True if the hash was created with an order, even if it has lost that. */
+  readonly mayHaveOrdinals: boolean;
   /** True if the hash has changes that must be saved. */
   isChanged = false;
 
@@ -46,6 +48,7 @@ export class Hash extends Collection {
     super(context, slot, key, HASH, row);
     const startsOrdered = row === null && rulesAt(context.level).keepsInsertionOrder;
     this.#nextOrdinal = startsOrdered ? FIRST_ORDINAL : nextOrdinalAt(this.buffered.typeData, 0);
+    this.mayHaveOrdinals = startsOrdered || this.buffered.typeData.length > 0;
   }
 
   /** True if the hash knows the order in which its fields were inserted. */
@@ -97,12 +100,12 @@ export class Hash extends Collection {
 
   /** The field's expiry time, or 0 if it has no TTL. */
   get expiresAtMs(): number {
-    return expiryOfField(this.tree.valuePrefix);
+    return expiryOfField(this.tree.valuePrefix, this.mayHaveOrdinals);
   }
 
   get fieldValue(): Uint8Array {
     const bytes = this.tree.value;
-    return bytes.subarray(headerBytesOf(bytes[0]));
+    return bytes.subarray(headerBytesOf(bytes[0], this.mayHaveOrdinals));
   }
 
   // --- Changes
@@ -241,7 +244,7 @@ export class Hash extends Collection {
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
       this.buffered.nextExpiryMs = this.#ttlTree().seekAt(0) ? expiryAt(this.#ttlTree().key, 0) : 0;
-    this.buffered.typeData = encodeNextOrdinal(this.#nextOrdinal);
+    if (this.mayHaveOrdinals) this.buffered.typeData = encodeNextOrdinal(this.#nextOrdinal);
     super.save(expiresAtMs);
   }
 }
