@@ -64,9 +64,19 @@ test("a sample that just fits is returned", () => {
 });
 
 test.each([
-  ...["smembers s", "spop s 99", "srandmember s 99", "sunion s none", "sinter s s", "hgetall h", "hrandfield h 99"],
-  ...["lrange l 0 -1", "lpop l 99", "sort l alpha limit 0 9 get # get # get #"],
-  ...["zrange z 0 -1", "zpopmin z 99", "zunion 1 z"],
+  "smembers s",
+  "spop s 99",
+  "srandmember s 99",
+  "sunion s none",
+  "sinter s s",
+  "hgetall h",
+  "hrandfield h 99",
+  "lrange l 0 -1",
+  "lpop l 99",
+  "sort l alpha limit 0 9 get # get # get #",
+  "zrange z 0 -1",
+  "zpopmin z 99",
+  "zunion 1 z",
 ])("%s gives the error of earlier levels, but builds no item first", (line) => {
   const members = Array.from({ length: 21 }, (_, at) => `m${at}`);
   const spies = [vi.spyOn(ReplyItems.prototype, "add"), vi.spyOn(packer, "bulkFromPage")];
