@@ -210,6 +210,13 @@ test("SIGTERM transfers leadership, closes the node, releases the directory and 
   expect(log()).toContain("a has stopped");
 });
 
+test("with stopWaitSeconds, a node waits before it transfers leadership", async () => {
+  await run({ stopWaitMs: 1_000 });
+  host.emit("SIGTERM", "SIGTERM");
+  expect(await host.ended).toBe(0);
+  expect(node.calls).toEqual(["delayStop", "transferLeadership", "close"]);
+});
+
 test("SIGHUP reloads the certificates with TLS, and stops the node without TLS", async () => {
   const files = { cert: "c.pem", key: "c.key", ca: "ca.pem" };
   await run({ tls: { peers: files }, supervised: false });

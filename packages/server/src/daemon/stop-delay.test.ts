@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type NodeId, SeededRandom } from "../core/base/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
+import type { ReplicaInfo } from "../core/replication/cluster/index.ts";
 import type { NoReplyReason } from "./ask-peer.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { ANNOUNCED, nextStopStep } from "./stop-delay.ts";
@@ -17,7 +18,8 @@ function clusterOf(count: number) {
     ...shard,
     replicas: shard.replicas.filter(({ node }) => ids.includes(node)),
   }));
-  return { ids, map: { ...plan, shards, metaReplicas: shards[0]?.replicas ?? [] } };
+  const nodes = new Map([...plan.nodes].slice(0, count));
+  return { ids, map: { ...plan, nodes, shards, metaReplicas: shards[0]?.replicas ?? [] } };
 }
 
 test.for([
@@ -88,3 +90,20 @@ test.for([3, 5])(
     }
   },
 );
+
+test.for(["leaving", "removed"])("a node waits while the corrupt replica of another node is %s", (stage) => {
+  const { ids, map: whole } = clusterOf(3);
+  const [self, , corrupt] = ids as [NodeId, NodeId, NodeId];
+  const rebuild = (replica: ReplicaInfo): ReplicaInfo[] => {
+    if (replica.node !== corrupt) return [replica];
+    return stage === "leaving" ? [{ ...replica, leaves: true, damaged: true }] : [];
+  };
+  const shards = whole.shards.map((shard, at) =>
+    at > 0 ? shard : { ...shard, replicas: shard.replicas.flatMap(rebuild) },
+  );
+  const map = { ...whole, shards };
+  const stepOf = (node: NodeId) =>
+    nextStopStep(node, ANNOUNCED, map, new Map(ids.filter((id) => id !== node).map((id) => [id, statusOf(map, id)])));
+  expect(stepOf(self)).toMatchObject({ text: expect.stringContaining("waits for node-3 ") as string });
+  expect(stepOf(corrupt)).toBe("stop");
+});

@@ -6,9 +6,9 @@
  * the higher id withdraws. The queries use the links between nodes, so they need no password, DNS or quorum.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../core/base/index.ts";
+import { META_GROUP, type NodeId } from "../core/base/index.ts";
 import type { Node, NodeStatus, Problem } from "../core/node/index.ts";
-import { type ClusterMap, placementsOf } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, membershipOf, metaReplicaCount, placementsOf } from "../core/replication/cluster/index.ts";
 import { askPeer, type NoReplyReason } from "./ask-peer.ts";
 import { STOP_POLL_MS } from "./limits.ts";
 
@@ -31,15 +31,21 @@ function awaitedNodes(
   peers: PeerStatuses,
   goesFirst: (node: NodeId) => boolean,
 ): NodeId[] {
+  const { copies, leaving } = membershipOf(map);
+  const staying = [...map.nodes.keys()].filter((node) => !leaving.some((one) => one.node === node));
   const awaited = placementsOf(map).flatMap(({ group, replicas }) => {
     const others = replicas.map(({ node }) => node).filter((node) => node !== self);
     // While replicas move, the map lists old and new ones, and a Raft configuration may have only some of them.
     const voters = replicas.filter(({ leaves }) => leaves !== true).length;
-    const failuresMax = Math.floor((voters - 1) / 2);
+    const wanted = group === META_GROUP ? metaReplicaCount(staying.length) : Math.min(copies, staying.length);
+    // A corrupt replica may leave before it is replaced. Its group tolerates a failure again after the rebuild.
+    const failuresMax = Math.max(Math.floor((voters - 1) / 2), wanted >= 3 ? 1 : 0);
     const running = 1 + others.filter((node) => peers.get(node) !== "down").length;
-    // Waiting does not help a group that tolerates no failure, or that has lost its quorum already.
+    // Waiting does not help a group that will never tolerate a failure, or that has lost its quorum already.
     if (others.length === replicas.length || failuresMax < 1 || running <= voters / 2) return [];
+    if (replicas.length < 3) return staying.filter((node) => node !== self && !others.includes(node));
     const missing = others.filter((node) => {
+      if (replicas.some((one) => one.node === node && one.damaged === true)) return true;
       const status = peers.get(node) ?? "down";
       if (typeof status === "string" || !status.ready) return true;
       return (
