@@ -28,6 +28,8 @@ export interface WorkloadOptions {
   moment(): number;
   /** Counts an event for the summary. */
   count(what: string): void;
+  /** How often replicas have lowered their log time. */
+  lowerings?(): number;
   /** The nodes have lowered limits. Matches the errors with which they reject a request for its size. */
   readonly overLimits?: RegExp;
   /** No faults are injected, so every request must be served. */

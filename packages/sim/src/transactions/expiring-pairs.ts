@@ -13,6 +13,7 @@ const READS_MAX = 12;
 export function* expiringPair(options: WorkloadOptions, random: Random, name: string): Program {
   const keys = [`${name}:a`, `${name}:b`];
   const ttlMs = String(Math.ceil(random.between(...TTL_MS)));
+  const lowerings = options.lowerings?.();
   const created = yield* sendOne(options, multi(keys.map((key) => ["set", key, "1", "px", ttlMs])));
   if (created.outcome !== "done") return;
   const expiredBy = new Map<string, string>();
@@ -25,15 +26,16 @@ export function* expiringPair(options: WorkloadOptions, random: Random, name: st
     const result = yield* sendOne(options, request);
     if (result.outcome !== "done") continue;
     const values = [result.reply].flat();
-    if (new Set(values).size > 1) {
+    // A shard that lowers its log time deletes what had expired by that time, which the other may never have reached.
+    if (new Set(values).size > 1 && options.lowerings?.() === lowerings) {
       throw new Violation(
         "a transaction checks expiry against one time",
         `${show(request)} found only one of its keys`,
       );
     }
-    for (const key of asked) {
+    for (const [at, key] of asked.entries()) {
       const earlier = expiredBy.get(key);
-      if (values[0] === null) expiredBy.set(key, earlier ?? show(request));
+      if (values[at] === null) expiredBy.set(key, earlier ?? show(request));
       else if (earlier !== undefined) {
         throw new Violation("an expired key never reappears", `${show(request)} found ${key} after ${earlier} did not`);
       }

@@ -37,6 +37,7 @@ export class TransactionClients {
     this.#workloads = new TransactionWorkloads(random, {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
+      lowerings: () => world.coverage.of("probe: replica: log time lowered"),
       isFaultFree: options.isFaultFree,
       ...(options.isLimited && { overLimits: OVER_LIMITS }),
     });

@@ -129,6 +129,8 @@ const FIRST_LEVELS = {
   // Level 4: time
   /** A leader lowers a log time that is far ahead of the clocks. */
   lowersLogTime: 4,
+  /** A node that supports this level appends the offset of the recipient's clock to its hints. Older nodes ignore it. */
+  reportsClockOffsets: 4,
 
   // Level 4: expiry
   /** A cross-shard batch can suspend and resume expiry in a database. */

@@ -243,6 +243,7 @@ export class EventLoop {
     const { raft, replicas, routing, quiescence } = this.#deps;
     let isQuiescent = routing.waiting === 0;
     for (const replica of replicas.values()) {
+      this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.

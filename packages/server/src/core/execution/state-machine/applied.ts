@@ -70,6 +70,8 @@ export class AppliedState {
   commandsApplied = 0;
   /** The highest time in any applied entry. It is the same on every replica, and only `LogTimeFeature` lowers it. */
   logTimeMs: number;
+  /** How often log time has been lowered. `LogTimeFeature` stores it. */
+  lowerings = 0;
   confState: ConfState;
 
   constructor(row: Uint8Array) {

@@ -102,3 +102,16 @@ test("only a recent majority can tell that a timestamp is far ahead", () => {
   view.run(15_000, [0, undefined, undefined]);
   expect(view.clock.isFarAhead(START_MS + DAY_MS)).toBe(false);
 });
+
+test("a node whose clocks have both stood still does not take its only peer's time for far ahead", () => {
+  const view = new View(0, 0, undefined);
+  view.run(3 * HINT_MS, [0, DAY_MS, undefined]);
+  expect(view.clock.isFarAhead(START_MS + DAY_MS)).toBe(false);
+});
+
+test("a node that starts on an overloaded host learns the time from delayed hints", () => {
+  const view = new View(0, undefined, undefined);
+  view.errors = [0, 0, 0];
+  view.hear(3_000);
+  expect(view.errorMs).toBe(0);
+});

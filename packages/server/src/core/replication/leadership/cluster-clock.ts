@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.ts";
+import type { GroupId, NodeId } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
 
 /** A node follows corrections of its wall clock up to this size. A larger step needs a majority. */
@@ -12,6 +12,13 @@ export const CLOCK_OFFSET_MS_MAX = 5_000;
  */
 const STEADY_MS = 900;
 const JITTER_MS_MAX = 250;
+/**
+ * A constant delay is steady too. But the offsets that two nodes measure between their clocks cancel out, except for the
+ * delays in both directions. With a longer round trip than this, a sample contradicts nothing.
+ */
+const ROUND_TRIP_MS_MAX = 1_000;
+/** The peers confirm a step of the wall clock within two leader hints, if they ever do. */
+const CONFIRM_MS = 1_000;
 /** A peer's sample counts for the time of four leader hints. */
 const SAMPLE_AGE_MS_MAX = 2_000;
 /** An agreement counts for this long, which bridges elections and slow links. */
@@ -24,6 +31,9 @@ interface Sample {
   readonly baseMs: number;
   readonly heardMs: number;
   readonly steadySinceMs: number;
+  /** The peer's clock at sending minus this host's at arrival. */
+  readonly offsetMs: number;
+  readonly isDelayed: boolean;
 }
 
 /** The lowest and the highest base among the clocks of a majority. */
@@ -45,7 +55,7 @@ type ClockEnv = Pick<Env, "monotonicMs" | "wallMs" | "log">;
 
 /**
  * The node's time: its monotonic clock plus a base on which a majority of the wall clocks agrees (docs/inside/time.md).
- * Normally that is exactly the host's wall clock. Once the time is known, it stays known.
+ * Normally that is exactly the host's wall clock.
  */
 export class ClusterClock implements Clock {
   /** The time is unknown although a majority has reported its clocks. It changes only in `tick`. */
@@ -59,6 +69,12 @@ export class ClusterClock implements Clock {
   #agreement: Agreement | undefined;
   #agreedMs = 0;
   #majorityHeardMs: number | undefined;
+  /** The latest comparison has found an agreement. */
+  #isConfirmed = false;
+  /** Since when the host's wall clock has been more than a small correction ahead of the node's time. */
+  #aheadSinceMs: number | undefined;
+  #checkedMs = 0;
+  readonly #lowerings: Map<GroupId, number> = new Map();
   #isAlone = false;
   #wasSkewed = false;
 
@@ -78,7 +94,7 @@ export class ClusterClock implements Clock {
     if (this.#baseMs === undefined) return 0;
     const nowMs = this.#env.monotonicMs();
     const wallMs = this.#env.wallMs();
-    return Math.max(0, Math.floor(this.#follow(wallMs - nowMs) ? wallMs : nowMs + this.#baseMs));
+    return Math.max(0, Math.floor(this.#follow(wallMs - nowMs, nowMs) ? wallMs : nowMs + this.#baseMs));
   }
 
   isFarAhead(timeMs: number): boolean {
@@ -98,12 +114,47 @@ export class ClusterClock implements Clock {
     return !this.isKnown && this.#env.monotonicMs() - (this.#majorityHeardMs ?? this.#startedMs) < SETTLE_MS;
   }
 
-  /** Records a peer's wall clock at the time at which it sent a message that has arrived at the monotonic `nowMs`. */
-  heard(node: NodeId, wallMs: number, nowMs: number): void {
+  /**
+   * Whether the wall clock has just stepped ahead, and the peers may be about to confirm that. The monotonic clock stops
+   * while a host is suspended, so the node's time may be hours behind. The clocks are read once per `iterationMs`.
+   */
+  mayStepAhead(iterationMs: number): boolean {
+    if (iterationMs !== this.#checkedMs) this.timeMs();
+    this.#checkedMs = iterationMs;
+    return this.#aheadSinceMs !== undefined && iterationMs - this.#aheadSinceMs < CONFIRM_MS;
+  }
+
+  /**
+   * A lowering of log time shows that a majority has corrected its clocks. A node that was cut off may have missed
+   * that, and would raise log time again as a leader. It therefore gives up a time that no majority confirms.
+   */
+  noteLowerings(group: GroupId, count: number): void {
+    if (count === 0 || count <= (this.#lowerings.get(group) ?? 0)) return;
+    this.#lowerings.set(group, count);
+    if (this.#isConfirmed || !this.isKnown) return;
+    this.#baseMs = undefined;
+    this.#agreement = undefined;
+    this.#majorityHeardMs = this.#env.monotonicMs();
+  }
+
+  /** The offset of the node's clock that the hints to it report. A small one is left out. */
+  offsetToReport(node: NodeId): number | undefined {
+    const offsetMs = this.#samples.get(node)?.offsetMs ?? 0;
+    return Math.abs(offsetMs) > STEP_MS_MAX / 2 ? offsetMs : undefined;
+  }
+
+  /**
+   * Records a peer's wall clock at the time at which it sent a message that has arrived at the monotonic `nowMs`.
+   * `reportedMs` is the offset that the peer has measured for this host's clock. Older versions do not report it.
+   */
+  heard(node: NodeId, wallMs: number, nowMs: number, reportedMs?: number): void {
+    const offsetMs = wallMs - this.#env.wallMs();
+    const isDelayed = reportedMs !== undefined && Math.abs(offsetMs + reportedMs) > ROUND_TRIP_MS_MAX;
     const baseMs = wallMs - nowMs;
     const last = this.#samples.get(node);
     const isSteady = last !== undefined && Math.abs(baseMs - last.baseMs) <= JITTER_MS_MAX;
-    this.#samples.set(node, { baseMs, heardMs: nowMs, steadySinceMs: isSteady ? last.steadySinceMs : nowMs });
+    const steadySinceMs = isSteady ? last.steadySinceMs : nowMs;
+    this.#samples.set(node, { baseMs, heardMs: nowMs, steadySinceMs, offsetMs, isDelayed });
     if (!this.isKnown) this.#compareClocks(nowMs);
   }
 
@@ -146,9 +197,10 @@ export class ClusterClock implements Clock {
   }
 
   /** Adopts the base of the host's wall clock, unless that has stepped. */
-  #follow(ownMs: number): boolean {
+  #follow(ownMs: number, nowMs: number): boolean {
     const follows = this.#isAlone || (this.#baseMs !== undefined && areClose(ownMs, this.#baseMs));
     if (follows) this.#baseMs = ownMs;
+    this.#aheadSinceMs = ownMs > (this.#baseMs ?? ownMs) ? (this.#aheadSinceMs ?? nowMs) : undefined;
     return follows;
   }
 
@@ -161,15 +213,19 @@ export class ClusterClock implements Clock {
     const majority = ((1 + this.#samples.size + absent) >> 1) + 1;
     this.#isAlone = majority === 1;
     this.#majorityHeardMs = 1 + this.#samples.size >= majority ? (this.#majorityHeardMs ?? nowMs) : undefined;
-    this.#follow(ownMs);
+    this.#follow(ownMs, nowMs);
     const bases = [ownMs];
-    for (const { baseMs, heardMs, steadySinceMs } of this.#samples.values()) {
-      const isReliable = areClose(baseMs, ownMs) || heardMs - steadySinceMs >= STEADY_MS;
-      if (isReliable && nowMs - heardMs <= SAMPLE_AGE_MS_MAX) bases.push(baseMs);
+    for (const { baseMs, heardMs, steadySinceMs, isDelayed } of this.#samples.values()) {
+      if (nowMs - heardMs > SAMPLE_AGE_MS_MAX) continue;
+      if (areClose(baseMs, ownMs) || (!isDelayed && heardMs - steadySinceMs >= STEADY_MS)) bases.push(baseMs);
+      // A node that starts on an overloaded host may get only delayed hints.
+      else if (!this.isKnown && Math.abs(baseMs - ownMs) <= CLOCK_OFFSET_MS_MAX) bases.push(ownMs);
     }
     const agreement = closestAgreement(bases, majority);
+    this.#isConfirmed = agreement !== undefined;
     if (agreement !== undefined) this.#adopt(agreement, ownMs, nowMs);
-    else if (nowMs - this.#agreedMs > AGREEMENT_AGE_MS_MAX) this.#agreement = undefined;
+    // If a majority disagrees, this host's clocks may have stood still since the last agreement.
+    else if (bases.length >= majority || nowMs - this.#agreedMs > AGREEMENT_AGE_MS_MAX) this.#agreement = undefined;
     return ownMs;
   }
 

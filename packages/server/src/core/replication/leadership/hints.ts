@@ -217,10 +217,13 @@ export class LeaderHints {
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
-    const message = encodeHints({ ...state, groups, voteOnlyGroups, levels, hashSeeds });
+    const hints = { ...state, groups, voteOnlyGroups, levels, hashSeeds };
+    const message = encodeHints(hints);
     for (const node of map.nodes.keys()) {
+      if (node === self || !links.isUp(node)) continue;
+      const clockOffsetMs = this.#deps.clock.offsetToReport(node);
       // Each link gets its own copy of the message.
-      if (node !== self && links.isUp(node)) links.send(node, message.slice());
+      links.send(node, clockOffsetMs === undefined ? message.slice() : encodeHints({ ...hints, clockOffsetMs }));
     }
   }
 
@@ -244,7 +247,9 @@ export class LeaderHints {
     if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
     else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     const nowMs = this.#deps.env.monotonicMs();
-    if (hints.wallMs !== undefined) this.#deps.clock.heard(from, hints.wallMs, nowMs);
+    const reportsOffsets = hints.levels !== undefined && rulesAt(hints.levels.newest).reportsClockOffsets;
+    const reportedMs = reportsOffsets ? (hints.clockOffsetMs ?? 0) : undefined;
+    if (hints.wallMs !== undefined) this.#deps.clock.heard(from, hints.wallMs, nowMs, reportedMs);
     this.#deps.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);
   }

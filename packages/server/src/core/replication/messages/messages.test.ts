@@ -115,6 +115,10 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   await expect(asHex(encodeHints(counted))).toMatchFileSnapshot("golden/hints-with-databases.hex");
   expect(received(encodeHints(counted), decodeHints)).toEqual(counted);
   expect(encodeHints(counted).subarray(0, encodeHints(leveled).length)).toEqual(encodeHints(leveled));
+  const seeded: Hints = { ...leveled, groups: [], hashSeeds: [1, 2] };
+  const behind: Hints = { ...seeded, clockOffsetMs: -0x1234 };
+  expect([...encodeHints(behind)]).toEqual([...encodeHints(seeded), 0, 1, 0x34, 0x12, 0, 0, 0, 0, 0, 0]);
+  expect(received(encodeHints(behind), decodeHints)).toEqual(behind);
   // An older version reads the fields that it knows and ignores the rest.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);

@@ -79,6 +79,8 @@ export interface Hints {
   readonly hashSeeds?: readonly [number, number];
   /** True if the sender has no capacity to lead more shards (see `ExecutionLoad`). It is sent only with `hashSeeds`. */
   readonly isOverloaded?: boolean;
+  /** The recipient's clock minus the sender's, as measured by the sender. It is sent only with `hashSeeds`. */
+  readonly clockOffsetMs?: number;
 }
 
 /** A Pub/Sub message. Channels and shard channels have separate namespaces. */
@@ -207,7 +209,11 @@ export function encodeHints(hints: Hints): Uint8Array {
   if (hints.hashSeeds === undefined) return out.view();
   out.u16(levels.createdLevel ?? 0);
   for (const seed of hints.hashSeeds) out.u32(seed);
-  if (hints.isOverloaded === true) out.u8(1);
+  const { isOverloaded = false, clockOffsetMs } = hints;
+  if (isOverloaded || clockOffsetMs !== undefined) out.u8(isOverloaded ? 1 : 0);
+  if (clockOffsetMs === undefined) return out.view();
+  out.u8(clockOffsetMs < 0 ? 1 : 0);
+  out.u64(Math.round(Math.abs(clockOffsetMs)));
   return out.view();
 }
 
@@ -271,7 +277,8 @@ export function decodeHints(input: ByteReader): Hints {
   const createdLevel = input.u16();
   const hashSeeds = [input.u32(), input.u32()] as const;
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
-  return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, hashSeeds, ...load };
+  const clock = input.remaining > 0 ? { clockOffsetMs: (input.u8() === 1 ? -1 : 1) * input.u64() } : {};
+  return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, hashSeeds, ...load, ...clock };
 }
 
 export function encodeMapRequest(): Uint8Array {

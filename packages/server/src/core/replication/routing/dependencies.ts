@@ -12,7 +12,7 @@ export interface RoutingDependencies {
   /** The node's name, for error messages. */
   readonly name: string;
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
-  readonly clock: Pick<ClusterClock, "isKnown" | "isSettling" | "isFarAhead">;
+  readonly clock: Pick<ClusterClock, "isKnown" | "isSettling" | "noteLowerings" | "mayStepAhead" | "isFarAhead">;
   readonly links: PeerLinks;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;

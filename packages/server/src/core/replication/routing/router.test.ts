@@ -111,7 +111,7 @@ beforeEach(() => {
     replicas,
     hints,
     eligibility,
-    clock: { isKnown: true, isFarAhead: () => false },
+    clock: { isKnown: true, noteLowerings() {}, mayStepAhead: () => false, isFarAhead: () => false },
     coordinator: { handles: () => false },
     upgrade,
     largeRequests: LARGE_REQUEST_LIMITS,

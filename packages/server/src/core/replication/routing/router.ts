@@ -286,7 +286,7 @@ export class Router {
       ? coordinator.canSubmit
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
-    if (this.#dependencies.clock.isSettling && replica.group !== META_GROUP) return false;
+    if (this.#timeGuard.mustWait(replica, request, args, this.#arrivals.nowMs())) return false;
     let refusal = leaderErrorFor(replica, request, args, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if

@@ -1,7 +1,7 @@
-import { rulesAt } from "../../base/index.ts";
+import { META_GROUP, rulesAt } from "../../base/index.ts";
 import { type ErrorReply, errorReply, maySetTtl } from "../../execution/commands/index.ts";
 import { Opcode, preparedTimeOf, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { Replica, Request } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 
 const LOG_TIME_AHEAD = errorReply(
@@ -18,6 +18,19 @@ export class TimeGuard {
 
   constructor(node: Pick<RoutingDependencies, "clock" | "name">) {
     this.#node = node;
+  }
+
+  /** Whether the request has to wait, because the node is about to learn the time. */
+  mustWait(
+    { group, stateMachine }: Replica,
+    { spec }: Request,
+    args: readonly Uint8Array[],
+    iterationMs: number,
+  ): boolean {
+    if (group === META_GROUP) return false;
+    const { clock } = this.#node;
+    clock.noteLowerings(group, stateMachine.applied.lowerings);
+    return clock.isSettling || (clock.mayStepAhead(iterationMs) && maySetTtl("relative", spec, args));
   }
 
   /** Every error is one that clients retry. */

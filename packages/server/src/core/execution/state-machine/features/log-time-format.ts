@@ -16,3 +16,8 @@ export const LOWERING_CODEC: Codec<Lowering> = codec<Lowering>(
   },
   (input) => ({ toMs: input.u64(), fromMs: input.u64(), batchVersion: input.u64(), slotsVersion: input.u64() }),
 );
+
+export const COUNT_CODEC: Codec<number> = codec<number>(
+  (out, count) => out.u64(count),
+  (input) => input.u64(),
+);

@@ -83,6 +83,7 @@ export class LogTimeRepair implements LeaderJob {
       const nowMs = env.monotonicMs();
       attempt.nextCheckMs = nowMs + CHECK_INTERVAL_MS;
       if (hasExpired || this.#attempt !== attempt || nowMs - attempt.startedMs < LOWER_AFTER_MS) return;
+      if (!clock.isFarAhead(checked.fromMs)) return;
       // A large `prepare` with the old time may be waiting, and the operation would overtake it.
       if (!this.#replica.canSubmit || this.#replica.isStaging) return;
       const args = [LOWERING_CODEC.encode({ ...checked, toMs: clock.timeMs() })];

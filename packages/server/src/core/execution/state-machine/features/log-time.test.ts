@@ -27,7 +27,9 @@ function afterJump(...lines: string[]): { entries: Entries; replica: Replica } {
 
 test("log time is lowered although a crash interrupts the entry, and stream ids do not go back", () => {
   const { entries, replica } = afterJump(`lower ${NOW_MS} ${AHEAD_MS} 0 0`, "clear");
-  expect(replica.machine.applied.logTimeMs).toBe(NOW_MS);
+  replica.flush();
+  replica.crash();
+  expect(replica.machine.applied).toMatchObject({ logTimeMs: NOW_MS, lowerings: 1 });
   entries.add("xadd s * f v");
   replica.apply(entries);
   expect(replica.read("xrange s - +")).toContain(`${AHEAD_MS}-1`);

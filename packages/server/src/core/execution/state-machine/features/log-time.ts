@@ -3,11 +3,12 @@ import { OK } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { JobReplica, JobServices, LeaderJob, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
-import { LOWERING_CODEC, type Lowering } from "./log-time-format.ts";
+import { COUNT_CODEC, LOWERING_CODEC, type Lowering } from "./log-time-format.ts";
 import { LogTimeRepair } from "./log-time-repair.ts";
 import type { SessionFeature } from "./sessions.ts";
 
 const ROW = "lower-time";
+const COUNT_ROW = "lowerings";
 
 /**
  * Lowers a log time that wrong clocks have pushed ahead (docs/inside/time.md). All commands of an entry have one time,
@@ -25,6 +26,8 @@ export class LogTimeFeature implements ShardFeature<"lowerTime"> {
     this.#sessions = sessions;
     this.#pending = row && LOWERING_CODEC.decode(row);
     this.#isStored = row !== undefined;
+    const count = state.keyspace.system(COUNT_ROW);
+    if (count !== undefined) state.applied.lowerings = COUNT_CODEC.decode(count);
   }
 
   readonly operations: ShardFeature<"lowerTime">["operations"] = {
@@ -41,6 +44,7 @@ export class LogTimeFeature implements ShardFeature<"lowerTime"> {
     if (lowering === undefined || !this.#isStillSafe(lowering)) return;
     coverageProbe("replica: log time lowered");
     this.#state.applied.logTimeMs = lowering.toMs;
+    this.#state.applied.lowerings += 1;
     this.#sessions.lowerTime(lowering.toMs);
   }
 
@@ -60,6 +64,8 @@ export class LogTimeFeature implements ShardFeature<"lowerTime"> {
   }
 
   save({ put, remove }: SystemRowWriter): void {
+    const { lowerings } = this.#state.applied;
+    if (lowerings > 0) put(COUNT_ROW, COUNT_CODEC.encode(lowerings).slice());
     if (this.#pending !== undefined) put(ROW, LOWERING_CODEC.encode(this.#pending).slice());
     else if (this.#isStored) remove(ROW);
     this.#isStored = this.#pending !== undefined;
