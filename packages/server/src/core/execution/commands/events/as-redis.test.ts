@@ -113,7 +113,9 @@ describe.skipIf(valkeyVersion() === undefined)("the events are Valkey's", () => 
     for (const line of [
       ...["hset", "hsetnx", "hincrby", "hincrbyfloat"].map((name) => `${name} h f 1`),
       ...["keepttl", "fnx ex 100", "fxx", "pxat 1"].map((options) => `hsetex h ${options} fields 1 f 1`),
-      ...["hmset h f 1 g 1", "hset h other 2", "hdel h f"],
+      "hmset h f 1 g 1",
+      "hset h other 2",
+      "hdel h f",
     ]) {
       for (const step of ["del h", "hset h other 1 f 1 g 1", "hpexpire h 1 fields 2 f g"]) {
         await server.asker.ask(step.split(" "));
