@@ -69,7 +69,7 @@ test("a snapshot has every type as commands have shown it, whatever is written a
   await expect(contentsOf((sink) => source.read(sink))).rejects.toThrow("SHERD_SNAPSHOT_LOST");
 });
 
-test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields with a TTL", async () => {
+test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields with a TTL, and huge times", async () => {
   const { connection, port: from } = await startRedis("valkey-server");
   const fields = Array.from({ length: 9_000 }, (_, at) => [`field-${at}`, `${at}`]).flat();
   await connection.call(["HSET", "large", ...fields]);
@@ -77,13 +77,17 @@ test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields wi
   await connection.call(["HSET", "plain", "a", "1"]);
   await connection.call(["HSETEX", "small", "PXAT", `${EXPIRY_MS}`, "FIELDS", "1", "a", "1"]);
   await connection.call(["HSET", "small", "b", "2"]);
+  await connection.call(["HSETEX", "late", "PXAT", `${2n ** 62n}`, "FIELDS", "1", "a", "1"]);
+  await connection.call(["PEXPIREAT", "late", `${2n ** 63n - 1n}`]);
   const looks = [
+    ["PEXPIRETIME", "late"],
+    ["HPEXPIRETIME", "late", "FIELDS", "1", "a"],
     ["HLEN", "large"],
     ["HPEXPIRETIME", "large", "FIELDS", "2", "field-8999", "field-0"],
     ["HPEXPIRETIME", "small", "FIELDS", "2", "a", "b"],
     ["HPEXPIRETIME", "plain", "FIELDS", "1", "a"],
   ];
-  const ends = [9_000, [EXPIRY_MS, -1], [EXPIRY_MS, -1], [-1]];
+  const ends = [2 ** 53 - 2, [2 ** 53 - 2], 9_000, [EXPIRY_MS, -1], [EXPIRY_MS, -1], [-1]];
   expect(await sherd("copy", "--from", `127.0.0.1:${from}`, "--to", `127.0.0.1:${port}`)).toMatchObject({ code: 0 });
   expect(await Promise.all(looks.map((look) => node.call(look)))).toEqual(ends);
   await connection.call(["FLUSHALL"]);

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { EXPIRES_AT_MS_MAX, KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { checkBytes, decodeBytes } from "./json-bytes.ts";
 import { headerLine, type KeyLine, LINE_BYTES_MAX, parseLine, scriptLine } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
 import { PlainLineParser } from "./plain-line.ts";
 import type { DataRecord } from "./record.ts";
 import { textOf } from "./replies.ts";
-import { ChunkedValue, type Value } from "./value.ts";
+import { ChunkedValue, fieldExpiryOf, type Value } from "./value.ts";
 
 function recordLine(record: DataRecord): string {
   const lines = new LineBuffer();
@@ -24,8 +24,9 @@ test("any bytes survive being written and read", () => {
   const bytes = fc
     .oneof(fc.uint8Array({ maxLength: 64 }), fc.string({ unit: character }))
     .map((any) => Buffer.from(any));
+  const time = fc.integer({ min: 0, max: EXPIRES_AT_MS_MAX });
   fc.assert(
-    fc.property(bytes, bytes, fc.option(fc.maxSafeNat(), { nil: undefined }), (key, value, expiresAtMs) => {
+    fc.property(bytes, bytes, fc.option(time, { nil: undefined }), (key, value, expiresAtMs) => {
       const line = lineOf(key, value, expiresAtMs);
       expect(line.indexOf("\n")).toBe(line.length - 1);
       expect(parseLine(line)).toMatchObject({ key, items: [[value]], expiresAtMs });
@@ -119,4 +120,10 @@ test.each([
   ['{"keys":1,"leftOut":3}', '"leftOut" is 3'],
 ])("%s is refused with a reason", (line, problem) => {
   for (const decode of [decodeBytes, checkBytes]) expect(() => parseLine(line, decode)).toThrow(problem);
+});
+
+test.each(["9007199254740991", "9007199254740992", "9223372036854775807"])("the expiry time %s is lowered", (ms) => {
+  const text = `{"key":"k","type":"hash","value":["a","1","b","2"],"expiresAtMs":${ms},"fieldsExpireAtMs":[${ms},0]}`;
+  const { expiresAtMs, items } = parseLine(text) as KeyLine;
+  expect([expiresAtMs, ...items.map(fieldExpiryOf)]).toEqual([EXPIRES_AT_MS_MAX, EXPIRES_AT_MS_MAX, 0]);
 });

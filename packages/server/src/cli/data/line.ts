@@ -4,7 +4,16 @@ import type { Extras } from "./extras.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
 import { isStep } from "./stream-steps.ts";
-import { type Chunk, type Item, isValueType, itemsOf, partsPerItem, type ValueType, withFieldExpiry } from "./value.ts";
+import {
+  type Chunk,
+  type Item,
+  isValueType,
+  itemsOf,
+  partsPerItem,
+  safeTime,
+  type ValueType,
+  withFieldExpiry,
+} from "./value.ts";
 
 /*
  * The lines of an export file, which docs/run/data.md describes. A file is a sequence of sections, each from a header
@@ -134,6 +143,7 @@ function describeSyntaxError(text: string, { message }: Error): string {
 
 const isObject = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
+const isTime = (value: unknown): value is number => Number.isInteger(value);
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 function parseHeader({ format, version, database = 0, cluster, expirySuspended }: Fields): Line {
@@ -183,12 +193,13 @@ function parseLeftOut({ leftOutKey, database, reason }: Fields): Line {
 }
 
 function parseKey(fields: Fields, decode: Decode): KeyLine {
-  const { type = "string", expiresAtMs, chunks } = fields;
+  const { type = "string", expiresAtMs: givenMs, chunks } = fields;
   if (!isValueType(type)) throw new InvalidLine(`the type ${quoted(type)} is not supported`);
   const key = decode(fields["key"], KEY_BYTES_MAX, '"key"');
-  if (expiresAtMs !== undefined && !(typeof expiresAtMs === "number" && Number.isSafeInteger(expiresAtMs))) {
-    throw new InvalidLine(`"expiresAtMs" is ${quoted(expiresAtMs)}, but must be a Unix time in whole milliseconds`);
+  if (givenMs !== undefined && !isTime(givenMs)) {
+    throw new InvalidLine(`"expiresAtMs" is ${quoted(givenMs)}, but must be a Unix time in whole milliseconds`);
   }
+  const expiresAtMs = givenMs === undefined ? undefined : safeTime(givenMs);
   if (chunks === undefined)
     return { kind: "key", key, type, expiresAtMs, items: decodeItems(type, fields, decode), chunks: 0, fields };
   if (!isCount(chunks) || chunks === 0 || "value" in fields) {
@@ -212,13 +223,13 @@ function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decod
   if (
     !Array.isArray(fieldsExpireAtMs) ||
     fieldsExpireAtMs.length !== items.length ||
-    !fieldsExpireAtMs.every(isCount)
+    !fieldsExpireAtMs.every((ms) => isTime(ms) && ms >= 0)
   ) {
     throw new InvalidLine(
       '"fieldsExpireAtMs" must have one Unix time in whole milliseconds for each field, or 0 for never',
     );
   }
-  return items.map((item, at) => withFieldExpiry(item, fieldsExpireAtMs[at] as number));
+  return items.map((item, at) => withFieldExpiry(item, safeTime(fieldsExpireAtMs[at] as number)));
 }
 
 function decodeStep(words: unknown): Item {

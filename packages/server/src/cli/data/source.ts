@@ -1,9 +1,9 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { ELEMENT_BYTES_MAX, EXPIRES_AT_MS_MAX } from "../../core/base/index.ts";
+import { ELEMENT_BYTES_MAX } from "../../core/base/index.ts";
 import { ITEM_PARTS_MAX, READ_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
 import { type Command, clockMs, firstError, isUnknownCommand, listOf } from "./replies.ts";
 import type { Store } from "./store.ts";
-import { bytesOfItem, type ChunkedValue, type Item, type Value, withFieldExpiry } from "./value.ts";
+import { bytesOfItem, type ChunkedValue, type Item, safeTime, type Value, withFieldExpiry } from "./value.ts";
 
 /** The result of one attempt to read a key. */
 export type Attempt =
@@ -37,9 +37,6 @@ export function fieldExpiryCommands(key: Uint8Array, fields: readonly Item[]): C
 
 /** What PEXPIRETIME, PTTL and HPEXPIRETIME return for a key or field that does not exist. */
 const MISSING = -2;
-
-/** Redis accepts times that neither sherd nor JSON can hold. They are more than 285,000 years away. */
-const safeTime = (ms: number): number => Math.min(ms, EXPIRES_AT_MS_MAX);
 
 /** Joins the fields of a hash with their replies to HPEXPIRETIME, and drops those that have expired meanwhile. */
 export const withExpiries = (fields: readonly Item[], expiries: readonly RespValue[]): Item[] =>

@@ -1,3 +1,4 @@
+import { EXPIRES_AT_MS_MAX } from "../../core/base/index.ts";
 import { CHUNK_BYTES, PART_COST_BYTES, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import { textOf } from "./replies.ts";
 import { Spool } from "./spool.ts";
@@ -28,6 +29,9 @@ export function itemsOf(type: ValueType, parts: readonly Uint8Array[]): Item[] {
 }
 
 export const partsPerItem = (type: ValueType): 1 | 2 => (type === "hash" || type === "zset" ? 2 : 1);
+
+/** Redis accepts times that neither sherd nor JSON can hold. They are more than 285,000 years away. */
+export const safeTime = (ms: number): number => Math.max(-EXPIRES_AT_MS_MAX, Math.min(ms, EXPIRES_AT_MS_MAX));
 
 /** When the field of a hash expires; 0 means never. */
 export const fieldExpiryOf = (field: Item): number => (field.length > 2 ? Number(textOf(field[2])) : 0);
