@@ -502,6 +502,9 @@ test.each([
   ["xread block 0 streams a 0", "xadd a 1 f v", "xadd a 2 f later"],
   ["xread block 0 streams a b $ $", "xadd a 1 f v", "xadd b 2 f later"],
   ["blpop a 0", "rpush a v", "rpush a later"],
+  ["blmove a b left left 0", "rpush a v", "rpush a later"],
+  ["blmove a {a}b left left 0", "rpush a v", "rpush a later"],
+  ["brpoplpush a a 0", "rpush a v", "rpush a later"],
 ])("%s stays blocked if SET replaces the key before the client is served", (line, add, addLater) => {
   const clients = block(shared, line);
   const writer = new Client(shared, 1);
@@ -510,6 +513,32 @@ test.each([
   writer.ask(`del ${addLater.split(" ")[1]}`, addLater);
   expect(repliesOf(shared, clients)[0]).toContain("later");
 });
+
+test.each(["b", "{a}b"])(
+  "BLMOVE fails if its destination %s has the wrong type, and the next client is served",
+  (key) => {
+    const clients = block(shared, `blmove a ${key} left left 0`, "blpop a 0");
+    new Client(shared, 2).ask(`set ${key} text`, "rpush a v");
+    expect(repliesOf(shared, clients)).toEqual([expect.stringContaining("WRONGTYPE"), '["a" "v"]']);
+  },
+);
+
+test.each(["{a}b", "b"])(
+  "a cached miss is invalidated if a transaction with %s creates and deletes the key",
+  (other) => {
+    const [listener, reader, writer] = [new Client(shared, 0), new Client(shared, 0), new Client(shared, 1)];
+    const id = listener.ask("client id");
+    listener.ask("subscribe __redis__:invalidate");
+    reader.ask(`client tracking on redirect ${id}`, "get a");
+    const invalidationsAfter = (...lines: readonly string[]): string[] => {
+      writer.ask("multi", ...lines, `set ${other} 1`, "exec");
+      shared.runFor(PROMPTLY_MS);
+      return listener.replies.slice(2);
+    };
+    expect(invalidationsAfter("del a")).toEqual([]);
+    expect(invalidationsAfter("set a 1", "del a")).toEqual([expect.stringContaining('["a"]')]);
+  },
+);
 
 test("XREAD fails at once if its key has the wrong type, or if an invalid ID follows $", () => {
   const client = new Client(shared, 0);

@@ -1,9 +1,19 @@
-import { assert, type Slot, u16At, u32At, withDatabaseNumber, withMultiSlotFlag } from "../../base/index.ts";
+import {
+  assert,
+  bytesEqual,
+  latin1Bytes,
+  type Slot,
+  u16At,
+  u32At,
+  withDatabaseNumber,
+  withMultiSlotFlag,
+} from "../../base/index.ts";
 import {
   AsyncReply,
   allCommands,
   type BlockingRequest,
   type CommandSpec,
+  commandByName,
   dependsOnTime,
   isWrite,
   keysOf,
@@ -23,6 +33,7 @@ import type { KeyspaceClient } from "./shards.ts";
 
 /** Poll ids have 48 bits. */
 const POLL_ID_MAX: number = 2 ** 48 - 1;
+const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
 
 /**
  * One client in a blocking command, such as BLPOP. Blocking is implemented by long polling:
@@ -107,7 +118,7 @@ class BlockedClient implements Poller {
       const isReplaced = this.#meansReplacedKey(reply);
       this.#hasCheckedTypes = true;
       // The replaced key may be another one than the offered key.
-      if (isReplaced && offer !== undefined && !this.#isOver && keysOf(this.#spec, args).length > 1)
+      if (isReplaced && offer !== undefined && !this.#isOver && args === this.#args && this.#blocking.keys.length > 1)
         return this.#attempt(this.#blocking.from(offer.at, offer.countMax), offer);
       // The leader withdraws an offer when it sees the command in its log. It does not see a command that has failed,
       // or one that the coordinator has run, so such an offer must be released explicitly. The same goes for idle
@@ -116,25 +127,37 @@ class BlockedClient implements Poller {
         offer?.release();
       if (this.#isOver) return;
       if (isWrite(this.#spec)) this.#recordWrite(args, isCoordinated);
-      if (reply.type !== "nil" && reply.type !== "nilArray" && !isReplaced) this.#finish(reply);
-      else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
-      else if (this.#hasTimedOut) this.#finish(NIL_ARRAY);
-      else {
-        if (this.#ownerChanges !== this.#all.node.ownerChanges) this.#dropPolls();
-        this.#polls ??= new ShardPolls(this.#all.node, () => this.#all.nextPollId(), this, this.#blocking);
-        this.#polls.renew();
-      }
+      if (isReplaced) this.#checkDestination();
+      else if (reply.type === "nil" || reply.type === "nilArray") this.#wait();
+      else this.#finish(reply);
     });
   }
 
-  /**
-   * As in Redis, a client stays blocked if its key gets a value of another type. The exceptions are XREADGROUP, and a
-   * command with a destination key, which may be the cause of the error.
-   */
+  /** As in Redis, a client stays blocked if its key gets a value of another type. The exception is XREADGROUP. */
   #meansReplacedKey(reply: Reply): boolean {
     if (!this.#hasCheckedTypes || reply.type !== "error" || reply.kind !== "WRONGTYPE") return false;
-    const { keys, keyConditions } = this.#blocking;
-    return keyConditions?.every(servesAllWaiters) ?? keysOf(this.#spec, this.#args).length === keys.length;
+    return this.#blocking.keyConditions?.every(servesAllWaiters) ?? true;
+  }
+
+  /** WRONGTYPE does not name its key. BLMOVE must fail if it is the destination, and otherwise stays blocked. */
+  #checkDestination(): void {
+    const { keys } = this.#blocking;
+    const destination = keysOf(this.#spec, this.#args)[keys.length];
+    if (destination === undefined || keys.some((key) => bytesEqual(key, destination))) return this.#wait();
+    this.#execute(LLEN, [destination], (reply) => {
+      if (this.#isOver) return;
+      if (reply.type === "error") this.#finish(reply);
+      else this.#wait();
+    });
+  }
+
+  /** Continues after an attempt that has found nothing. */
+  #wait(): void {
+    if (this.#unblocked !== undefined) return this.#finish(this.#unblocked);
+    if (this.#hasTimedOut) return this.#finish(NIL_ARRAY);
+    if (this.#ownerChanges !== this.#all.node.ownerChanges) this.#dropPolls();
+    this.#polls ??= new ShardPolls(this.#all.node, () => this.#all.nextPollId(), this, this.#blocking);
+    this.#polls.renew();
   }
 
   #dropPolls(): void {
