@@ -180,9 +180,11 @@ describe.each(LEVELS_WITH_COLLECTIONS.slice(-scaled(1)))("at format level %i", (
     for (const template of linesOf(family.writes)) {
       expect(isAdmitted(template.split(" ")), template).toBe(true);
       const shard = new Shard(level);
-      const initial = (): void => shard.run(`del K D; ${family.setup}`);
-      initial();
+      shard.run(`${family.setup}; copy K {ccg}initial`);
+      const initial = (): void => shard.run("del K D; copy {ccg}initial K");
       const unchanged = shard.contents();
+      initial();
+      expect(shard.contents()).toBe(unchanged);
       for (const write of withEachExtreme(template).filter((line) => isAdmitted(line.split(" "), level))) {
         const runOnce = (): void => {
           shard.run(write);

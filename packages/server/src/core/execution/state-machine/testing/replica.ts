@@ -218,12 +218,13 @@ export class Replica {
 
   /** Checks that later writes have not changed any reply. */
   expectRepliesToStay(): void {
-    for (const { reply, text } of this.#given) expect(shown(reply)).toBe(text);
+    expect(this.#given.map(({ reply }) => shown(reply))).toEqual(this.#given.map(({ text }) => text));
   }
 
   /** A command that runs again after a crash must give the same reply. */
   #recordReply(position: string, reply: string): void {
-    expect(this.replies.get(position) ?? reply).toBe(reply);
+    const earlier = this.replies.get(position);
+    if (earlier !== undefined) expect(earlier).toBe(reply);
     this.replies.set(position, reply);
   }
 
