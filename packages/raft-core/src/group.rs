@@ -120,6 +120,7 @@ impl Group {
     // --- time and elections
 
     pub fn tick(&mut self) {
+        self.history.tick();
         let raft = &self.raw_node.raft;
         let is_leader = guards::is_leader(raft);
         let election_due = !is_leader && raft.election_elapsed + 1 >= raft.randomized_election_timeout();

@@ -29,9 +29,15 @@ pub enum Verdict<'a> {
 pub struct HistoryCheck {
     /// The term and the number of consecutive doubtful appends.
     doubtful: (u64, usize),
+    /// The ticks that must pass before another doubtful append counts.
+    pause_ticks: usize,
 }
 
 impl HistoryCheck {
+    pub fn tick(&mut self) {
+        self.pause_ticks = self.pause_ticks.saturating_sub(1);
+    }
+
     /// The message must have passed `inbound::is_valid`.
     pub fn check<'a>(&mut self, raft: &Raft<GroupStorage>, m: &'a Message) -> Verdict<'a> {
         // raft-rs does not act on the contents of a message from an earlier term.
@@ -78,8 +84,13 @@ impl HistoryCheck {
         entry.map_or(Verdict::Consistent, Verdict::Compare)
     }
 
-    /// Counts a doubtful append. A leader repeats an unanswered probe once per heartbeat.
+    /// Counts a doubtful append, but at most one per heartbeat interval. A leader repeats an unanswered probe after
+    /// every ReadIndex round too, so a link that has stalled can deliver any number of old copies at once.
     fn persists(&mut self, raft: &Raft<GroupStorage>, m: &Message) -> bool {
+        if self.pause_ticks > 0 {
+            return false;
+        }
+        self.pause_ticks = raft.heartbeat_timeout();
         let (term, count) = self.doubtful;
         self.doubtful = (m.term, if term == m.term { count + 1 } else { 1 });
         self.doubtful.1 * raft.heartbeat_timeout() > DOUBTFUL_ELECTION_TIMEOUTS * raft.election_timeout()

@@ -16,3 +16,11 @@ for (const name of readdirSync(folder)) {
     expect(runTranscript(expected, { externalPayloadBytesMin: 1 }).actual, "with all data kept outside").toBe(actual);
   });
 }
+
+test("a repeated old append shows a split only if it keeps arriving for several election timeouts", () => {
+  const start = "bootstrap 1 2 3\nquietly campaign 1\nquietly propose 1 apple\nquietly tick 1 2\n";
+  const append = "forge 1->2 Append term=2 index=1 logTerm=1 commit=2\n";
+  const outputOf = (step: string): string => runTranscript(`${start}${step.repeat(120)}----\nok\n`).actual;
+  expect(outputOf(append).includes("has diverged")).toBe(false);
+  expect(outputOf(`${append}tick 2 1\n`)).toContain("has diverged");
+});
