@@ -13,6 +13,7 @@ import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
+import { sessionOpenedAtOldOwner } from "./bugs/move-bugs.ts";
 import { Commits } from "./lost-quorum/commits.ts";
 import { RecoveryOperator } from "./lost-quorum/operator.ts";
 import type { SimHost } from "./node/index.ts";
@@ -470,6 +471,16 @@ describe("while a slot moves", () => {
     startMove(scenario);
     awaitHandover(scenario);
     expect(firstUse(client, open(client))).toMatch(/OK$/);
+  });
+
+  test("that session is unknown if a deliberate bug lets the old owner open it", () => {
+    const undo = sessionOpenedAtOldOwner.patch?.();
+    onTestFinished(() => void undo?.());
+    const scenario = threeShards();
+    const client = new Client(scenario, 0);
+    startMove(scenario);
+    awaitHandover(scenario);
+    expect(firstUse(client, open(client))).toContain("SESSIONUNKNOWN");
   });
 
   test("a session of the new owner works through a node that still routes to the old one", () => {

@@ -1,5 +1,12 @@
-import { concatBytes } from "sherd/core/base";
-import { PageGarbage, RowContext, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
+import { concatBytes, withMultiSlotFlag } from "sherd/core/base";
+import {
+  Opcode,
+  PageGarbage,
+  RowContext,
+  SessionFeature,
+  SlotMoveFeature,
+  SlotOwnership,
+} from "sherd/core/execution/state-machine";
 import { SlotExport } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -26,6 +33,14 @@ const currentMapAsked: Sabotage = {
     return node;
   },
 };
+
+/** A shard opens a client's session although the handover of its slot has already copied the sessions. */
+export const sessionOpenedAtOldOwner: Sabotage = patched(SessionFeature, ({ before }) => ({
+  before(command) {
+    if (command.opcode === Opcode.sessionOpen) Object.assign(command, { slot: withMultiSlotFlag(command.slot) });
+    return before.call(this, command);
+  },
+}));
 
 /** Without fuzzing clients, a run has more moves. */
 const MOVES = { profile: "moves", commandNames: [], startsNew: true } as const;

@@ -72,6 +72,7 @@ export { LogTimeRepair } from "./features/log-time-repair.ts";
 export { ParticipantFeature } from "./features/participant.ts";
 export { encodeLeases } from "./features/read-leases.ts";
 export { RecoveryFeature } from "./features/recovery.ts";
+export { SessionFeature } from "./features/sessions.ts";
 export { SlotMoveFeature } from "./features/slot-moves.ts";
 export { forcedTermOf, makeOnlyVoter } from "./forced-term.ts";
 export {
