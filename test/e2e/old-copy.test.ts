@@ -73,6 +73,9 @@ test("after a copy has formed a quorum with a lagging node, the status says so, 
   const status = sherd("status", "--http-port", String(cluster.node(lagging).httpPort));
   expect(status.stdout).toMatch(/SHERD_REPLICA_DIVERGED.*sherd export FILE --data/);
   expect(status.status).toBe(1);
+  await cluster.kill(restored);
+  const plan = sherd("cluster", "recover", "--lost", restored, "--http-port", String(cluster.node(lagging).httpPort));
+  expect(plan.stdout).toContain(`WARNING: ${intact} has a diverged replica of shard 1`);
   await cluster.kill(intact);
   const file = join(cluster.data, "saved.jsonl");
   expect(sherd("export", file, "--data", cluster.dataOf(intact))).toMatchObject({ status: 0 });

@@ -31,7 +31,7 @@ function rowOf(map: ClusterMap, groupPlan: GroupPlan): string[] {
   ];
 }
 
-export function describePlan({ before, lost, groups }: RecoveryPlan): string {
+export function describePlan({ before, lost, groups, diverged }: RecoveryPlan): string {
   const names = lost.map(({ name }) => name).join(", ");
   const mayLoseKeys = ({ group, kind }: GroupPlan): boolean =>
     kind !== "intact" && group !== META_GROUP && group !== before.coordinator;
@@ -48,6 +48,10 @@ export function describePlan({ before, lost, groups }: RecoveryPlan): string {
       : []),
     "All surviving nodes restart, and refuse clients until the recovery is complete.",
     `The data directories of ${names} can never be used in this cluster again.`,
+    ...diverged.map(
+      ({ group, node }) =>
+        `WARNING: ${before.nodes.get(node)?.name ?? node} has a diverged replica of shard ${nameOf(before, group)}. Only one of the two histories is kept, so more may be lost than the table shows. First stop the survivors, and export each one separately with \`sherd export FILE --data DIRECTORY\`.`,
+    ),
     "",
   ].join("\n");
 }

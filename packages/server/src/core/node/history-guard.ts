@@ -52,7 +52,7 @@ export class HistoryGuard {
     if (detail !== undefined) this.#stop(replica, utf8(detail));
   }
 
-  /** The WAL cannot drop a diverged replica's entries, or any later segment. The node exits before that fills the disk. */
+  /** A diverged replica's entries block the WAL's truncation if they are too large to rewrite. That must not fill the disk. */
   tick(): void {
     const { env, log } = this.#options;
     for (const { group, stopped } of this.#diverged) {

@@ -45,6 +45,7 @@ export function surveyReplica(log: Log, replica: Replica, commit: Index, isHalte
     hasPendingChange: isHalted && canVote && hasPendingChange(log, replica),
     hasRows,
     canVote,
+    ...(replica.hasDiverged && { hasDiverged: true }),
     keys: replica.keys,
     logTimeMs: applied.logTimeMs,
   };

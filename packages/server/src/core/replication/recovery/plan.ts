@@ -42,6 +42,8 @@ export interface RecoveryPlan {
   readonly map: ClusterMap;
   readonly lost: readonly NodeInfo[];
   readonly groups: readonly GroupPlan[];
+  /** The survivors' diverged replicas. The recovery may delete them, or the replicas that have the other history. */
+  readonly diverged: readonly Survivor[];
 }
 
 /** Raft's order of logs: by the term of the last entry, and then by its index. */
@@ -169,7 +171,8 @@ export function planRecovery(
     isRunning: true,
     emptied: before.recovery?.isRunning === true ? before.recovery.emptied : [],
   };
-  return { before, map: { ...changeMembers(base, change, version), recovery }, lost, groups };
+  const diverged = groups.flatMap(({ group }) => survivorsOf(surveys, group)).filter((one) => one.hasDiverged === true);
+  return { before, map: { ...changeMembers(base, change, version), recovery }, lost, groups, diverged };
 }
 
 /** The coordinator completes a recovery, so a cluster that has none yet gets one. */
