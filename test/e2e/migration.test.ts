@@ -39,6 +39,13 @@ const copyArguments = (source: RedisServer): string[] =>
     join(source.directory, "spool"),
   );
 
+/** Writes an append-only file, and returns a function that imports it as the user `importer`. */
+function importerOf(lines: readonly string[]) {
+  const file = join(cluster.directory, "appendonly.aof");
+  writeFileSync(file, Buffer.concat(lines.map((line) => Buffer.from(encodeCommand(line.split(" "))))));
+  return () => sherd("import", file, "--port", `${port}`, "--user", "importer", "--password", "secret");
+}
+
 withValkey("a copy stores true expiry times, and expiry is visibly suspended until --finish", async () => {
   const source = await startRedis("valkey-server", [
     "--repl-diskless-sync-delay",
@@ -74,9 +81,33 @@ withValkey("a copy stores true expiry times, and expiry is visibly suspended unt
   expect(await askAll(node, "EXISTS overdue", "EXPIRE k 86400 GT", "SHERD.EXPIRY STATUS")).toEqual([0, 1, []]);
   await eventually("active expiry", 20_000, async () => (await ask(node, "DBSIZE")) === 1 || undefined);
 
+  // The import skips `overdue`, so the copier must not continue from the backup's checkpoint.
   await ask(node, "FLUSHALL");
+  await ask(node, "SHERD.EXPIRY SUSPEND");
   expect(await sherd("import", file, "--port", `${port}`)).toMatchObject(exits(0, /taken during a migration/));
-  expect(await sherd(...copyArguments(source), "--follow")).toMatchObject(exits(2, /no longer suspended/));
+  expect(await askAll(node, "KEYS *", "PEXPIRETIME k")).toEqual([["k"], SOON_MS]);
+});
+
+withValkey("the copier does not hold up the source's shutdown", async () => {
+  const source = await startRedis("valkey-server", ["--repl-diskless-sync-delay", "0", "--shutdown-timeout", "100"]);
+  const copier = new SherdProcess([...copyArguments(source), "--follow"]);
+  onTestFinished(async () => void (await copier.signal("SIGKILL")));
+  await eventually("the copy", PATIENCE_MS, async () => (await ask(node, "DBSIZE")) === 1 || undefined);
+  await ask(source.connection, "SET last 1");
+  const closed = expect(ask(source.connection, "SHUTDOWN")).rejects.toThrow();
+  await expect.poll(() => copier.output).toMatch(/connection is lost/);
+  await closed;
+  expect(await ask(node, "GET last")).toBe("1");
+});
+
+test("an import that is refused leaves expiry on, and one that fails says that it is suspended", async () => {
+  const run = importerOf(["SET a 1", "LPUSH b 1"]);
+  await askAll(node, "ACL SETUSER importer on >secret ~* +@all -lpush", "SET foreign 1");
+  expect(await run()).toMatchObject(exits(2, /must be empty/));
+  expect(await askAll(node, "DEL foreign", "SHERD.EXPIRY STATUS")).toEqual([1, []]);
+  expect(await run()).toMatchObject(exits(2, /Expiry stays suspended.*SHERD.EXPIRY RESUME/));
+  await ask(node, "SHERD.EXPIRY RESUME");
+  expect(await run()).toMatchObject(exits(2, /no longer suspended/));
 });
 
 withValkey("--start-over keeps the target's keys if the source refuses PSYNC", async () => {
@@ -96,12 +127,8 @@ test.each([
     ...["HPEXPIREAT h 1000 FIELDS 1 near", `HPEXPIREAT h ${SOON_MS} LT FIELDS 3 far near none`],
     `HPEXPIREAT h ${SOON_MS + 1} GT FIELDS 2 near kept`,
   ];
-  const file = join(cluster.directory, "appendonly.aof");
-  writeFileSync(file, Buffer.concat(lines.map((line) => Buffer.from(encodeCommand(line.split(" "))))));
   await ask(node, `ACL SETUSER importer on >secret ~* +@all ${rule}`);
-  expect(await sherd("import", file, "--port", `${port}`, "--user", "importer", "--password", "secret")).toMatchObject(
-    exits(0, output),
-  );
+  expect(await importerOf(lines)()).toMatchObject(exits(0, output));
   expect(await askAll(node, "GET renewed", "PEXPIRETIME renewed", "EXISTS gone")).toEqual(["2", SOON_MS, 0]);
   expect(await ask(node, "HPEXPIRETIME h FIELDS 4 far near none kept")).toEqual([
     SOON_MS,

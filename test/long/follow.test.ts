@@ -1,5 +1,5 @@
-import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { execFile, spawn } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -414,3 +414,59 @@ test.skipIf(!(await historyHasRelease()))(
     }
   },
 );
+
+test.each(REDIS_PROGRAMS)("FAILOVER and Sentinel promote the real replica of %s", async (program) => {
+  const [first, second] = [await startRedis(program, SOURCE_OPTIONS), await startRedis(program, SOURCE_OPTIONS)];
+  const followUntil = async (master: RedisServer, count: string): Promise<SherdProcess> => {
+    const copier = startCopier(master);
+    await whileCopying(copier, async () => /following/.test(copier.output));
+    await ask(master.connection, "INCR n");
+    await whileCopying(copier, async () => (await ask(node, "GET n")) === count);
+    return copier;
+  };
+  // FAILOVER takes the first replica that has caught up, so the copier connects first.
+  let copier = await followUntil(first, "1");
+  await ask(second.connection, `REPLICAOF 127.0.0.1 ${first.port}`);
+  await untilReplicated(first, second);
+  await ask(first.connection, "INCR n");
+  await untilReply(first.connection, "WAIT 2 1000", /^2$/);
+  await ask(first.connection, "FAILOVER");
+  await untilReply(second.connection, "ROLE", /^master/);
+  await copier.signal("SIGKILL");
+  copier = await followUntil(second, "3");
+  await untilReplicated(second, first);
+
+  const [sentinelPort] = (await freePorts(1)) as [number];
+  const file = join(first.directory, "sentinel.conf");
+  writeFileSync(file, `port ${sentinelPort}\nbind 127.0.0.1\nsentinel monitor source 127.0.0.1 ${second.port} 1\n`);
+  const child = spawn(program, [file, "--sentinel"], { stdio: "ignore" });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const sentinel = await eventually("Sentinel", PATIENCE_MS, () =>
+    RespConnection.open({ host: "127.0.0.1", port: sentinelPort }).catch(() => undefined),
+  );
+  onTestFinished(() => sentinel.destroy());
+  await untilReply(sentinel, "SENTINEL REPLICAS source", /master-link-status,ok/);
+  console.log(String(await ask(sentinel, "SENTINEL REPLICAS source")).match(/(name|flags),[^,]*,[^,]*/g));
+  expect(await ask(sentinel, "SENTINEL FAILOVER source")).toBe("OK");
+  await untilReply(sentinel, "SENTINEL GET-MASTER-ADDR-BY-NAME source", new RegExp(`,${first.port}$`));
+  await copier.signal("SIGKILL");
+  expect(String(await ask(first.connection, "ROLE"))).toMatch(/^master/);
+});
+
+test("an export of stopped nodes has the overdue keys and fields of a suspended database only", async () => {
+  const own = await TestCluster.start();
+  const connection = await RespConnection.open({ host: "127.0.0.1", port: own.firstNode.respPort });
+  onTestFinished(() => connection.destroy());
+  for (const line of [
+    ...["SHERD.EXPIRY SUSPEND 0", "SET overdue 1 PXAT 1000", "HSETEX h PXAT 1000 FIELDS 1 late 1", "SWAPDB 0 1"],
+    "SET gone 1 PX 1",
+  ])
+    await ask(connection, line);
+  await own.killAll();
+  const file = join(own.directory, "export.jsonl");
+  const directories = own.names.flatMap((name) => ["--data", own.dataOf(name)]);
+  expect(await sherd("export", file, ...directories)).toMatchObject(exits(0, /suspended in database 1,/));
+  const text = readFileSync(file, "utf8");
+  for (const part of ['"expirySuspended":[1]', '"overdue"', '"late"']) expect(text).toContain(part);
+  expect(text).not.toContain('"gone"');
+});

@@ -268,7 +268,9 @@ test("deleted pods keep the quorum, but do not delay uninstalling", { timeout: 5
   expect(await Promise.all([second, pods.child(2).signal("SIGTERM")])).toEqual([clean, clean]);
 });
 
-test("one alert fires for a pod that is down, and one for a pod that is no target", async ({ skip }) => {
+test("one alert fires for a pod that is down, for a pod that is no target, and for suspended expiry", async ({
+  skip,
+}) => {
   if (!hasHelm || (await run("promtool", ["--version"])).code !== 0) skip("not run: it needs helm and promtool");
   const [{ relabelings }] = ((await render(...SECURE, ...MONITOR))["ServiceMonitor"] as Manifest).spec.endpoints;
   const added = relabelings.map(({ targetLabel, replacement }) => `${targetLabel}="${replacement}"`);
@@ -288,6 +290,15 @@ test("one alert fires for a pod that is down, and one for a pod that is no targe
   const tests = [
     scenario("SherdNodeDown", link, `up{${labels}}`, 'up{job="other"}'),
     scenario("SherdNodeMissing", link),
+    {
+      interval: "1m",
+      input_series: [{ series: `sherd_expiry_suspended_databases{${labels}}`, values: "16+0x65 0+0x5" }],
+      promql_expr_test: ["55m", "65m", "70m"].map((time) => ({
+        expr: 'count(ALERTS{alertname="SherdExpirySuspended",alertstate="firing"})',
+        eval_time: time,
+        exp_samples: time === "65m" ? [{ labels: "{}", value: 1 }] : [],
+      })),
+    },
   ];
   const file = join(newDirectory(), "alerts.json");
   writeFileSync(

@@ -90,7 +90,7 @@ async function importKeys(
   read: (handlers: ExportHandlers) => Promise<ExportSummary>,
   label: string,
 ): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+  const [data, replay] = [await import("./data/index.ts"), await import("./replay/index.ts")];
   let progress = startProgress("import", undefined);
   try {
     const writer = await data.Writer.open(store, existingOf(options));
@@ -103,7 +103,7 @@ async function importKeys(
         progress = startProgress("import", keys);
       },
       async take(records) {
-        await writer.take(records);
+        await writer.take(records.filter((record) => !replay.isSuspendedCheckpoint(record)));
         done += records.length;
         progress.update(done);
       },

@@ -171,7 +171,9 @@ async function claimAll(target: Store): Promise<CheckpointKey[]> {
   const first = new CheckpointKey(target, "0");
   const masters = (await first.claim())?.source?.masters;
   if (masters === undefined)
-    throw stopped(`${target.name} has no copy to finish. It is finished already, or was never started with --follow.`);
+    throw stopped(
+      `${target.name} has no copy to finish. It is finished already, was never started with --follow, or its keys were deleted. If \`sherd status\` still reports suspended expiry, send SHERD.EXPIRY RESUME.`,
+    );
   const others = Array.from({ length: masters - 1 }, (_, at) => new CheckpointKey(target, String(at + 1)));
   for (const key of others) await key.claim();
   return [first, ...others];
@@ -198,6 +200,7 @@ async function withFollowers(
     body(followers, signal),
     repeat(() => options.onStatus(named.map(({ name, follower }) => `${name}: ${follower.status}`))),
     repeat(() => masters?.refresh()),
+    ...followers.map((follower) => repeat(() => follower.allowShutdown())),
   ];
   try {
     await Promise.race([...runs, ...others]);
@@ -230,6 +233,7 @@ function followerOf(
   const access = masters && {
     address: () => ({ ...masters.store.address, ...masters.list[index]?.address }),
     state: () => masters.stateOf(index),
+    isShuttingDown: () => masters.isShuttingDown(index),
   };
   const spool = new StreamSpool(join(options.spoolDirectory, `master-${index}`));
   const scope = { only, slots: slotsOfLayout(source.layout) };

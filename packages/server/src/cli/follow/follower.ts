@@ -21,10 +21,11 @@ const RECONNECT_DELAY_MS = 200;
 const SNAPSHOT_DELAY_MS = 2_000;
 const SNAPSHOT_DELAY_MS_MAX = 60_000;
 
-/** Both refer to the current master, which a failover changes. */
+/** All refer to the current master, which a failover changes. */
 interface MasterAccess {
   address(): RespAddress;
   state(): Promise<MasterState>;
+  isShuttingDown(): Promise<boolean>;
 }
 
 export interface FollowerOptions extends ApplierOptions {
@@ -162,9 +163,14 @@ export class Follower {
     this.#applying = { applier, stop };
   }
 
+  /** Call this regularly. A master that shuts down pauses its clients until the stream's last byte is acknowledged. */
+  async allowShutdown(): Promise<void> {
+    if (this.isStreaming && (await this.#options.master?.isShuttingDown())) this.#acknowledge(true);
+  }
+
   /** Until the snapshot has been loaded, the target may lack any write. */
-  #acknowledge(): void {
-    if (this.isStreaming) this.#link?.acknowledge(this.appliedOffset ?? 0);
+  #acknowledge(isExact = false): void {
+    if (this.isStreaming) this.#link?.acknowledge(this.appliedOffset ?? 0, isExact);
   }
 
   async #awaitRetry(error: unknown): Promise<void> {

@@ -168,11 +168,12 @@ export class MasterLink {
   /**
    * The master drops a replica that does not call this regularly. It is told one byte less than the offset, because
    * FAILOVER chooses any replica that has acknowledged the whole stream. WAIT still counts this replica: it appends a
-   * REPLCONF GETACK to the stream, and waits only for the bytes before that.
+   * REPLCONF GETACK to the stream, and waits only for the bytes before that. SHUTDOWN waits for the whole stream,
+   * so a master that is shutting down is told the exact offset.
    */
-  acknowledge(offset: number): void {
+  acknowledge(offset: number, isExact: boolean): void {
     if (this.#socket.writable && !this.#socket.writableNeedDrain)
-      this.#socket.write(encodeCommand(["REPLCONF", "ACK", String(Math.max(0, offset - 1))]));
+      this.#socket.write(encodeCommand(["REPLCONF", "ACK", String(isExact ? offset : Math.max(0, offset - 1))]));
   }
 
   close(): void {

@@ -88,10 +88,21 @@ export class Masters {
   }
 
   async #slotsAt(address: Address): Promise<readonly SlotRange[] | undefined> {
+    const reply = await this.#askOnce(address, ["CLUSTER", "SLOTS"]);
+    const ranges = reply === undefined ? undefined : parseClusterSlots(reply, address.host);
+    return typeof ranges === "string" ? undefined : ranges;
+  }
+
+  /** Whether the master waits for its replicas before it exits. */
+  async isShuttingDown(index: number): Promise<boolean> {
+    const reply = await this.#askOnce((this.list[index] as Master).address, ["INFO", "server"]);
+    return reply !== undefined && infoField(reply, "shutdown_in_milliseconds") !== undefined;
+  }
+
+  /** Returns undefined if the server does not answer. */
+  async #askOnce(address: Address, command: readonly string[]): Promise<RespValue | undefined> {
     try {
-      const reply = await this.store.withConnection(address, (connection) => connection.call(["CLUSTER", "SLOTS"]));
-      const ranges = parseClusterSlots(reply, address.host);
-      return typeof ranges === "string" ? undefined : ranges;
+      return await this.store.withConnection(address, (connection) => connection.call(command));
     } catch (error) {
       if (error instanceof ClientError) return undefined;
       throw error;

@@ -2,10 +2,19 @@ import { randomUUID } from "node:crypto";
 import { ClientError, encodeCommand, type RespConnection, RespError, type RespValue, SLOT_COUNT } from "@sherd/client";
 import { z } from "zod";
 import { SherdError } from "../../core/base/index.ts";
-import { type Command, firstError, keyInSlot, listOf, outageOf, type Store, textOf } from "../data/index.ts";
+import {
+  type Command,
+  type DataRecord,
+  firstError,
+  keyInSlot,
+  listOf,
+  outageOf,
+  type Store,
+  textOf,
+} from "../data/index.ts";
 import { sentence } from "../target/types.ts";
 import type { ExpiryMode } from "./held-ttls.ts";
-import { CHECKPOINT_PREFIX } from "./scope.ts";
+import { CHECKPOINT_PREFIX, isCheckpointKey } from "./scope.ts";
 
 /** The progress of a replay, which is stored in the target. */
 export interface Checkpoint {
@@ -54,6 +63,13 @@ const CHECKPOINT: z.ZodType<Checkpoint> = z.object({
     })
     .optional(),
 });
+
+/**
+ * An import must skip such a checkpoint. It also skips the keys whose time has passed, so a replay that continued from
+ * there would lose those that the source has renewed. A checkpoint with held times is still needed to release them.
+ */
+export const isSuspendedCheckpoint = ({ key, value }: DataRecord): boolean =>
+  isCheckpointKey(key) && value instanceof Uint8Array && textOf(value).includes('"held":"suspended"');
 
 /** A command with the database of the target that it runs in. */
 export interface TargetCommand {

@@ -121,16 +121,6 @@ export async function replayFile(
   const earlier = await key.claim();
   if (earlier === undefined) {
     await mustBeEmpty(store, options.scope, "The commands of an append-only file would change or delete its keys.");
-    const phase = found.snapshot === undefined ? "replaying" : "loading";
-    await key.commit({
-      run: found.digest,
-      phase,
-      keys: 0,
-      offset: 0,
-      database: 0,
-      held: await suspendExpiry(store, options.scope, options.notify),
-      omissions: 0,
-    });
   } else if (earlier.run !== found.digest) {
     const detail = `${store.name} has a part of another append-only file, or the file has changed. Import that file again, or delete all keys with FLUSHALL first.`;
     throw new SherdError("SHERD_REPLAY_STOPPED", detail);
@@ -139,9 +129,21 @@ export async function replayFile(
     if (lost !== undefined)
       throw new SherdError("SHERD_REPLAY_STOPPED", `${lost} Delete all keys with FLUSHALL, and import the file again.`);
   }
-  if (key.current?.phase !== "releasing") await applyFile(key, new ByteStream(input.open()), found, options);
-  const { held, omissions } = key.current as Checkpoint;
-  await resumeExpiry(store, options.scope, [held]);
+  const held = earlier?.held ?? (await suspendExpiry(store, options.scope, options.notify));
+  try {
+    const phase = found.snapshot === undefined ? "replaying" : "loading";
+    if (earlier === undefined)
+      await key.commit({ run: found.digest, phase, keys: 0, offset: 0, database: 0, held, omissions: 0 });
+    if (key.current?.phase !== "releasing") await applyFile(key, new ByteStream(input.open()), found, options);
+    await resumeExpiry(store, options.scope, [(key.current as Checkpoint).held]);
+  } catch (error) {
+    if (held === "suspended")
+      options.notify(
+        `Expiry stays suspended at ${store.name}, so that the same command can continue the import. To abandon it, send FLUSHALL and SHERD.EXPIRY RESUME.\n`,
+      );
+    throw error;
+  }
+  const { omissions } = key.current as Checkpoint;
   await key.commit(undefined);
   return omissions;
 }

@@ -11,7 +11,7 @@
  *
  * It does not connect to the source, or parse options.
  */
-export { type Checkpoint, CheckpointKey, type SourcePart } from "./checkpoint.ts";
+export { type Checkpoint, CheckpointKey, isSuspendedCheckpoint, type SourcePart } from "./checkpoint.ts";
 export { type ExpiryMode, releasedTime } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";

@@ -57,7 +57,7 @@ export async function describeLostSuspension(
   const reply = await target.call(ANY_KEY, ["SHERD.EXPIRY", "STATUS"]);
   if (reply instanceof RespError) throw failure("reading the state of expiry", target, reply);
   if (only === undefined ? listOf(reply).length === DATABASES : listOf(reply).includes(only.to)) return undefined;
-  return `Expiry is no longer suspended at ${target.name}, so it may lack keys whose TTL the source has renewed. Somebody has resumed expiry, or the keys were restored from a backup.`;
+  return `Expiry is no longer suspended at ${target.name}, so it may lack keys whose TTL the source has renewed.`;
 }
 
 /** Lets keys expire at their real times. `modes` has one item for each checkpoint. It can be repeated. */

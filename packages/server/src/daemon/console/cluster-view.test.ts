@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type NodeId, term } from "../../core/base/index.ts";
 import type { GroupStatus, NodeApi } from "../../core/node/index.ts";
+import { findProblems } from "../../core/node/status/problems.ts";
 import { idleStatusModel } from "../../core/node/testing/status-model.ts";
 import { Role } from "../../core/raft/index.ts";
 import { membersOf } from "../../core/replication/cluster/index.ts";
@@ -52,4 +53,24 @@ test("a node of an older release is not mistaken for a dead one, and no lag is i
   ]);
   const led = view.groups.filter(({ leader }) => leader === "node-2");
   expect(new Set(led.flatMap(({ replicas }) => replicas.map(({ lag }) => lag)))).toEqual(new Set([undefined]));
+});
+
+test("suspended expiry is one warning for all nodes", () => {
+  const problems = findProblems({ ...node.inspect(), expirySuspended: 0b100 }).filter(
+    ({ kind }) => kind === "expiry-suspended",
+  );
+  const reportOf = (id: NodeId): StatusReport => ({
+    ...statusOf(map, id, healthy),
+    problems,
+    version: "1",
+    uptimeMs: 0,
+    clients: 0,
+  });
+  expect(clusterViewOf(node, new Map(ids.map((id) => [id, reportOf(id)])), 0).findings).toEqual([
+    {
+      severity: "warning",
+      text: expect.stringMatching(/^node-1, node-2 and node-3: expiry is suspended in database 2 /),
+      advice: expect.stringMatching(/^Finish the migration/),
+    },
+  ]);
 });

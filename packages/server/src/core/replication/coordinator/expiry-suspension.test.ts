@@ -80,3 +80,10 @@ test("a shard that had no slots adopts the state of the source", () => {
   moveAllTo(1);
   expect(cluster.direct("exists a")).toBe("0");
 });
+
+test("a coordinator that reaches no shard does not report that expiry has resumed", () => {
+  const cluster = suspended();
+  for (const group of [1, 2]) cluster.failures.set(groupId(group), () => "CLUSTERDOWN");
+  cluster.failOver();
+  expect(coordinate(cluster, "status")).toEqual([expect.stringMatching(/CLUSTERDOWN/)]);
+});
