@@ -122,9 +122,14 @@ test.each([
   ["-sherd.expiry", /cannot suspend expiry/],
 ])("an append-only file keeps renewed and conditional TTLs for a user with %s", async (rule, output) => {
   const lines = [
-    ...["SET renewed 1 PXAT 1000", "INCR renewed", `PEXPIREAT renewed ${SOON_MS}`, "SET gone 1 PXAT 1000"],
-    ...["HSET h far 1 near 1 none 1 kept 1", `HPEXPIREAT h ${IN_100_YEARS_MS} FIELDS 2 far kept`],
-    ...["HPEXPIREAT h 1000 FIELDS 1 near", `HPEXPIREAT h ${SOON_MS} LT FIELDS 3 far near none`],
+    "SET renewed 1 PXAT 1000",
+    "INCR renewed",
+    `PEXPIREAT renewed ${SOON_MS}`,
+    "SET gone 1 PXAT 1000",
+    "HSET h far 1 near 1 none 1 kept 1",
+    `HPEXPIREAT h ${IN_100_YEARS_MS} FIELDS 2 far kept`,
+    "HPEXPIREAT h 1000 FIELDS 1 near",
+    `HPEXPIREAT h ${SOON_MS} LT FIELDS 3 far near none`,
     `HPEXPIREAT h ${SOON_MS + 1} GT FIELDS 2 near kept`,
   ];
   await ask(node, `ACL SETUSER importer on >secret ~* +@all ${rule}`);

@@ -22,7 +22,11 @@ test.each([
     },
   });
   onTestFinished(() => server.stop());
-  const address = { host, port: server.port, tls: { ca: authority.text, checkServerIdentity: () => undefined } };
+  const address = {
+    host,
+    port: server.port,
+    tls: { ca: Buffer.from(authority.text), checkServerIdentity: () => undefined },
+  };
   (await RespConnection.open(address)).destroy();
   const link = new MasterLink(address);
   onTestFinished(() => link.close());
