@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespError } from "@sherd/client";
@@ -65,31 +65,73 @@ test("a node with a nearly full disk refuses writes that add data, accepts delet
   expect(await again.call(bytes("before"), ["GET", "before"])).toBeNull();
 });
 
-test("a nearly full disk survives a flood of refused scripts, and gets the space of scattered deletes back", async (context) => {
-  const disk = mountTmpfs(1024 * MIB);
-  if ("reason" in disk) return context.skip(disk.reason);
-  const data = join(disk.path, "data");
+const VALUE = "x".repeat(50_000);
+
+/** Returns the total size of the files with this extension. The node may delete a file at any time. */
+function bytesOfFiles(directory: string, extension: string): number {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(extension))
+    .reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0);
+}
+
+async function startOn(path: string) {
+  const data = join(path, "data");
   mkdirSync(data);
   const connections = (await TestCluster.start({ nodes: 1, data })).connect();
-  const value = "x".repeat(50_000);
-  const set = (key: string): Promise<unknown> => connections.call(bytes(key), ["SET", key, value]);
-  const script = (text: string, key: string): Promise<unknown> =>
-    connections.call(bytes(key), ["EVAL", text, "1", key, value]);
-  const keys = Array.from({ length: 4_000 }, (_, at) => `key:${at}`);
-  for (const key of keys) expect(await set(key)).toBe("OK");
-  // Only the deletes may free space later.
-  await eventually("the WAL to shrink", 120_000, async () => {
-    const files = readdirSync(data, { recursive: true, encoding: "utf8" });
-    return files.filter((name) => name.endsWith(".segment")).length <= 2 ? true : undefined;
-  });
-  const { bavail, bsize } = statfsSync(disk.path);
-  writeFileSync(join(disk.path, "filler"), new Uint8Array(bavail * bsize - DISK_RESERVE_BYTES + 16 * MIB));
-  await eventually("a write to be refused", 60_000, async () => ((await set("probe")) === "OK" ? undefined : true));
+  const script = (text: string, key: string, ...args: string[]): Promise<unknown> =>
+    connections.call(bytes(key), ["EVAL", text, "1", key, ...args]);
+  const set = (key: string, value: string): Promise<unknown> => connections.call(bytes(key), ["SET", key, value]);
+  const acceptsWrites = async (): Promise<boolean> => (await set("probe", "1")) === "OK";
+  const leaveFree = async (freeBytes: number): Promise<void> => {
+    const { bavail, bsize } = statfsSync(path);
+    writeFileSync(join(path, "filler"), new Uint8Array(bavail * bsize - freeBytes));
+    await eventually("a write to be refused", 60_000, async () => ((await acceptsWrites()) ? undefined : true));
+  };
+  return { script, set, acceptsWrites, leaveFree };
+}
 
-  // These requests go through the WAL, and are together larger than the free space.
-  for (const key of keys)
-    expect(await script("return redis.call('set', KEYS[1], ARGV[1])", key)).toMatchObject({ kind: "MISCONF" });
-  for (const key of keys.filter((_, at) => at % 7 === 0))
-    expect(await script("return redis.call('unlink', KEYS[1])", key)).toBe(1);
-  await eventually("writes to be taken again", 60_000, async () => ((await set("probe")) === "OK" ? true : undefined));
+test("a nearly full disk gets the space of scattered deletes back", async (context) => {
+  const disk = mountTmpfs(800 * MIB);
+  if ("reason" in disk) return context.skip(disk.reason);
+  const { script, set, acceptsWrites, leaveFree } = await startOn(disk.path);
+  const keys = Array.from({ length: 3_000 }, (_, at) => `key:${at}`);
+  for (const key of keys) expect(await set(key, VALUE)).toBe("OK");
+  // After this, only reclamation can free space.
+  await eventually("the flush, and the logs to shrink", 180_000, async () => {
+    const tablesShare = bytesOfFiles(disk.path, ".ldb") / (keys.length * VALUE.length);
+    const logBytes = bytesOfFiles(disk.path, ".segment") + bytesOfFiles(disk.path, ".log");
+    return tablesShare >= 1 && tablesShare < 1.01 && logBytes < 2 * LOG_SEGMENT_BYTES + MIB ? true : undefined;
+  });
+  const deleted = keys.filter((_, at) => at % 7 === 0);
+  const missingBytes = 0.8 * deleted.length * VALUE.length;
+  await leaveFree(DISK_RESERVE_BYTES - missingBytes);
+
+  for (const key of deleted) expect(await script("return redis.call('unlink', KEYS[1])", key)).toBe(1);
+  await eventually("the SSTables to shrink, and writes to be taken again", 60_000, async () => {
+    const hasShrunk = bytesOfFiles(disk.path, ".ldb") <= keys.length * VALUE.length - missingBytes;
+    return hasShrunk && (await acceptsWrites()) ? true : undefined;
+  });
+  expect(bytesOfFiles(disk.path, ".segment")).toBe(2 * LOG_SEGMENT_BYTES);
+});
+
+test("a flood of refused scripts does not fill a nearly full disk", async (context) => {
+  const disk = mountTmpfs(DISK_RESERVE_BYTES + 3 * LOG_SEGMENT_BYTES);
+  if ("reason" in disk) return context.skip(disk.reason);
+  const { script, set, leaveFree } = await startOn(disk.path);
+  expect(await set("lock", "1")).toBe("OK");
+  await eventually("the WAL's second file", 60_000, async () =>
+    bytesOfFiles(disk.path, ".segment") === 2 * LOG_SEGMENT_BYTES ? true : undefined,
+  );
+  // A third file would not fit.
+  await leaveFree(LOG_SEGMENT_BYTES / 2);
+
+  const value = "x".repeat(MIB);
+  const flood = async (key: string): Promise<void> => {
+    for (let sent = 0; sent < 20; sent += 1)
+      expect(await script("return redis.call('set', KEYS[1], ARGV[1])", key, value)).toMatchObject({ kind: "MISCONF" });
+  };
+  await Promise.all(Array.from({ length: 32 }, (_, at) => flood(`key:${at}`)));
+  await eventually("a script to delete", 60_000, async () =>
+    (await script("return redis.call('del', KEYS[1])", "lock")) === 1 ? true : undefined,
+  );
 });

@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { firstLevelOf } from "sherd/core/base";
 import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { NEARLY_FULL_BYTES } from "./faults/disk-faults.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -67,6 +67,23 @@ test.each([1, 3])("on nearly full disks, scripts over %i shards may delete, but 
   scenario.runFor(3_000);
   expect([ask(scenario, 0, "dbsize"), ask(scenario, 0, "mget {a}12 {b}12")]).toEqual(["2", '["old" "old"]']);
   expect(ask(scenario, 0, replace)).toBe("OK");
+});
+
+test("scripts that outpace the flushes of a nearly full disk do not make the WAL grow", () => {
+  const scenario = start(1);
+  const { hosts } = scenario.cluster;
+  const leader = hosts.indexOf(scenario.leader());
+  const segmentFiles = (): number[] =>
+    hosts.map(({ disk }) => disk.list("log").filter((name) => name.endsWith(".segment")).length);
+  setFreeBytes(scenario, NEARLY_FULL_BYTES);
+  const flushes = hosts.map(({ node }) => vi.spyOn(node!.components.store, "flushToTables").mockReturnValue());
+  const add = ["eval", REPLACE, "2", "a", "b", "x".repeat(20_000)];
+  for (let round = 0; round < 20; round += 1) expect(ask(scenario, leader, add, add, add, add)).toMatch(REFUSED);
+  expect(segmentFiles()).toEqual([2, 2, 2]);
+
+  for (const flush of flushes) flush.mockRestore();
+  scenario.runFor(10_000);
+  expect(ask(scenario, leader, ["eval", RELEASE, "1", "a", "old"])).toBe("0");
 });
 
 test("until the upgrade is finished, a nearly full disk refuses every script that may write", () => {

@@ -377,7 +377,7 @@ function leaderErrorFor(
   { stateMachine }: Replica,
   request: Request,
   args: readonly Uint8Array[],
-  { eligibility, largeRequests, name }: RoutingDependencies,
+  { eligibility, largeRequests, log, name, replicas }: RoutingDependencies,
 ): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
@@ -386,7 +386,14 @@ function leaderErrorFor(
     rulesAt(stateMachine.level).runsScriptsOnFullDisk &&
     !isKnownToAddData(request.spec, args) &&
     !isLargeRequest(args, largeRequests);
-  return isCheckedWhenRun ? undefined : diskFullError(`node ${name}`);
+  // Even a script that fails takes space in the WAL. If scripts outpaced the flushes, they would fill the disk.
+  return isCheckedWhenRun && log.hasRoomFor(proposedBytesOf(replicas)) ? undefined : diskFullError(`node ${name}`);
+}
+
+function proposedBytesOf(replicas: RoutingDependencies["replicas"]): number {
+  let bytes = 0;
+  for (const { requests } of replicas.values()) bytes += requests.proposals.bytes;
+  return bytes;
 }
 
 /** Fails a request with the error `reply`. A forwarded request is returned to the node that sent it instead. */

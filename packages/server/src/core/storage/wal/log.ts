@@ -428,6 +428,10 @@ class WriteAheadLog implements Log {
     return state !== undefined && this.#retention.exceedsRetention(state);
   }
 
+  hasRoomFor(bytes: number): boolean {
+    return this.#retention.retainedBytes + bytes <= this.#segments.usableBytes;
+  }
+
   setDiskNearlyFull(nearlyFull: boolean): void {
     this.#retention.diskNearlyFull = nearlyFull;
   }

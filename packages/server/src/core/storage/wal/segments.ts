@@ -95,8 +95,17 @@ export class Segments {
    * of the last file is used, which leaves time for the flush that this may need.
    */
   get retainableBytes(): number {
-    const files = this.#live.size + this.#free.length + (this.#preparing ? 1 : 0);
-    return (Math.max(files, 2) - 3 / 4) * this.#bytes;
+    return (this.#fileCount - 3 / 4) * this.#bytes;
+  }
+
+  /** See `Log.hasRoomFor`. */
+  get usableBytes(): number {
+    return (this.#fileCount - 1 / 4) * this.#bytes;
+  }
+
+  /** A WAL needs at least two files in order to recycle them. */
+  get #fileCount(): number {
+    return Math.max(this.#live.size + this.#free.length + (this.#preparing ? 1 : 0), 2);
   }
 
   /** True while a file is being created or its header is being written. */

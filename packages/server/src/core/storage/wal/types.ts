@@ -110,6 +110,8 @@ export interface Log {
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, the WAL retains less, so that it recycles files instead of creating new ones. */
   setDiskNearlyFull(nearlyFull: boolean): void;
+  /** Whether this many more bytes fit into the WAL's existing files, and leave a quarter of a segment free. */
+  hasRoomFor(bytes: number): boolean;
   /** Must be called every TICK_MS. It releases old segments and watches for slow writes. */
   tick(): void;
   /** True while a write is in flight or queued. */
