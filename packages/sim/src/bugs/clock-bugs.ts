@@ -50,7 +50,7 @@ export const clockBugs: readonly Bug[] = [
     name: "lowering-misses-unflushed",
     what: "log time is lowered while expired keys are only in the memtable, so they come back",
     make: () => patched(LogTimeRepair, () => ({ completeIndexes: (done) => done() })),
-    foundBySeed: 2n,
+    foundBySeed: 17n,
   },
   {
     name: "late-prepare-raises-time",
