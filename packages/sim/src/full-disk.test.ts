@@ -76,7 +76,7 @@ test("scripts that outpace the flushes of a nearly full disk do not make the WAL
   const segmentFiles = (): number[] =>
     hosts.map(({ disk }) => disk.list("log").filter((name) => name.endsWith(".segment")).length);
   setFreeBytes(scenario, NEARLY_FULL_BYTES);
-  const flushes = hosts.map(({ node }) => vi.spyOn(node!.components.store, "flushToTables").mockReturnValue());
+  const flushes = hosts.map(({ store }) => vi.spyOn(store!, "flushToTables").mockReturnValue());
   const add = ["eval", REPLACE, "2", "a", "b", "x".repeat(20_000)];
   for (let round = 0; round < 20; round += 1) expect(ask(scenario, leader, add, add, add, add)).toMatch(REFUSED);
   expect(segmentFiles()).toEqual([2, 2, 2]);

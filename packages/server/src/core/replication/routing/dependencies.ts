@@ -1,7 +1,6 @@
 import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
-import type { Log } from "../../storage/wal/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward } from "../messages/index.ts";
@@ -19,7 +18,7 @@ export interface RoutingDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader">;
   readonly eligibility: Pick<LeaderEligibility, "diskFull">;
-  readonly log: Pick<Log, "hasRoomFor">;
+  readonly log: { hasRoomFor(bytes: number): boolean };
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {
     /**

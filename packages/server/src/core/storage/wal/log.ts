@@ -10,11 +10,9 @@ import {
   assert,
   coverageProbe,
   DurationHistogram,
-  GROUP_UNCOMMITTED_BYTES_MAX,
   type GroupId,
   type Index,
   index,
-  ONE_ENTRY_COMMAND_BYTES_MAX,
   SherdError,
   type Term,
   TICK_MS,
@@ -36,7 +34,7 @@ import { type Frame, FrameQueue, PADDING_ZEROS, zerosAfter } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
-import { Retention } from "./retention.ts";
+import { LOG_REWRITE_BYTES_MAX, Retention } from "./retention.ts";
 import { Segments } from "./segments.ts";
 import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
 import { WriteWatch } from "./write-watch.ts";
@@ -70,18 +68,6 @@ const SYNC_MARKER_IDLE_MS = 1_000;
  */
 const LOG_QUIET_MS = 30_000;
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
-/**
- * A few entries of one group can keep an old segment in use. To free the segment, the WAL first requests a flush of the
- * store, after which it can drop the group's applied entries. It then *rewrites* the remaining entries: it copies them
- * into an image record at the end of the WAL. This constant limits that copy to a size that fits in one frame.
- *
- * A flush cannot release uncommitted entries, so the copy must have room for them. The limit is what a leader may have
- * uncommitted, plus a margin for record headers and for one large entry from before its election.
- *
- * If a group's entries exceed the limit, they are not rewritten. The old segment then stays until they are committed
- * and their rows are in SSTables.
- */
-const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ONE_ENTRY_COMMAND_BYTES_MAX;
 
 /**
  * Recovers and opens the WAL. `ready` is called after a first write has succeeded.

@@ -1,4 +1,11 @@
-import { assert, coverageProbe, type GroupId, index } from "../../base/index.ts";
+import {
+  assert,
+  coverageProbe,
+  GROUP_UNCOMMITTED_BYTES_MAX,
+  type GroupId,
+  index,
+  ONE_ENTRY_COMMAND_BYTES_MAX,
+} from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { RECORD_HEADER_BYTES } from "./format.ts";
 import type { FrameQueue } from "./frames.ts";
@@ -13,6 +20,18 @@ import type { LogHandler } from "./types.ts";
 const FLUSH_REQUEST_REPEAT_MS = 1_000;
 /** A quiet WAL, which is within its limit, repeats the request less often, because each flush creates an SSTable. */
 const QUIET_FLUSH_REQUEST_REPEAT_MS = 30_000;
+/**
+ * A few entries of one group can keep an old segment in use. To free the segment, the WAL first requests a flush of the
+ * store, after which it can drop the group's applied entries. It then *rewrites* the remaining entries: it copies them
+ * into an image record at the end of the WAL. This constant limits that copy to a size that fits in one frame.
+ *
+ * A flush cannot release uncommitted entries, so the copy must have room for them. The limit is what a leader may have
+ * uncommitted, plus a margin for record headers and for one large entry from before its election.
+ *
+ * If a group's entries exceed the limit, they are not rewritten. The old segment then stays until they are committed
+ * and their rows are in SSTables.
+ */
+export const LOG_REWRITE_BYTES_MAX: number = GROUP_UNCOMMITTED_BYTES_MAX + ONE_ENTRY_COMMAND_BYTES_MAX;
 
 /** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;

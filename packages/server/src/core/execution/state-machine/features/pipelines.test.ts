@@ -8,7 +8,14 @@ import { PipelineOrderFeature } from "./pipelines.ts";
 /** Applies a command of the pipeline as the apply loop would. `reply` is what the command answers if it runs. */
 function apply(pipelines: PipelineOrderFeature, pipelineId: number, reply: Reply = OK): Reply {
   const sessionHeader = { session: 0, sequence: 0, ackedBelow: 0, isFromClient: false };
-  const command: DecodedCommand = { opcode: 2, slot: slot(0), ...sessionHeader, pipelineId, args: [] };
+  const command: DecodedCommand = {
+    opcode: 2,
+    slot: slot(0),
+    ...sessionHeader,
+    pipelineId,
+    isDiskFull: false,
+    args: [],
+  };
   const refusal = pipelines.before(command);
   if (refusal === undefined) pipelines.after(command, reply);
   return refusal ?? reply;
