@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { bulk, FakeServer } from "../../../client/src/testing/fake-server.ts";
 import * as backup from "./backup.ts";
@@ -29,7 +30,7 @@ function newDirectory(): string {
 test("an incomplete backup is removed only when a newer backup has been written", async () => {
   const directory = newDirectory();
   const onlyCopy = join(directory, "sherd-2026-01-01T00-00-00.000Z.jsonl.gz.incomplete");
-  writeFileSync(onlyCopy, "");
+  writeFileSync(onlyCopy, gzipSync('{"format":"sherd-export","version":3}\n{"keys":0}\n'));
   utimesSync(onlyCopy, 0, 0);
   const failed = await runCli(backup.register, ["backup", directory, ...(await serve({}))]);
   expect([failed.code, existsSync(onlyCopy)]).toEqual([2, true]);

@@ -34,7 +34,7 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
     map: MAP,
     store,
     log,
-    env: { monotonicMs: () => 0, random32: () => 1 },
+    env: { monotonicMs: () => 0, wallMs: () => 0, random32: () => 1 },
     levels: { recorded: { minPeerLevel: LEVEL_1 } },
     raft: {},
     links: {},

@@ -107,6 +107,7 @@ class World {
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: new WorkMeter(),
       slotLoad: new SlotLoad(),
+      isDiskNearlyFull: () => false,
       admission: new AdmissionControl({
         env: { monotonicMs: () => this.nowMs, requestIteration: () => {} },
         store: { memtableBytes: 0, flush: (done) => done() },
