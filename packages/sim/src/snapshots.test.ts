@@ -4,7 +4,7 @@ import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { Cluster } from "./cluster.ts";
-import type { Sabotage, SimHost } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { World } from "./world/index.ts";
 
 const KIB = 1024;
@@ -12,18 +12,17 @@ const SHARDS = 8;
 const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
 /** Three nodes with a small WAL and a slow engine. */
-function slowCluster(world: World, shards: number = SHARDS, sabotage?: Sabotage): Cluster {
+function slowCluster(world: World, shards: number = SHARDS, retainedBytesMax: number = 64 * KIB): Cluster {
   const cluster = new Cluster(world, {
     nodes: 3,
     shards,
     network: { latencyMs: [0.1, 2], ...QUIET },
     sizes: {
-      log: { directory: "log", segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB },
+      log: { directory: "log", segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax },
       store: { cacheBytesMax: 1024 * KIB, snapshotChunkBytes: 32 * KIB },
     },
     diskWriteMs: [0.1, 1],
     engineMs: [20, 120],
-    sabotage,
   });
   cluster.start();
   world.run(5_000);
@@ -80,7 +79,8 @@ const BREAKS: readonly [string, (cluster: Cluster, from: SimHost, to: SimHost) =
 
 test.each(BREAKS)("when %s fails, the snapshot resumes and its rows are consistent", (_, breaks) => {
   const world = new World(4n);
-  const cluster = slowCluster(world, 1);
+  // The WAL drops whole segments. It retains two, because the snapshot may begin near the end of one.
+  const cluster = slowCluster(world, 1, 128 * KIB);
   const group = groupId(1);
   const leaderOf = (): SimHost => cluster.hosts.find(({ node }) => node?.replicaOf(group)?.leads === true) as SimHost;
   const behind = cluster.hosts.find((host) => host !== leaderOf()) as SimHost;
