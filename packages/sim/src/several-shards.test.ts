@@ -475,7 +475,7 @@ describe("while a slot moves", () => {
 
   test("that session is unknown if a deliberate bug lets the old owner open it", () => {
     const undo = sessionOpenedAtOldOwner.patch?.();
-    onTestFinished(() => void undo?.());
+    onTestFinished(() => undo?.());
     const scenario = threeShards();
     const client = new Client(scenario, 0);
     startMove(scenario);
