@@ -90,6 +90,11 @@ export class BatchRows implements CommandKeyspace {
     }
   }
 
+  /** The memory that the keys of the first request take without their rows, which other requests may have fetched. */
+  keyBytesOfFirstRequest(): number {
+    return this.used.reduce((bytes, { firstUsedBy, keyBytes }) => bytes + (firstUsedBy === 0 ? keyBytes : 0), 0);
+  }
+
   ownerOf(slot: Slot, valueId: number): CachedKey | undefined {
     return this.#owners.get(valueName(slot, valueId));
   }

@@ -51,7 +51,13 @@ export class CachedKey {
 
   /** The key's bytes are built on demand, because a typed array takes several times the memory of a string. */
   get key(): Uint8Array {
-    return latin1Bytes(this.name).subarray(1);
+    // A subarray would make V8 allocate a buffer outside the heap for each key.
+    return latin1Bytes(this.name.slice(1));
+  }
+
+  /** The memory that the key takes even if it does not exist. */
+  get keyBytes(): number {
+    return KEY_OVERHEAD_BYTES + this.name.length;
   }
 
   get version(): number {
@@ -90,7 +96,7 @@ export class RemoteRowCache {
     if (cachedKey === undefined) {
       cachedKey = new CachedKey(name, slot, this.#shardOf(slot));
       this.#keys.set(mapKey, cachedKey);
-      this.bytes += KEY_OVERHEAD_BYTES + name.length;
+      this.bytes += cachedKey.keyBytes;
     }
     return cachedKey;
   }
@@ -121,10 +127,14 @@ export class RemoteRowCache {
 
   /** Evicts keys until the cache has at most `bytesMax` bytes. Call this only between batches. */
   shrink(bytesMax: number): void {
+    if (bytesMax === 0) {
+      this.#keys.clear();
+      this.bytes = 0;
+    }
     for (const [mapKey, cachedKey] of this.#keys) {
       if (this.bytes <= bytesMax) return;
       this.#keys.delete(mapKey);
-      this.bytes -= KEY_OVERHEAD_BYTES + cachedKey.name.length + cachedKey.bytes;
+      this.bytes -= cachedKey.keyBytes + cachedKey.bytes;
     }
   }
 }

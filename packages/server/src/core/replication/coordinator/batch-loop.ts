@@ -243,7 +243,11 @@ export class BatchLoop {
     this.#shards.finish(shardsToFinish, id);
     const first = requests[0] as QueuedRequest;
     if (this.#lastOutcome === "tooSlow") first.fixedReply = TOO_SLOW;
-    if (this.#lastOutcome === "tooLarge" || this.#lastOutcome === "rejected") {
+    if (this.#lastOutcome === "tooLarge" && attempt.batch.rows.keyBytesOfFirstRequest() > this.#deps.batchBytesMax) {
+      // Running the request again alone, or evicting its keys one by one, would hold up the others for seconds.
+      first.fixedReply = readsTooMuch(this.#deps.batchBytesMax);
+      this.#batchDeps.cache.shrink(0);
+    } else if (this.#lastOutcome === "tooLarge" || this.#lastOutcome === "rejected") {
       // To find the request that is at fault, the requests now run one by one.
       this.#requestsMax = 1;
       if (wasAlone) first.fixedReply = rejection ? commitFailed(rejection) : readsTooMuch(this.#deps.batchBytesMax);

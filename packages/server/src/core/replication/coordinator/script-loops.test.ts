@@ -85,6 +85,18 @@ test("the budget grows, so that a long loop needs few rounds", () => {
   expect(cluster.coordinator.counts.rounds).toBeLessThanOrEqual(3);
 });
 
+test("an endless loop over absent keys fills the memory only once, although its batch has other requests", () => {
+  const cluster = new TestCluster(5, undefined, 8 * MIB);
+  // Long names fill the memory with few calls.
+  const text = "local i, name = 0, ('k'):rep(4000) repeat i = i + 1 until redis.call('exists', i .. name) == 1";
+  const replies: string[] = [];
+  for (const job of [["eval", text, "0"], "mset a 1 b 2".split(" ")])
+    cluster.submit(parse(job)!, (reply) => replies.push(shown(reply)));
+  workOf(330 * MIB, () => cluster.runUntilIdle());
+  expect(replies).toEqual([expect.stringContaining(`may read ${8 * MIB} bytes`), expect.stringContaining("OK")]);
+  expect(cluster.coordinator.counts.retries).toBe(1);
+});
+
 test("after a placeholder, the budget also covers the work of the commands that a loop calls", () => {
   const cluster = filled(1, ["set n 3"]);
   cluster.shards[0]!.restart();
