@@ -119,7 +119,7 @@ export const bugs: readonly Bug[] = [
     what: "a leader serves reads without confirming its leadership",
     make: () => readWithoutRound,
     profile: "network",
-    foundBySeed: 5n,
+    foundBySeed: 29n,
   },
   {
     name: "torn-batch",
@@ -161,7 +161,7 @@ export const bugs: readonly Bug[] = [
     what: "the WAL drops entries that the store has not flushed",
     make: () => truncatedBeforeFlush,
     profile: "crashes",
-    foundBySeed: 5n,
+    foundBySeed: 10n,
   },
   {
     name: "truncated-before-sstable",
@@ -232,7 +232,7 @@ export const bugs: readonly Bug[] = [
     what: "memory that a reply references is overwritten before the reply is sent",
     make: () => repliesOverwritten,
     profile: "tight",
-    foundBySeed: 4n,
+    foundBySeed: 5n,
   },
   {
     name: "table-not-awaited",
@@ -240,7 +240,7 @@ export const bugs: readonly Bug[] = [
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",
-    foundBySeed: 4n,
+    foundBySeed: 9n,
   },
   {
     name: "deletions-lost",
@@ -254,7 +254,7 @@ export const bugs: readonly Bug[] = [
     what: "keys that a size-limited engine read did not reach are treated as nonexistent",
     make: () => unreadKeysAbsent,
     profile: "tight",
-    foundBySeed: 4n,
+    foundBySeed: 5n,
   },
   {
     name: "stale-fetch",
@@ -324,14 +324,14 @@ export const bugs: readonly Bug[] = [
     what: "a script sees the local time of the host that applies it",
     make: () => scriptsByLocalClock,
     profile: "clocks",
-    foundBySeed: 1n,
+    foundBySeed: 4n,
   },
   {
     name: "scripts-not-replicated",
     what: "the script cache belongs to the process instead of the shard",
     make: () => scriptsNotReplicated,
     profile: "crashes",
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "keys-in-memory",
@@ -426,7 +426,7 @@ export const bugs: readonly Bug[] = [
     what: "GETEX computes the expiry time from the local clock of the replica's host",
     make: () => getexByLocalClock,
     profile: "fault-free",
-    foundBySeed: 8n,
+    foundBySeed: 9n,
   },
   {
     name: "row-between-pages",

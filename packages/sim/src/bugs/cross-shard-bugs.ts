@@ -112,7 +112,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "absent-key-unwatched",

@@ -77,7 +77,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 21n,
+    foundBySeed: 27n,
   },
   {
     name: "staged-parts-not-stored",
@@ -89,7 +89,7 @@ export const level3Bugs: readonly Bug[] = [
       }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 5n,
   },
   ...functionBugs,
   ...suspensionBugs,

@@ -253,7 +253,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a queued membership entry is applied on top of a newer snapshot",
     make: () => staleMembership,
     profile: "stragglers",
-    foundBySeed: 3n,
+    foundBySeed: 7n,
   },
   {
     name: "conflict-acknowledged",

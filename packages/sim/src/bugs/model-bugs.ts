@@ -92,7 +92,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => trimKeepsOneMore,
     profile: "crashes",
     commandNames: COLLECTIONS,
-    foundBySeed: 4n,
+    foundBySeed: 8n,
   },
   {
     name: "increment-moves-field",
@@ -101,7 +101,7 @@ export const modelBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["hvals"],
     startsNew: true,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "failed-script-undone",

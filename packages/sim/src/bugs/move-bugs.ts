@@ -97,7 +97,7 @@ export const moveBugs: readonly Bug[] = [
     what: "FLUSHDB or SWAPDB at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
-    foundBySeed: 8n,
+    foundBySeed: 12n,
   },
   {
     name: "move-reorders-pipeline",

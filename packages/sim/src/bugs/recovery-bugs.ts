@@ -71,7 +71,7 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a recovery leaves a slot with two owners, or with none",
     make: () => patched(RecoveryFeature, () => ({ reassign: () => OK })),
     profile: LOST_QUORUM,
-    foundBySeed: 5n,
+    foundBySeed: 7n,
   },
   {
     name: "recovery-reuses-value-ids",
@@ -84,6 +84,6 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    foundBySeed: 7n,
+    foundBySeed: 17n,
   },
 ];

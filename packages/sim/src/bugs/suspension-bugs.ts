@@ -17,7 +17,7 @@ export const suspensionBugs: readonly Bug[] = [
       })),
     ...MIGRATIONS,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "suspension-stays-behind",
@@ -32,6 +32,6 @@ export const suspensionBugs: readonly Bug[] = [
       })),
     ...MIGRATIONS,
     profile: "moves",
-    foundBySeed: 2n,
+    foundBySeed: 4n,
   },
 ];

@@ -56,7 +56,7 @@ export const typeBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["sort", "sort", "mset"],
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "pfadd-in-memory",

@@ -68,7 +68,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 12n,
+    foundBySeed: 22n,
   },
   {
     name: "restore-by-local-clock",
@@ -94,7 +94,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldExpiryIndexLost,
     profile: "fault-free",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "changed-in-flush",
@@ -102,7 +102,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    foundBySeed: 15n,
+    foundBySeed: 27n,
   },
   {
     name: "value-version-kept",
