@@ -23,6 +23,7 @@ function slowCluster(world: World, shards: number = SHARDS, retainedBytesMax: nu
     },
     diskWriteMs: [0.1, 1],
     engineMs: [20, 120],
+    sabotage: undefined,
   });
   cluster.start();
   world.run(5_000);
