@@ -454,7 +454,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 19n,
+    foundBySeed: 33n,
   },
   {
     name: "version-of-entry",

@@ -62,7 +62,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "network",
-    foundBySeed: 3n,
+    foundBySeed: 5n,
   },
   {
     name: "every-replica-notifies",

@@ -29,7 +29,7 @@ export const readBugs: readonly Bug[] = [
     make: () => leaseFromReply,
     profile: "leases",
     startsNew: true,
-    foundBySeed: 1n,
+    foundBySeed: 4n,
   },
   {
     name: "successor-does-not-wait",

@@ -38,7 +38,7 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a recovery discards a prepared cross-shard batch although it was committed",
     make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
-    foundBySeed: 19n,
+    foundBySeed: 38n,
   },
   {
     name: "recovery-forgets-earlier-commits",
