@@ -1,4 +1,5 @@
 import type { SherdError } from "../base/index.ts";
+import type { EventRecorder } from "./event-log.ts";
 
 /** The services that every part of a node may use. There is one instance per node. */
 export interface Env {
@@ -23,4 +24,6 @@ export interface Env {
   /** Ends the process, or the simulated node. Does not return. */
   fatal(error: SherdError | Error): never;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Readonly<Record<string, unknown>>): void;
+  /** Use it through `recordEvent`. Offline tools and the simulator have none. */
+  readonly eventLog?: EventRecorder | undefined;
 }

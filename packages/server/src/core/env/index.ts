@@ -23,5 +23,14 @@ export type {
   RangeResult,
 } from "./engine.ts";
 export type { Env } from "./env.ts";
+export {
+  EVENT_LEVELS,
+  type EventKind,
+  type EventOutcome,
+  type EventRecorder,
+  logEvent,
+  type NewEvent,
+  recordEvent,
+} from "./event-log.ts";
 export type { PeerLinks, PeerLinksHandler } from "./links.ts";
 export type { CloseReason, Connection, ConnectionHandler, Network } from "./network.ts";
