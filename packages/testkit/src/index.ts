@@ -10,6 +10,7 @@
  */
 export { Bystanders } from "./bystanders.ts";
 export { afterSeconds, closedLoop, type LoadResult } from "./closed-loop.ts";
+export { FaultyBuild, type Mistake } from "./faulty-build.ts";
 export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
