@@ -1,6 +1,7 @@
 // Checks the layering that ARCHITECTURE.md describes. It reports imports of a higher layer, imports that bypass a
 // module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types
-// out of core. It also reports comparisons of format levels outside the files that manage levels.
+// out of core. It also reports comparisons of format levels outside the files that manage levels, and errors that
+// promise "no effect" without going through core/execution/commands/outcome.ts.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -251,11 +252,31 @@ function levelComparisonsIn(file) {
   );
 }
 
+/** In these files, a retryable error is the result of a command that has run, and its session stores it. */
+const STORES_RETRYABLE_ERRORS = new Set([
+  "core/execution/commands/expiry-suspension.ts",
+  "core/execution/cross-shard/batch.ts",
+  "core/execution/state-machine/features/staging.ts",
+]);
+const RETRYABLE_ERROR = /(?:errorReply\(|kind:)\s*["`](?:CLUSTERDOWN|TRYAGAIN|LOADING)\b|\bas FinalReply\b/g;
+
+/** Reports promises of "no effect" that bypass outcome.ts. A connection's own errors reach no retry loop of a node. */
+function uncheckedErrorsIn(file) {
+  const name = relative(server, file);
+  if (name === "core/execution/commands/outcome.ts" || STORES_RETRYABLE_ERRORS.has(name)) return [];
+  if (name.startsWith("core/service/connection/")) return [];
+  const text = readFileSync(file, "utf8");
+  return Array.from(text.matchAll(RETRYABLE_ERROR), ({ index }) => {
+    const line = text.slice(0, index).split("\n").length;
+    return `${relative(root, file)}:${line}: use noEffectError or Outcome.finalReply (commands/outcome.ts)`;
+  });
+}
+
 const problems = [];
 const graph = new Map();
 for (const file of [...sources(server), ...sources(page)]) {
   if (isTest(file)) continue;
-  problems.push(...levelComparisonsIn(file));
+  problems.push(...levelComparisonsIn(file), ...uncheckedErrorsIn(file));
   const targets = importsOf(file);
   for (const target of targets) {
     const problem = problemOf(file, target);

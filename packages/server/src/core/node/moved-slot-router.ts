@@ -1,12 +1,12 @@
 import { coverageProbe, type GroupId, REQUEST_MS_MAX } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { errorReply, needsCoordinator, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { needsCoordinator, noEffectError, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import type { SlotReport } from "../execution/state-machine/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 
-const OWNER_UNKNOWN = errorReply(
+const OWNER_UNKNOWN = noEffectError(
   "CLUSTERDOWN",
   "Slots have moved, and this node has not learned their new shard in time",
 );

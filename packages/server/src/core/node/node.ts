@@ -8,7 +8,7 @@ import {
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
-import { errorReply, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { noEffectError, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -34,7 +34,7 @@ import { type NodeComponents, wireNode } from "./wiring.ts";
  * The reply to a request for the coordinator while there is none. That happens near the end of an upgrade to format
  * level 3: the shards begin to escalate requests when they reach that level, and the coordinator is created just after.
  */
-const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
+const NO_COORDINATOR = noEffectError("CLUSTERDOWN", "The cluster has no coordinator yet");
 
 /**
  * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's

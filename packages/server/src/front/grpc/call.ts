@@ -1,16 +1,14 @@
-import { errorReply, type Reply } from "../../core/execution/commands/index.ts";
-import { SESSION_ERROR } from "../../core/execution/state-machine/index.ts";
+import {
+  type ErrorReply,
+  errorReply,
+  type FinalReply,
+  INDETERMINATE,
+  isRetryableError,
+  Outcome,
+  type Reply,
+} from "../../core/execution/commands/index.ts";
 import type { InFlightLimit, LimitedCall } from "./inflight.ts";
 import { RETRY_MS } from "./limits.ts";
-
-/** Errors that mean that the command had no effect and may succeed later, for example after a leader election. */
-const RETRYABLE: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "LOADING"]);
-const INDETERMINATE = "INDETERMINATE";
-/**
- * Errors that reject one attempt of a write without deciding the write's outcome. An earlier attempt may have run
- * before the session expired or the disk filled up, or may still be on its way to the shard.
- */
-const REJECTS_ATTEMPT: ReadonlySet<string> = new Set([SESSION_ERROR.unknown, SESSION_ERROR.full, "MISCONF"]);
 
 /** The work that a call asks the node to do. */
 export interface Work {
@@ -25,7 +23,7 @@ export interface Work {
 
 /** Receives the outcome of a call. Exactly one outcome is reported, or none after `abandon`. */
 export interface Caller {
-  reply(reply: Reply): void;
+  reply(reply: FinalReply): void;
   /** The call never started, because too many calls are in flight. */
   exhausted(text: string): void;
   /**
@@ -55,14 +53,16 @@ export class DeadlineCall implements LimitedCall {
   #isExecuting = false;
   /** The last retryable error. */
   #retryableError: Reply | undefined;
-  /** The error of an attempt whose outcome is unknown. */
-  #indeterminateError: Reply | undefined;
+  readonly #outcome: Outcome;
+  /** The last INDETERMINATE, which is kept for its text. */
+  #indeterminateError: ErrorReply | undefined;
   #ended = false;
   /** The call has waited, so its permissions must be checked again. */
   #hasWaited = false;
 
   constructor(work: Work, inflight: InFlightLimit, timeoutMs: number, caller: Caller) {
     this.#work = work;
+    this.#outcome = new Outcome(work.isInSession ? "clientSession" : work.isWrite ? "write" : "read");
     this.#inflight = inflight;
     this.#caller = caller;
     this.#timeoutMs = timeoutMs;
@@ -100,12 +100,13 @@ export class DeadlineCall implements LimitedCall {
     if (refuse !== undefined) {
       this.#end();
       // After an attempt with an unknown outcome, a rejection would wrongly claim that nothing was done.
-      if (this.#indeterminateError === undefined) refuse();
-      else this.#caller.reply(this.#indeterminateError);
+      if (this.#outcome.mayHaveTakenEffect) this.#reply(this.#indeterminateError ?? INDETERMINATE);
+      else refuse();
       return;
     }
     this.#retryableError = undefined;
     this.#isExecuting = true;
+    this.#outcome.onSent();
     this.#work.run((reply) => this.#complete(reply));
   }
 
@@ -115,19 +116,23 @@ export class DeadlineCall implements LimitedCall {
       this.#inflight.leave(this);
       return;
     }
-    if (reply.type === "error" && this.#mayRepeat(reply.kind)) {
-      if (reply.kind === INDETERMINATE) this.#indeterminateError = reply;
-      else this.#retryableError = reply;
+    this.#outcome.onReply(reply);
+    if (reply.type === "error" && reply.kind === INDETERMINATE.kind) this.#indeterminateError = reply;
+    if (reply.type === "error" && this.#mayRepeat(reply)) {
+      if (isRetryableError(reply)) this.#retryableError = reply;
       this.#retry = setTimeout(() => this.#execute(), RETRY_MS);
       return;
     }
     this.#end();
-    const isRejected = reply.type === "error" && REJECTS_ATTEMPT.has(reply.kind);
-    this.#caller.reply(isRejected ? (this.#indeterminateError ?? reply) : reply);
+    this.#reply(reply);
   }
 
-  #mayRepeat(kind: string): boolean {
-    return RETRYABLE.has(kind) || (this.#work.isInSession && kind === INDETERMINATE);
+  #reply(reply: Reply): void {
+    this.#caller.reply(this.#outcome.finalReply(reply, this.#indeterminateError));
+  }
+
+  #mayRepeat(error: ErrorReply): boolean {
+    return isRetryableError(error) || (this.#work.isInSession && error.kind === INDETERMINATE.kind);
   }
 
   #onDeadline(): void {
@@ -135,18 +140,18 @@ export class DeadlineCall implements LimitedCall {
     const exhausted = this.#inflight.fullMessage;
     this.#end();
     if (!this.#hasStarted) this.#caller.exhausted(exhausted);
-    else if (this.#indeterminateError !== undefined) this.#caller.reply(this.#indeterminateError);
+    else if (this.#indeterminateError !== undefined) this.#reply(this.#indeterminateError);
     // For a write in a session, the retryable error is not reported. The node may have tried several routes, and the
     // error describes only the last of them.
-    else if (this.#retryableError !== undefined && !this.#work.isInSession) this.#caller.reply(this.#retryableError);
-    else if (this.#work.isWrite) this.#caller.reply(this.#unknownOutcome());
-    else this.#caller.reply(errorReply("TIMEOUT", `no answer within ${this.#timeoutMs} ms; try again`));
+    else if (this.#retryableError !== undefined && !this.#work.isInSession) this.#reply(this.#retryableError);
+    else if (this.#work.isWrite) this.#reply(this.#unknownOutcome());
+    else this.#reply(errorReply("TIMEOUT", `no answer within ${this.#timeoutMs} ms; try again`));
   }
 
   #unknownOutcome(): Reply {
     const advice = this.#work.isInSession ? "send it again with the same number" : "read the key to find out";
     return errorReply(
-      INDETERMINATE,
+      INDETERMINATE.kind,
       `no answer within ${this.#timeoutMs} ms: the write may or may not take effect; ${advice}`,
     );
   }

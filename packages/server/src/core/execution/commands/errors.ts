@@ -24,8 +24,6 @@ export const err = (text: string): ErrorReply => errorReply("ERR", text);
 export const SYNTAX_ERROR: ErrorReply = err("syntax error");
 export const NOT_AN_INTEGER: ErrorReply = err("value is not an integer or out of range");
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
-/** No shard owns the slot, because the cluster map is changing or this node has just started. */
-export const SLOT_NOT_SERVED: Reply = errorReply("CLUSTERDOWN", "Hash slot not served");
 
 /** Error texts quote at most this much client input, because an argument can be many megabytes long. */
 const QUOTED_BYTES_MAX = 128;

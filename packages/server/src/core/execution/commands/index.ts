@@ -39,7 +39,6 @@ export {
   isCrossSlotError,
   NOT_AN_INTEGER,
   quoted,
-  SLOT_NOT_SERVED,
   SYNTAX_ERROR,
   TOO_MUCH_WORK,
   unknownCommand,
@@ -73,6 +72,15 @@ export { argumentsOfMonitorLine, monitorLine, ScriptCalls, scriptCallsOf, withSc
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
 export { areUnchanged, decodeObservation, type Observation } from "./observe.ts";
+export {
+  type FinalReply,
+  isRetryableError,
+  isUnloggedError,
+  noEffectError,
+  Outcome,
+  type OutcomeKind,
+  SLOT_NOT_SERVED,
+} from "./outcome.ts";
 export { Overlay } from "./overlay.ts";
 export { Packed, PackedEntries, PackedItems } from "./packed.ts";
 export {

@@ -1,5 +1,6 @@
 import { LEVEL_2_REPLY_BYTES_MAX, REPLY_BYTES_MAX } from "../../base/index.ts";
-import { type ErrorReply, err, errorReply } from "./errors.ts";
+import { type ErrorReply, err } from "./errors.ts";
+import { noEffectError } from "./outcome.ts";
 
 /** Names a limit on the size of a reply. A limit that is not that of a format level comes from a memory budget. */
 export const replyLimitText = (bytesMax: number): string =>
@@ -16,7 +17,7 @@ export const valuesTooLong = (bytesMax: number): ErrorReply =>
 export const tooManyElements = (elementsMax: number): ErrorReply =>
   err(`the reply has more than ${elementsMax} elements; nothing was done. Ask for less at once.`);
 
-export const REPLY_MEMORY_FULL: ErrorReply = errorReply(
+export const REPLY_MEMORY_FULL: ErrorReply = noEffectError(
   "TRYAGAIN",
   "the node's memory for large replies is held by other clients; try again later, or ask for less at once",
 );

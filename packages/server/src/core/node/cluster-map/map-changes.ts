@@ -62,8 +62,8 @@ export class MapChanges {
     });
     this.#operatorChanges = new OperatorChanges(deps.env, deps.map, {
       askVersion: (complete) => this.#submit(MAP_VERSION, [], complete),
-      propose: (change, complete) => this.proposeMembers(change, complete),
-      proposeEdit: (edit, complete) => this.proposeEdit(edit, complete),
+      propose: (change, { complete, retried }) => this.proposeMembers(change, complete, retried),
+      proposeEdit: (edit, { complete, retried }) => this.proposeEdit(edit, complete, retried),
       wantMap,
     });
   }
@@ -119,14 +119,14 @@ export class MapChanges {
     );
   }
 
-  proposeMembers(change: MembersChange, complete: (reply: Reply) => void): void {
+  proposeMembers(change: MembersChange, complete: (reply: Reply) => void, retried?: () => void): void {
     const isFirst = this.#deps.map.current.membership === undefined;
     const withId = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
-    this.#submit(MEMBERS, [encodeMembersChange(withId)], complete);
+    this.#submit(MEMBERS, [encodeMembersChange(withId)], complete, retried);
   }
 
-  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void {
-    this.#submit(EDIT_MAP, [encodeMapEdit(edit)], complete);
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void, retried?: () => void): void {
+    this.#submit(EDIT_MAP, [encodeMapEdit(edit)], complete, retried);
   }
 
   #drawClusterId(): ClusterId {

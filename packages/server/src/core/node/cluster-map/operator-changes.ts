@@ -1,6 +1,14 @@
 import { type NodeId, REQUEST_MS_MAX, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { type ErrorReply, err, errorReply, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  err,
+  errorReply,
+  type FinalReply,
+  OK,
+  Outcome,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import {
   type ClusterMap,
   type ClusterSettings,
@@ -36,12 +44,18 @@ export interface ReshardRequest {
 /** If the reply is OK, `moves` has the ranges that are still to move. */
 export type ReshardCompletion = (reply: Reply, moves: readonly SlotMove[]) => void;
 
+/** Receives the reply to a proposal. `retried` is called if it is sent again, and may already have been applied. */
+interface ProposalListener {
+  readonly complete: (reply: Reply) => void;
+  readonly retried: () => void;
+}
+
 /** The connection to the meta group. */
 export interface MetaGroupClient {
   /** Reads the version of the map. The read is linearizable. */
   askVersion(complete: (reply: Reply) => void): void;
-  propose(change: MembersChange, complete: (reply: Reply) => void): void;
-  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
+  propose(change: MembersChange, listener: ProposalListener): void;
+  proposeEdit(edit: MapEdit, listener: ProposalListener): void;
   /** Fetches the map if the local copy is older than this version. */
   wantMap(version: number): void;
 }
@@ -50,13 +64,14 @@ export interface MetaGroupClient {
  * Computes a change from the current map. Returns a function that proposes the change, or the final reply if the change
  * is unnecessary or impossible.
  */
-type Plan = (map: ClusterMap) => Reply | ((complete: (reply: Reply) => void) => void);
+type Plan = (map: ClusterMap) => Reply | ((listener: ProposalListener) => void);
 
 interface PendingChange {
   plan: Plan;
   /** If true, a committed change completes only when the local map includes it. */
   readonly awaitsResult: boolean;
-  readonly complete: (reply: Reply) => void;
+  readonly complete: (reply: FinalReply) => void;
+  readonly outcome: Outcome;
   readonly untilMs: number;
   /** The map version that must be available locally before the next attempt. Undefined while a reply is outstanding. */
   awaitedVersion: number | undefined;
@@ -106,7 +121,7 @@ export class OperatorChanges {
       const problem = make(draft);
       const { change } = draft;
       if (problem !== undefined) return err(problem);
-      return change === undefined ? OK : (done) => this.#metaGroup.propose(change, done);
+      return change === undefined ? OK : (on) => this.#metaGroup.propose(change, on);
     };
     this.#start(plan, false, complete);
   }
@@ -118,7 +133,7 @@ export class OperatorChanges {
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
       if (fields.every((field) => settings[field] === current[field])) return OK;
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
-      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, done);
+      return (on) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, on);
     };
     this.#start(plan, true, complete);
   }
@@ -128,7 +143,7 @@ export class OperatorChanges {
     const plan: Plan = (map) => {
       if (coordinatorOf(map) === undefined) return CANNOT_RECORD;
       if (atMs <= (map.lastBackupAtMs ?? 0)) return OK;
-      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, done);
+      return (on) => this.#metaGroup.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, on);
     };
     this.#start(plan, true, complete);
   }
@@ -142,21 +157,22 @@ export class OperatorChanges {
       if (typeof proposal === "string") return err(proposal);
       const { edit } = proposal;
       moves = proposal.moves;
-      return edit === undefined || request.isDryRun === true ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
+      return edit === undefined || request.isDryRun === true ? OK : (on) => this.#metaGroup.proposeEdit(edit, on);
     };
     this.#start(plan, true, (reply) => complete(reply, moves));
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {
     const plan: Plan = ({ reshard, version }) =>
-      reshard === undefined ? OK : (done) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, done);
+      reshard === undefined ? OK : (on) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, on);
     this.#start(plan, true, complete);
   }
 
   #start(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {
     if (this.#pending.length >= PENDING_CHANGES_MAX) return complete(TOO_MANY);
     const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
-    const pending: PendingChange = { plan, awaitsResult, complete, untilMs, awaitedVersion: undefined };
+    const outcome = new Outcome("write");
+    const pending: PendingChange = { plan, awaitsResult, complete, outcome, untilMs, awaitedVersion: undefined };
     this.#pending = [...this.#pending, pending];
     this.#metaGroup.askVersion((reply) => {
       if (reply.type === "integer") this.#waitForVersion(pending, Number(reply.value));
@@ -184,7 +200,8 @@ export class OperatorChanges {
     pending.awaitedVersion = undefined;
     const plan = pending.plan(this.#map.current);
     if (typeof plan !== "function") return this.#finish(pending, plan);
-    plan((reply) => {
+    const complete = (reply: Reply): void => {
+      pending.outcome.onReply(reply);
       if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#waitForVersion(pending, Number(reply.text));
       // The proposal may have reached a leader that has failed since, and the next leader may still commit it.
       else if (reply.type === "error" && reply.kind === "CLUSTERDOWN") this.#finish(pending, UNKNOWN);
@@ -193,12 +210,14 @@ export class OperatorChanges {
         pending.plan = () => OK;
         this.#waitForVersion(pending, Number(reply.value));
       } else this.#finish(pending, reply.type === "error" ? reply : OK);
-    });
+    };
+    pending.outcome.onSent();
+    plan({ complete, retried: () => pending.outcome.onSent() });
   }
 
   #finish(pending: PendingChange, reply: Reply): void {
     if (!this.#pending.includes(pending)) return;
     this.#pending = this.#pending.filter((other) => other !== pending);
-    pending.complete(reply);
+    pending.complete(pending.outcome.finalReply(reply, UNKNOWN));
   }
 }

@@ -2,6 +2,17 @@ import { expect, test } from "vitest";
 import { clusterId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { err, type Reply } from "../../execution/commands/index.ts";
 import {
+  admitEffect,
+  anyMayTakeEffect,
+  DONE,
+  type Ending,
+  LOST,
+  pairsOf,
+  REFUSALS,
+  refused,
+  UNKNOWN,
+} from "../../execution/commands/testing/attempts.ts";
+import {
   type ClusterMap,
   decodeUsersChange,
   emptyMap,
@@ -153,3 +164,22 @@ test("the number of pending changes is limited", () => {
   for (let n = 0; n < USER_CHANGES_WAITING_MAX; n += 1) expect(world.change(add(`u${n}`))).toEqual([]);
   expect(world.change(add("more"))).toMatchObject([{ type: "error", kind: "ERR" }]);
 });
+
+const CONFLICT = refused("CONFLICT", "1");
+/** The proposal was sent twice, and conflicts with its own first copy. */
+const OWN_CONFLICT: Ending = { ...CONFLICT, name: "own conflict", mayTakeEffect: true };
+
+test.each(pairsOf([DONE, UNKNOWN, LOST, CONFLICT, OWN_CONFLICT, ...REFUSALS]))(
+  "a change that is impossible after two attempts: %s",
+  (_, ...endings) => {
+    const world = new World();
+    world.see(1, []);
+    const replies = world.change(() => (world.proposed.length < 2 ? [user("a")] : err("impossible")));
+    for (const [at, ending] of endings.entries()) {
+      if (ending === OWN_CONFLICT) world.proposed[at]?.retried();
+      if (typeof ending.reply !== "string") world.proposed[at]?.complete(ending.reply);
+    }
+    world.wait(REQUEST_MS_MAX);
+    expect(admitEffect(replies)).toEqual([anyMayTakeEffect(endings.slice(0, world.proposed.length))]);
+  },
+);

@@ -1,6 +1,15 @@
 import { REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { type ErrorReply, err, errorReply, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  err,
+  errorReply,
+  type FinalReply,
+  noEffectError,
+  OK,
+  Outcome,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import {
   type CurrentMap,
   encodeUsersChange,
@@ -33,15 +42,9 @@ export interface UsersProposer {
 
 interface PendingChange {
   readonly change: ChangeUsers;
-  readonly complete: (reply: Reply) => void;
+  readonly complete: (reply: FinalReply) => void;
   readonly arrivalMs: number;
-  /** True if the change has been proposed and its outcome is unknown. */
-  uncertain: boolean;
-  /**
-   * True if an attempt was sent more than once. A rejection, even of a later attempt, then does not prove that the
-   * change had no effect.
-   */
-  resent: boolean;
+  readonly outcome: Outcome;
   /** The version of the users that must be available locally before the change can proceed. */
   awaitedVersion: number | undefined;
   /** The reply to give once `awaitedVersion` has arrived. If it is undefined, the change is attempted again instead. */
@@ -51,8 +54,11 @@ interface PendingChange {
 const TOO_MANY: Reply = err(
   `${USER_CHANGES_WAITING_MAX} ACL changes are already pending on this node; try again later`,
 );
-const UNKNOWN: Reply = errorReply("INDETERMINATE", "the ACL change may or may not take effect; check with ACL LIST");
-const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The ACL change timed out and had no effect");
+const UNKNOWN: ErrorReply = errorReply(
+  "INDETERMINATE",
+  "the ACL change may or may not take effect; check with ACL LIST",
+);
+const NOT_DONE: Reply = noEffectError("CLUSTERDOWN", "The ACL change timed out and had no effect");
 
 /**
  * Runs the changes of users that are requested on this node, one at a time, with optimistic concurrency control. A
@@ -79,8 +85,7 @@ export class UserChanges {
       change,
       complete,
       arrivalMs,
-      uncertain: false,
-      resent: false,
+      outcome: new Outcome("write"),
       awaitedVersion: undefined,
       reply: undefined,
     });
@@ -100,9 +105,9 @@ export class UserChanges {
     const expired = this.#queue.filter(({ arrivalMs }) => arrivalMs <= limit);
     if (expired.length === 0) return;
     this.#queue = this.#queue.slice(expired.length);
-    for (const { complete, reply, uncertain } of expired) {
+    for (const { complete, reply, outcome } of expired) {
       // A change that is known to be committed has succeeded, even if the local map does not show it yet.
-      complete(reply ?? (uncertain ? UNKNOWN : NOT_DONE));
+      complete(outcome.finalReply(reply ?? NOT_DONE, UNKNOWN));
     }
     this.#attempt();
   }
@@ -112,31 +117,28 @@ export class UserChanges {
     if (first === undefined) return;
     const { users } = this.#map.current;
     const list = first.change(users?.list ?? []);
-    // If an attempt was sent twice, the error may be caused by the change's own earlier effect.
-    if ("kind" in list) return this.#finish(first.resent ? UNKNOWN : list);
+    if ("kind" in list) return this.#finish(list);
     const problem = usersProblem(list);
-    if (problem !== undefined) return this.#finish(first.resent ? UNKNOWN : err(problem));
-    first.uncertain = true;
+    if (problem !== undefined) return this.#finish(err(problem));
+    first.outcome.onSent();
     first.awaitedVersion = undefined;
     this.#proposer.propose(encodeUsersChange({ expected: users?.version ?? 0, list }), {
       complete: (reply) => this.#onReply(first, reply),
-      retried: () => {
-        first.resent = true;
-      },
+      retried: () => first.outcome.onSent(),
     });
   }
 
   #onReply(pending: PendingChange, reply: Reply): void {
     // The change has already timed out.
     if (pending !== this.#queue[0]) return;
-    pending.uncertain = pending.resent;
+    pending.outcome.onReply(reply);
     if (reply.type === "integer") {
       pending.reply = OK;
       pending.awaitedVersion = Number(reply.value);
     } else if (reply.type === "error" && reply.kind === MAP_CONFLICT) {
       pending.awaitedVersion = Number(reply.text);
     } else {
-      return this.#finish(pending.resent ? UNKNOWN : reply);
+      return this.#finish(reply);
     }
     this.#proposer.wantMap(pending.awaitedVersion);
     this.onMap();
@@ -144,7 +146,7 @@ export class UserChanges {
 
   #finish(reply: Reply): void {
     const done = this.#queue.shift();
-    done?.complete(reply);
+    done?.complete(done.outcome.finalReply(reply, UNKNOWN));
     this.#attempt();
   }
 }

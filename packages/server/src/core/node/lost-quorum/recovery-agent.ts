@@ -8,7 +8,7 @@ import {
   utf8Bytes,
 } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
-import { type ErrorReply, errorReply } from "../../execution/commands/index.ts";
+import { type ErrorReply, noEffectError } from "../../execution/commands/index.ts";
 import { type ClusterMap, isSuccessorOf, placementsOf } from "../../replication/cluster/index.ts";
 import { MessageTag, type PeerMessage } from "../../replication/messages/index.ts";
 import {
@@ -26,11 +26,11 @@ import { mapOfWholeLog, surveyReplica } from "./recovery-survey.ts";
 
 const HALTED_FILE = "halted";
 
-const HALTED = errorReply(
+const HALTED = noEffectError(
   "CLUSTERDOWN",
   "the node is halted for the recovery from a lost quorum. If `sherd cluster recover` was interrupted, run it again, or with --cancel",
 );
-const RECOVERING = errorReply("CLUSTERDOWN", "the cluster is completing its recovery from a lost quorum");
+const RECOVERING = noEffectError("CLUSTERDOWN", "the cluster is completing its recovery from a lost quorum");
 const RESTARTING = "the node is restarting";
 
 /**

@@ -1,5 +1,5 @@
 import { coverageProbe, type GroupId, latin1, SLOT_COUNT, slot as toSlot } from "../../base/index.ts";
-import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
+import { bulk, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchId,
   CLUSTER_SNAPSHOT_CODEC,
@@ -16,8 +16,8 @@ import type { Task } from "./tasks.ts";
 /** The maximum number of cluster snapshots that wait to be taken. Taking one stops all writes for a moment. */
 const WAITING_SNAPSHOTS_MAX = 8;
 
-const UNAVAILABLE = errorReply("CLUSTERDOWN", "A snapshot needs every shard, and one of them does not answer");
-const TOO_MANY = errorReply("TRYAGAIN", `${WAITING_SNAPSHOTS_MAX} snapshots are already waiting to be taken`);
+const UNAVAILABLE = noEffectError("CLUSTERDOWN", "A snapshot needs every shard, and one of them does not answer");
+const TOO_MANY = noEffectError("TRYAGAIN", `${WAITING_SNAPSHOTS_MAX} snapshots are already waiting to be taken`);
 
 /**
  * Takes cluster snapshots, which are consistent views of all shards for `sherd export`. Each is a batch that locks

@@ -1,5 +1,5 @@
 import { coverageProbe, slot as toSlot } from "../../base/index.ts";
-import { type ErrorReply, INDETERMINATE, isWrite, type Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, INDETERMINATE, isWrite, Outcome, type Reply } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -27,8 +27,7 @@ export class CommitProposal {
   readonly #results: readonly RequestResult[];
   readonly #args: readonly Uint8Array[];
   #isInFlight = false;
-  /** Whether a proposal has ended with an unknown outcome. */
-  #isInDoubt = false;
+  readonly #outcome = new Outcome("write");
   #hasLostLeadership = false;
 
   constructor(
@@ -52,6 +51,7 @@ export class CommitProposal {
   propose(): void {
     if (this.#isInFlight || this.isCommitted || this.rejection !== undefined) return;
     this.#isInFlight = true;
+    this.#outcome.onSent();
     const args = this.#args;
     const complete = (reply?: Reply): void => this.#onOutcome(reply);
     const request = { spec: DECIDE, args, slot: NO_SLOT, redirect: false, allowStale: false, complete };
@@ -67,7 +67,7 @@ export class CommitProposal {
   #onOutcome(reply: Reply | undefined): void {
     this.#isInFlight = false;
     if (reply !== undefined && reply.type !== "error") return this.#replyToClients();
-    this.#isInDoubt ||= reply?.kind === INDETERMINATE.kind;
+    this.#outcome.onReply(reply);
     if (this.#hasLostLeadership) return this.#releaseRequests();
     if (reply === undefined || !isRejection(reply)) return;
     this.rejection = reply;
@@ -90,7 +90,7 @@ export class CommitProposal {
    */
   #releaseRequests(): void {
     coverageProbe("coordinator: leadership lost before the decision");
-    const mayBeCommitted = ({ spec }: QueuedRequest): boolean => this.#isInDoubt && isWrite(spec);
+    const mayBeCommitted = ({ spec }: QueuedRequest): boolean => this.#outcome.mayHaveTakenEffect && isWrite(spec);
     for (const queued of this.#requests) if (mayBeCommitted(queued)) queued.request.complete(INDETERMINATE);
     this.#deps.requests().reroute(
       this.#replica.group,

@@ -1,9 +1,9 @@
 import { type GroupId, LEADER_WAIT_MS } from "../../base/index.ts";
-import { errorReply } from "../../execution/commands/index.ts";
+import { noEffectError } from "../../execution/commands/index.ts";
 import type { Request } from "../replica/index.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
-const STILL_BEHIND = errorReply("CLUSTERDOWN", "The shard has not reported the coordinator's format level");
+const STILL_BEHIND = noEffectError("CLUSTERDOWN", "The shard has not reported the coordinator's format level");
 
 interface HeldMessage {
   readonly group: GroupId;

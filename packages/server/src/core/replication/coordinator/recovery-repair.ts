@@ -1,5 +1,5 @@
 import { coverageProbe, type GroupId, slot as toSlot } from "../../base/index.ts";
-import { type CommandSpec, OK, type Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, noEffectError, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchId,
   DESCRIBE_SHARD,
@@ -161,8 +161,7 @@ export class RecoveryRepair {
     const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, allowStale: false };
     yield* this.#sendAll([
       (complete) => {
-        const returnToSender = (): void =>
-          complete({ type: "error", kind: "TRYAGAIN", text: "the leader has changed" });
+        const returnToSender = (): void => complete(noEffectError("TRYAGAIN", "the leader has changed"));
         this.replica.requests.submitWrite({ ...request, complete, returnToSender }, args);
       },
     ]);

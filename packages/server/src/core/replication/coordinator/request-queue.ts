@@ -1,5 +1,5 @@
 import { COORDINATED_MS_MAX, coverageProbe, utf8 } from "../../base/index.ts";
-import { errorReply, type Reply } from "../../execution/commands/index.ts";
+import { errorReply, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
 import { type Decisions, REFUSE, type SessionHeader, type WriterId } from "../../execution/state-machine/index.ts";
 import type { PendingRequest, Request } from "../replica/index.ts";
@@ -10,7 +10,7 @@ const QUEUE_REQUESTS_MAX = 16_384;
 const QUEUE_BYTES_MAX: number = 64 * MIB;
 export const BATCH_REQUESTS_MAX = 512;
 
-const WAITED_TOO_LONG: Reply = errorReply(
+const WAITED_TOO_LONG: Reply = noEffectError(
   "CLUSTERDOWN",
   "The coordinator could not run the request in time: it had no effect",
 );

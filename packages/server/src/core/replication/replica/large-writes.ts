@@ -6,7 +6,7 @@ import {
   type LargeRequestLimits,
   type Term,
 } from "../../base/index.ts";
-import { type ErrorReply, err, errorReply } from "../../execution/commands/index.ts";
+import { type ErrorReply, err, noEffectError } from "../../execution/commands/index.ts";
 import {
   assembledBytesOf,
   CommandSplitter,
@@ -25,7 +25,7 @@ const PARTS_IN_FLIGHT_MAX = 4;
  */
 const WAITING_BYTES_MAX: number = 3 * ASSEMBLED_BYTES_MAX;
 
-const TOO_MANY = errorReply("CLUSTERDOWN", "Too many large writes wait for the shard: this one had no effect");
+const TOO_MANY = noEffectError("CLUSTERDOWN", "Too many large writes wait for the shard: this one had no effect");
 const TOO_LARGE = err(`the command is longer than the ${ASSEMBLED_BYTES_MAX} bytes that the log can take`);
 
 interface LargeWrite extends PendingRequest {

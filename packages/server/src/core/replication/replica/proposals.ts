@@ -10,18 +10,17 @@ import {
   rulesAt,
   type Term,
 } from "../../base/index.ts";
-import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
+import { type ErrorReply, estimatedCostOf, INDETERMINATE, noEffectError } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { type Clocks, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
 import type { PendingRequest, Request } from "./types.ts";
 import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
 
-const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = {
-  type: "error",
-  kind: "CLUSTERDOWN",
-  text: "The shard could not begin the write in time: it had no effect",
-};
+const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = noEffectError(
+  "CLUSTERDOWN",
+  "The shard could not begin the write in time: it had no effect",
+);
 
 /**
  * The writes of one replica, from their arrival until their outcome is known. The writes of one entry are a `Proposal`,

@@ -1,8 +1,8 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, coverageProbe, type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
 import {
   ABORTED,
-  errorReply,
   isExec,
+  noEffectError,
   REPLY_MEMORY_FULL,
   type Reply,
   replyBytes,
@@ -45,7 +45,7 @@ const FORWARDED_WAIT_MS = 1_500;
 /** The assumed size of a reply that was not built. Connections use it to decide how many reads to keep in flight. */
 const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
 
-const STILL_LOCKED: Reply = errorReply(
+const STILL_LOCKED: Reply = noEffectError(
   "CLUSTERDOWN",
   "The keys are locked by a cross-shard batch, whose coordinator does not answer",
 );

@@ -1,5 +1,5 @@
 import { coverageProbe, type Index, META_GROUP, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
-import type { Reply } from "../../execution/commands/index.ts";
+import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
 import type { Clocks } from "./proposal-builder.ts";
@@ -17,7 +17,7 @@ export const REPLICA_PENDING_BYTES_MAX: number = 16 * MIB;
 /** The reads that may be in flight in one replica. Further requests wait in the router. */
 export const REPLICA_PENDING_READS_MAX = 65_536;
 
-const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The read could not be confirmed in time" };
+const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be confirmed in time");
 
 /**
  * The requests in flight at one replica. The writes that wait at the same time are proposed as one entry (`Proposals`).

@@ -1,11 +1,11 @@
 import { DATABASES, type Slot, type SlotRange, withDatabaseNumber } from "../../base/index.ts";
-import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
+import { bulk, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { encodeSlotStats, type SlotStats } from "../../execution/state-machine/index.ts";
 import type { KeyspaceSlots } from "../../storage/store/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
 const DATABASE_NUMBERS: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
-const MOVED_MEANWHILE = errorReply("TRYAGAIN", "Some of the slots have just moved to another shard");
+const MOVED_MEANWHILE = noEffectError("TRYAGAIN", "Some of the slots have just moved to another shard");
 
 /** Answers the read SLOT_STATS. */
 export function readSlotStats(

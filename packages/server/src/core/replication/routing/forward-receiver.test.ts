@@ -9,7 +9,13 @@ import {
   utf8Bytes,
   withMultiSlotFlag,
 } from "../../base/index.ts";
-import { type CommandSpec, commandByName, commandByOpcode } from "../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  commandByOpcode,
+  type ErrorReply,
+  noEffectError,
+} from "../../execution/commands/index.ts";
 import {
   ANNOUNCE,
   CLEAR_KEYS,
@@ -117,4 +123,20 @@ test("a refused request can neither run nor create a session in the meta group",
     [SENDER, { id: 1, reply: undefined }],
     [SENDER, { id: 1, reply: { type: "nil" }, late: true }],
   ]);
+});
+
+test("an error that is not in the log never answers a write in a node's session", () => {
+  const unlogged = noEffectError("CLUSTERDOWN", "refused");
+  const responsesTo = (reply: ErrorReply, isFromClient: boolean): unknown[] => {
+    const responses: unknown[] = [];
+    const sessionHeader = { session: 1, sequence: 1, ackedBelow: 1, isFromClient };
+    const message = { id: 1, group: groupId(1), opcode: 1, slot: slot(0), args: [], sessionHeader };
+    new ForwardedRequest(reply, message, nodeId("a".repeat(40)), (_, response) =>
+      responses.push(response.reply),
+    ).complete(reply);
+    return responses;
+  };
+  expect(responsesTo(unlogged, false)).toEqual([undefined]);
+  expect(responsesTo({ ...unlogged }, false)).toEqual([unlogged]);
+  expect(responsesTo(unlogged, true)).toEqual([unlogged]);
 });

@@ -20,8 +20,9 @@ import {
   type CommandSpec,
   type ErrorReply,
   err,
-  errorReply,
+  isUnloggedError,
   keysOf,
+  noEffectError,
   type Reply,
   type ShardOf,
   scriptCallsOf,
@@ -190,6 +191,9 @@ export class ForwardedRequest implements Request {
   }
 
   complete(reply: Reply): void {
+    // A node takes an error in its session for the stored reply, which holds for all attempts of the write.
+    if (isUnloggedError(reply) && this.sessionHeader !== undefined && this.sessionHeader.isFromClient !== true)
+      return this.returnToSender();
     const response = { id: this.#id, reply, late: this.#isLate };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
     // On a congested link, the sender of a read is told "not run, send it again" instead of the reply. That would be
@@ -226,7 +230,7 @@ export class ForwardedRequest implements Request {
   }
 }
 
-export const REFUSAL_NOT_LOGGED: ErrorReply = errorReply(
+export const REFUSAL_NOT_LOGGED: ErrorReply = noEffectError(
   "CLUSTERDOWN",
   "The leader could not take the write: this attempt had no effect",
 );

@@ -22,6 +22,19 @@ import {
   NEEDS_COORDINATOR,
   type Reply,
 } from "../../execution/commands/index.ts";
+import {
+  admitEffect,
+  anyMayTakeEffect,
+  DONE,
+  type Ending,
+  LOST,
+  pairsOf,
+  REFUSALS,
+  RETURNED,
+  refused,
+  SESSION_REFUSALS,
+  UNKNOWN,
+} from "../../execution/commands/testing/attempts.ts";
 import { NodeSessions, Opcode, RELEASE_REPLY } from "../../execution/state-machine/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import type { Forward } from "../messages/index.ts";
@@ -650,3 +663,77 @@ test("the first write after a session's idle time has a definite outcome, even i
   serve();
   expect(kinds()).toEqual(["integer", "integer"]);
 });
+
+function endAttempt({ id }: Forward, { reply }: Ending): void {
+  if (reply !== "lost") out.onReply({ id, reply: reply === "returned" ? undefined : reply });
+}
+
+const REPLY_DROPPED: Ending = { ...refused("SESSIONACKED"), mayTakeEffect: true };
+
+test.each(pairsOf([DONE, UNKNOWN, LOST, RETURNED, REPLY_DROPPED, ...SESSION_REFUSALS]))(
+  "a write in the node's session: %s",
+  (_, first, second) => {
+    const endings: Ending[] = [];
+    write("w");
+    for (; now <= 2 * REQUEST_MS_MAX; now += FORWARD_RETRY_MS) {
+      out.tick();
+      for (let next = sent.shift(); next !== undefined; next = sent.shift()) {
+        const { forward } = next;
+        if (forward.opcode === Opcode.sessionOpen) {
+          // A new session would not deduplicate the write.
+          expect(anyMayTakeEffect(endings)).toBe(false);
+          out.onReply({ id: forward.id, reply: shard.apply(forward) });
+          continue;
+        }
+        const ending = [first, second][endings.length] ?? RETURNED;
+        endings.push(ending);
+        endAttempt(forward, ending);
+      }
+    }
+    expect(admitEffect(replies.values())).toEqual([anyMayTakeEffect(endings)]);
+  },
+);
+
+test.each(["WRONGTYPE", "CLUSTERDOWN", NEEDS_COORDINATOR.kind])(
+  "a stored %s holds for all attempts in the node's session",
+  (kind) => {
+    write("w");
+    serve();
+    out.onLinkDown(A);
+    out.retarget(GROUP);
+    endAttempt(sent[1]!.forward, refused(kind));
+    expect(kinds()).toEqual([kind]);
+  },
+);
+
+/** Sends a write twice, and ends the attempts in order. */
+function sendTwice(group: GroupId, fields: Partial<Request>, endings: readonly Ending[]): void {
+  const complete = (reply: Reply): void => void replies.set(String(replies.size), reply);
+  const request = { spec: SPEC, args: [], slot: slot(1), redirect: false, allowStale: false, complete, ...fields };
+  out.sendIdempotent(group, A, request, [], now);
+  now += FORWARD_RETRY_MS;
+  out.tick();
+  for (const [at, ending] of endings.entries()) endAttempt(sent[at]!.forward, ending);
+  now += REQUEST_MS_MAX;
+  out.tick();
+}
+
+// The first reply completes these writes, while the other attempt can still take effect.
+test.each(pairsOf([DONE, UNKNOWN, LOST, RETURNED, ...REFUSALS, ...SESSION_REFUSALS]))(
+  "a write in a client's session: %s",
+  (_, ...endings) => {
+    sendTwice(GROUP, { sessionHeader: { session: 8192, sequence: 2, ackedBelow: 2 } }, endings);
+    expect(admitEffect(replies.values())).toEqual([true]);
+  },
+);
+
+test.each(pairsOf([DONE, UNKNOWN, LOST, refused("CONFLICT"), ...REFUSALS]))(
+  "a write to the meta group: %s",
+  (_, ...endings) => {
+    let retries = 0;
+    sendTwice(META_GROUP, { retried: () => void (retries += 1) }, endings);
+    if (endings.find((ending) => ending !== LOST)?.name === "CONFLICT")
+      expect([kinds(), retries > 0]).toEqual([["CONFLICT"], true]);
+    else expect(admitEffect(replies.values())).toEqual([true]);
+  },
+);

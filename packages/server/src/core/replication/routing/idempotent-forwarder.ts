@@ -7,42 +7,48 @@ import {
   REQUEST_MS_MAX,
   rulesAt,
 } from "../../base/index.ts";
-import { errorReply, INDETERMINATE, NEEDS_COORDINATOR, type Reply } from "../../execution/commands/index.ts";
-import { isClientCommand, SESSION_ERROR, sessionHeaderAt } from "../../execution/state-machine/index.ts";
-import { coordinatorOf } from "../cluster/index.ts";
+import { INDETERMINATE, noEffectError, type OutcomeKind, type Reply } from "../../execution/commands/index.ts";
+import { isClientCommand, sessionHeaderAt } from "../../execution/state-machine/index.ts";
+import { coordinatorOf, MAP_CONFLICT } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
 import type { PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import type { InFlightLimit } from "./in-flight-limit.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { OutgoingRequest } from "./outgoing-request.ts";
 import type { ReplyOffer, ReplyReceiver } from "./reply-receiver.ts";
 
 /** Returns requests that certainly had no effect to the router. */
 export type Requeue = (group: GroupId, items: readonly PendingRequest[]) => void;
 
-const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confirmed in time");
+const TIMED_OUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be confirmed in time");
 
-/**
- * The errors that a client's session does not store. The write's sequence number stays unused, so another attempt can
- * still take effect. CLUSTERDOWN comes from the coordinator if a shard does not answer. After NEEDS_COORDINATOR, this
- * node would send the write to the coordinator, and could then fail it with CLUSTERDOWN itself.
- */
-const ERRORS_OF_ONE_ATTEMPT: ReadonlySet<string> = new Set([
-  SESSION_ERROR.unknown,
-  SESSION_ERROR.full,
-  "CLUSTERDOWN",
-  NEEDS_COORDINATOR.kind,
-]);
-
-interface InFlight extends PendingRequest {
+class InFlight extends OutgoingRequest {
   readonly group: GroupId;
   readonly target: NodeId;
-  /** The id of each message in which the request has been sent, oldest first. */
-  attempts: readonly number[];
-  /** When the request was last sent. */
-  sentMs: number;
   /** The time that is added to the timeouts. It is 0 unless the request is large, and so is sent in parts. */
-  readonly extraMs: number;
+  extraMs = 0;
+
+  constructor(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number) {
+    super(outcomeKindOf(group, request), request, args, arrivedMs);
+    this.group = group;
+    this.target = target;
+  }
+
+  /** A write in a client's session that may have taken effect is left to its client to retry. */
+  get mayBeRerouted(): boolean {
+    return this.request.sessionHeader === undefined || !this.mayHaveTakenEffect;
+  }
+
+  complete(reply: Reply): void {
+    this.request.complete(this.finalReply(reply));
+  }
+}
+
+/** The coordinator's messages count as reads, because two-phase commit itself resolves their outcome. */
+function outcomeKindOf(group: GroupId, { sessionHeader, spec }: Request): OutcomeKind {
+  if (sessionHeader !== undefined) return "clientSession";
+  return group === META_GROUP && spec.flags.includes("write") ? "write" : "read";
 }
 
 /** The requests in flight to one group. */
@@ -95,8 +101,8 @@ export class IdempotentForwarder {
 
   send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     const { largeRequests } = this.#dependencies;
-    const extraMs = isLargeRequest(args, largeRequests) ? largeRequests.extraMs : 0;
-    const item: InFlight = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
+    const item = new InFlight(group, target, request, args, arrivedMs);
+    if (isLargeRequest(args, largeRequests)) item.extraMs = largeRequests.extraMs;
     this.#inFlight.add(item);
     let inGroup = this.#groups.get(group);
     if (inGroup === undefined) {
@@ -115,8 +121,7 @@ export class IdempotentForwarder {
     // All retries to the coordinator share one id, by which it recognizes a request that is still in its queue.
     const repeatedId = item.attempts.length > 1 && this.#isCoordinator(item.group) ? item.attempts[1] : undefined;
     const id = repeatedId ?? this.#dependencies.numbers.next();
-    item.attempts = item.attempts.length === 0 ? [id] : [...item.attempts, id];
-    item.sentMs = this.#dependencies.env.monotonicMs();
+    item.addAttempt(id, this.#dependencies.env.monotonicMs());
     this.#byId.set(id, item);
     const { group, target, args } = item;
     const { client, slot, spec, traced } = item.request;
@@ -161,10 +166,12 @@ export class IdempotentForwarder {
       inGroup.completedSentMs = Math.max(inGroup.completedSentMs, item.sentMs);
     }
     const { request } = item;
+    // A reply that is offered or declined belongs to an attempt that has run.
+    if (offer === undefined && response.declinedReplyBytes === undefined) item.onReply(response.reply);
     if (response.reply !== undefined || offer !== undefined) {
       // The client's later reads may have run before this one if the leader says so, or if the reply is to a retry.
       if (response.late === true || response.id !== item.attempts[0]) request.retried?.();
-      if (offer === undefined) request.complete(replyForClient(item, response.reply as Reply));
+      if (offer === undefined) this.#completeWith(item, response.reply as Reply);
       else this.#fetch(item, offer);
     } else if (response.declinedReplyBytes !== undefined && request.postpone !== undefined) {
       request.postpone(response.declinedReplyBytes);
@@ -172,6 +179,14 @@ export class IdempotentForwarder {
       this.#markReturned(item);
     }
     return true;
+  }
+
+  #completeWith(item: InFlight, reply: Reply): void {
+    if (item.group !== META_GROUP || reply.type !== "error" || reply.kind !== MAP_CONFLICT) return item.complete(reply);
+    // A conflict does not end a change of the map. Its sender tries again, and takes over the doubt with `retried`.
+    const sender: Request = item.request;
+    if (item.mayHaveTakenEffect) sender.retried?.();
+    sender.complete(reply);
   }
 
   /**
@@ -191,16 +206,14 @@ export class IdempotentForwarder {
     const isWrite = request.spec.flags.includes("write");
     const owner = isClientCommand(request.spec.opcode) ? (isWrite ? "write" : "read") : "internal";
     this.#receiver.fetch(offer, owner, (reply) => {
-      if (reply !== undefined) request.complete(reply);
-      else if (isWrite) request.complete(INDETERMINATE);
+      if (reply !== undefined) item.complete(reply);
+      else if (isWrite) item.complete(INDETERMINATE);
       else this.#markReturned(item);
     });
   }
 
   #markReturned(item: InFlight): void {
-    // An earlier attempt of this write may have taken effect.
-    if (item.request.sessionHeader !== undefined && item.attempts.length > 1)
-      return item.request.complete(INDETERMINATE);
+    if (!item.mayBeRerouted) return item.complete(INDETERMINATE);
     const returned = this.#returnedByPeers.get(item.group);
     if (returned === undefined) this.#returnedByPeers.set(item.group, [item]);
     else returned.push(item);
@@ -243,9 +256,7 @@ export class IdempotentForwarder {
     for (const item of items) {
       if (item.arrivedMs + item.extraMs > arrivedBeforeMs) continue;
       this.#remove(item);
-      const { sessionHeader, spec } = item.request;
-      const isMetaWrite = item.group === META_GROUP && spec.flags.includes("write");
-      item.request.complete(sessionHeader !== undefined || isMetaWrite ? INDETERMINATE : TIMED_OUT);
+      item.complete(TIMED_OUT);
     }
   }
 
@@ -254,9 +265,8 @@ export class IdempotentForwarder {
     for (const item of items) {
       if (!which(item)) continue;
       this.#remove(item);
-      // A write in a client's session may have taken effect, so only its client may retry it.
-      if (item.request.sessionHeader === undefined) taken.push(item);
-      else item.request.complete(INDETERMINATE);
+      if (item.mayBeRerouted) taken.push(item);
+      else item.complete(INDETERMINATE);
     }
     if (taken.length > 0) this.#requeueInRouter(group, taken);
   }
@@ -268,15 +278,6 @@ export class IdempotentForwarder {
     if (items.size === 0) this.#groups.delete(item.group);
     this.#inFlight.remove(item);
   }
-}
-
-/**
- * Some errors say only that one attempt had no effect. A client knows of just one attempt, so if this node has sent its
- * write several times, the client must be told that the outcome is unknown.
- */
-function replyForClient({ attempts, request }: InFlight, reply: Reply): Reply {
-  if (attempts.length === 1 || request.sessionHeader === undefined || reply.type !== "error") return reply;
-  return ERRORS_OF_ONE_ATTEMPT.has(reply.kind) ? INDETERMINATE : reply;
 }
 
 /**

@@ -14,12 +14,11 @@ import {
 import {
   diskFullError,
   type ErrorReply,
-  err,
-  errorReply,
   fitsLevel,
   isKnownToAddData,
   levelOf,
   movedReply,
+  noEffectError,
   type Reply,
 } from "../../execution/commands/index.ts";
 import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
@@ -33,8 +32,8 @@ import { countedBytesOf } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 import { TimeGuard } from "./time-guard.ts";
 
-const LEADER_OVERLOADED: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
-const QUEUE_FULL: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
+const LEADER_OVERLOADED: Reply = noEffectError("CLUSTERDOWN", "The shard's leader has too much to do");
+const QUEUE_FULL: Reply = noEffectError("CLUSTERDOWN", "Too many requests wait for the shard");
 
 /** The error text for a write that has timed out while it waited for the shard to raise its format level. */
 const LEVEL_WAIT_TIMED_OUT = "the newest level is not in force yet";
@@ -349,7 +348,7 @@ export class Router {
 }
 
 const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
-  errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? ""}`);
+  noEffectError("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? ""}`);
 
 /**
  * Whether the request is a write that needs a higher format level than the shard has. A replica that runs an older
@@ -368,7 +367,8 @@ const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Req
   sessionHeader?.isFromClient === true &&
   stateMachine.applied.term !== term;
 
-const levelTooLowError = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
+const levelTooLowError = (why: string): ErrorReply =>
+  noEffectError("ERR", new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
 /**
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.

@@ -11,23 +11,23 @@ import {
   SESSION_REPLIES_MAX,
   type Slot,
 } from "../../base/index.ts";
-import { INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
+import { INDETERMINATE, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { isClientCommand, Opcode, SESSION_ERROR, type SessionHeader } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
-import type { PendingRequest, Request } from "../replica/index.ts";
+import type { Request } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import type { InFlightLimit } from "./in-flight-limit.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
+import { OutgoingRequest } from "./outgoing-request.ts";
 import type { ReplyOffer } from "./reply-receiver.ts";
 import type { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
-const TIMED_OUT_WITHOUT_EFFECT: Reply = {
-  type: "error",
-  kind: "CLUSTERDOWN",
-  text: "The shard's leader could not take the write in time: it had no effect",
-};
+const TIMED_OUT_WITHOUT_EFFECT: Reply = noEffectError(
+  "CLUSTERDOWN",
+  "The shard's leader could not take the write in time: it had no effect",
+);
 
 /**
  * The errors after which a write is not completed, but sent again:
@@ -44,22 +44,12 @@ const RETRYABLE_IN_SESSION: ReadonlySet<string | undefined> = new Set([
   INDETERMINATE.kind,
 ]);
 
-interface Write extends PendingRequest {
+/** A reply to any attempt of a write is valid, because the shard runs the write only once. */
+class Write extends OutgoingRequest {
   /** The sequence number in the session, or 0 until the write is first sent. */
-  sequence: number;
-  /**
-   * Each sending of the write is an attempt. These are the ids of the attempts that have no reply yet, oldest first. A
-   * reply to any of them is valid, because the shard runs the write only once.
-   */
-  attempts: readonly number[];
-  /** A leader has answered an attempt with INDETERMINATE, so the write may have been committed. */
-  isInDoubt: boolean;
-  /** When the write was last sent. */
-  sentMs: number;
-  isCompleted: boolean;
+  sequence = 0;
+  isCompleted = false;
 }
-
-const mayTakeEffect = (write: Write): boolean => write.isInDoubt || write.attempts.length > 0;
 
 /** The sender's side of one session with one shard. */
 interface ForwardSession {
@@ -145,16 +135,7 @@ export class SessionForwarder {
 
   send(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     const session = this.#sessionFor(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
-    const write: Write = {
-      request,
-      args,
-      arrivedMs,
-      sequence: 0,
-      attempts: [],
-      isInDoubt: false,
-      sentMs: 0,
-      isCompleted: false,
-    };
+    const write = new Write("nodeSession", request, args, arrivedMs);
     this.#inFlight.add(write);
     session.writes.push(write);
     this.#sendWrites(session);
@@ -265,9 +246,8 @@ export class SessionForwarder {
       session.nextSequence += 1;
     }
     const id = this.#dependencies.numbers.next();
-    write.attempts = write.attempts.length === 0 ? [id] : [...write.attempts, id];
+    write.addAttempt(id, this.#dependencies.env.monotonicMs());
     this.#attempts.set(id, { kind: "write", session, write });
-    write.sentMs = this.#dependencies.env.monotonicMs();
     session.activeMs = write.sentMs;
     const sessionHeader: SessionHeader = { session: session.id, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
@@ -321,23 +301,20 @@ export class SessionForwarder {
   #onWriteReply(session: ForwardSession, write: Write, response: ForwardReply): void {
     session.activeMs = this.#dependencies.env.monotonicMs();
     const { reply } = response;
+    write.onReply(reply);
     const error = reply?.type === "error" ? reply.kind : undefined;
     if (reply !== undefined && !RETRYABLE_IN_SESSION.has(error)) {
       session.completedSentMs = Math.max(session.completedSentMs, write.sentMs);
-      // `acknowledged` means that the shard has already dropped the write's reply, so the outcome is unknown here.
-      this.#complete(session, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
+      this.#complete(session, write, reply);
       return this.#sendWrites(session);
     }
     const isLatestAttempt = write.attempts.at(-1) === response.id;
     write.attempts = write.attempts.filter((id) => id !== response.id);
-    if (error === INDETERMINATE.kind) {
-      coverageProbe("forward: write with an unknown outcome retried");
-      write.isInDoubt = true;
-    }
+    if (error === INDETERMINATE.kind) coverageProbe("forward: write with an unknown outcome retried");
     // The failure of an earlier attempt decides nothing while a later one is in flight.
     if (!isLatestAttempt) return;
     if (error !== SESSION_ERROR.unknown) return this.#rewind(session);
-    if (!mayTakeEffect(write)) this.#markNotRunFrom(session, write);
+    if (!write.mayHaveTakenEffect) this.#markNotRunFrom(session, write);
     this.#abandon(session);
   }
 
@@ -362,7 +339,7 @@ export class SessionForwarder {
     this.#remove(session, write);
     // Handling a large write stalls the event loop, so the work meter tells the peers that this node is busy.
     if (session.extraMs > 0) this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
-    write.request.complete(reply);
+    write.request.complete(write.finalReply(reply));
   }
 
   #remove(session: ForwardSession, write: Write): void {
@@ -391,7 +368,7 @@ export class SessionForwarder {
     for (const write of session.writes.slice(session.writes.indexOf(first))) {
       for (const id of write.attempts) this.#attempts.delete(id);
       write.attempts = [];
-      write.isInDoubt = false;
+      write.onNoneRan();
     }
   }
 
@@ -401,8 +378,8 @@ export class SessionForwarder {
    */
   #abandon(session: ForwardSession): void {
     coverageProbe("forward: session abandoned");
-    const inDoubt = session.writes.filter((write) => !write.isCompleted && mayTakeEffect(write));
-    session.writes = session.writes.filter((write) => !write.isCompleted && !mayTakeEffect(write));
+    const inDoubt = session.writes.filter((write) => !write.isCompleted && write.mayHaveTakenEffect);
+    session.writes = session.writes.filter((write) => !write.isCompleted && !write.mayHaveTakenEffect);
     for (const write of session.writes) write.sequence = 0;
     session.id = 0;
     this.#rewind(session);
@@ -418,7 +395,7 @@ export class SessionForwarder {
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
     const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map));
-    if (mayTakeEffect(oldest)) {
+    if (oldest.mayHaveTakenEffect) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
     }
@@ -429,7 +406,7 @@ export class SessionForwarder {
     if (oldest.arrivedMs > deadlineMs) return;
     coverageProbe("forward: write timed out before it was sent");
     const timedOut = session.writes.filter(
-      (write) => !write.isCompleted && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
+      (write) => !write.isCompleted && !write.mayHaveTakenEffect && write.arrivedMs <= deadlineMs,
     );
     for (const write of timedOut) {
       write.isCompleted = true;
@@ -438,7 +415,7 @@ export class SessionForwarder {
     // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
     this.#abandon(session);
     const error = leaderless ? noLeaderError(map, session.group) : TIMED_OUT_WITHOUT_EFFECT;
-    for (const write of timedOut) write.request.complete(error);
+    for (const write of timedOut) write.request.complete(write.finalReply(error));
   }
 }
 

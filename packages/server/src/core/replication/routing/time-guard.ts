@@ -1,14 +1,14 @@
 import { META_GROUP, rulesAt } from "../../base/index.ts";
-import { type ErrorReply, errorReply, maySetTtl } from "../../execution/commands/index.ts";
+import { type ErrorReply, maySetTtl, noEffectError } from "../../execution/commands/index.ts";
 import { Opcode, preparedTimeOf, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 
-const LOG_TIME_AHEAD = errorReply(
+const LOG_TIME_AHEAD = noEffectError(
   "CLUSTERDOWN",
   "The shard's time is being set back, because the clocks were ahead. The command had no effect; try again shortly.",
 );
-const BATCH_AHEAD = errorReply("CLUSTERDOWN", "The time of the cross-shard batch is ahead of the cluster's clocks");
+const BATCH_AHEAD = noEffectError("CLUSTERDOWN", "The time of the cross-shard batch is ahead of the cluster's clocks");
 
 const isPrepare = (opcode: number): boolean => opcode === Opcode.prepare || opcode === Opcode.prepareDenyOom;
 
@@ -38,7 +38,7 @@ export class TimeGuard {
     const { clock, name } = this.#node;
     // Log time may be as old as the last entry before the start. A TTL that was counted from it would end early.
     if (!clock.isKnown && maySetTtl("relative", spec, args)) {
-      return errorReply(
+      return noEffectError(
         "CLUSTERDOWN",
         `Node ${name} cannot set a TTL or run a script until a majority of the nodes' clocks agrees. See \`sherd status\`.`,
       );

@@ -2,6 +2,7 @@ import { assert, type GroupId, type Slot } from "../../base/index.ts";
 import {
   array,
   type CommandSpec,
+  isWrite,
   keysOf,
   NIL,
   type Reply,
@@ -64,7 +65,8 @@ export function sendParts(
   for (const [group, part] of parts) {
     sendToShard(client, node, spec, part.slot, part.args, (reply) => {
       if (tooLarge !== undefined) return;
-      tooLarge = reservation.grow(replyBytes(reply), valuesTooLong);
+      // The replies of writes are small, and an error about their memory would deny that the write has run.
+      if (!isWrite(spec)) tooLarge = reservation.grow(replyBytes(reply), valuesTooLong);
       if (tooLarge !== undefined) return done(tooLarge);
       replies.set(group, reply);
       if (replies.size < parts.size) return;

@@ -5,7 +5,7 @@ import {
   checkFlushMode,
   databasesToSwap,
   err,
-  errorReply,
+  noEffectError,
   OK,
   type Reply,
   wholeKeyspace,
@@ -38,7 +38,7 @@ function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: Keys
 }
 
 /** Keys would survive if their slot moved from a shard that has not been cleared yet to one that already has. */
-const SLOTS_ARE_MOVING = errorReply(
+const SLOTS_ARE_MOVING = noEffectError(
   "TRYAGAIN",
   "Slots are moving between shards, so nodes cannot be cleared one by one. Send the command to the RESP port of any node, or wait until the move ends",
 );

@@ -1,5 +1,13 @@
 import type { GroupId } from "../../base/index.ts";
-import { type CommandSpec, type ErrorReply, errorReply, type Reply } from "../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  type ErrorReply,
+  errorReply,
+  type FinalReply,
+  INDETERMINATE,
+  Outcome,
+  type Reply,
+} from "../../execution/commands/index.ts";
 
 /**
  * Returns the error for a command that ran on several shards, or undefined if all shards succeeded.
@@ -12,16 +20,19 @@ export function combinedError(
   replies: ReadonlyMap<GroupId, Reply>,
   partly: string,
   advice: string,
-): ErrorReply | undefined {
-  const hasWritten = flags.includes("write") && [...replies.values()].some(({ type }) => type !== "error");
-  let failure: ErrorReply | undefined;
+): FinalReply | undefined {
+  let failure: readonly [GroupId, ErrorReply] | undefined;
+  const outcome = new Outcome(flags.includes("write") ? "write" : "read");
   for (const [group, reply] of replies) {
-    if (reply.type !== "error") continue;
-    const { kind, text } = reply;
-    if (hasWritten)
-      return errorReply("INDETERMINATE", `${partly}, but shard ${group} answered: ${kind} ${text}. ${advice}`);
-    // An unknown outcome on one shard takes precedence over other errors.
-    if (failure === undefined || kind === "INDETERMINATE") failure = reply;
+    outcome.onSent();
+    outcome.onReply(reply);
+    if (reply.type === "error" && (failure === undefined || reply.kind === INDETERMINATE.kind))
+      failure = [group, reply];
   }
-  return failure;
+  if (failure === undefined) return undefined;
+  const [failed, error] = failure;
+  if ([...replies.values()].every(({ type }) => type === "error")) return outcome.finalReply(error);
+  const text = `${partly}, but shard ${failed} answered: ${error.kind} ${error.text}. ${advice}`;
+  const partial = errorReply(INDETERMINATE.kind, text);
+  return outcome.finalReply(error.kind === partial.kind ? partial : error, partial);
 }

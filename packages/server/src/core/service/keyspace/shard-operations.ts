@@ -1,9 +1,9 @@
 import { coverageProbe, type GroupId, LEADER_WAIT_MS, type Slot } from "../../base/index.ts";
-import { type CommandSpec, errorReply, needsCoordinator, type Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, needsCoordinator, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
-const STILL_LOCKED = errorReply(
+const STILL_LOCKED = noEffectError(
   "TRYAGAIN",
   `Cross-shard transactions kept keys of the shard locked for ${LEADER_WAIT_MS / 1000} s, so the command had no effect there`,
 );
