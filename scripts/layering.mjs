@@ -58,12 +58,14 @@ const mayImport = {
   transport: ["env", "cluster", "node"],
   resp: ["commands"],
   statistics: ["commands"],
+  "event-log": ["env", "commands", "node"],
   pubsub: ["commands", "node", "resp"],
   tracking: ["commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
   "admin/settings": ["rdb", "cluster", "commands", "pubsub", "statistics"],
   admin: [
+    "event-log",
     "rdb",
     "recovery",
     "commands",
@@ -89,6 +91,7 @@ const mayImport = {
     "tracking",
   ],
   "connection/state": [
+    "event-log",
     "admission",
     "commands",
     "acl",
@@ -117,6 +120,7 @@ const mayImport = {
     "connection/checks",
   ],
   "connection/transactions": [
+    "event-log",
     "commands",
     "acl",
     "admission",

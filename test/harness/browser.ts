@@ -12,7 +12,7 @@ const WAIT_MS = 30_000;
 export function launchChromium(): Promise<Browser> {
   if (!existsSync(CHROMIUM))
     throw new Error(`${CHROMIUM} is missing: install Debian's chromium, or set SHERD_CHROMIUM.`);
-  return chromium.launch({ executablePath: CHROMIUM });
+  return chromium.launch({ executablePath: CHROMIUM, args: ["--disable-background-networking"] });
 }
 
 /**

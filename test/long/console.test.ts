@@ -279,6 +279,28 @@ describe("on one cluster", () => {
     await checkLayout(page, "overview");
   });
 
+  test("the events of all nodes are shown as text, newest first, and by kind", async () => {
+    for (let at = 0; at < 60; at += 1) await call("CONFIG", "SET", "slowlog-max-len", `${200 + at}`);
+    await call("FUNCTION", "DELETE", MARKUP);
+    await call("ACL", "SETUSER", "<b>ann</b>", ">hidden", "~app:*", "+@read");
+    for (let at = 0; at < 3; at += 1) await call("SWAPDB", "8", "9");
+    const page = await open(cluster, "commands");
+    await enter(page, "Command", "swapdb 10 11");
+    await expectText(page.getByRole("log"), "OK");
+    await go(page, "Events");
+    const rows = card(page, "Events").locator("tbody tr");
+    await expectText(rows.nth(0), /SWAPDB 10 11\s+done\s+default\s+127\.0\.0\.1:\d+\s+node-1/);
+    await expectText(rows.nth(1), /SWAPDB 8 9\s+3 times since.*node-2/s);
+    await expectText(rows.nth(2), "ACL SETUSER <b>ann</b> >(redacted) ~app:* +@read");
+    await expectText(rows.nth(3), /<script>alert.*Library not found\s+refused/s);
+    expect(await page.locator(".event :is(b, img, script)").count()).toBe(0);
+    await checkLayout(page, "events");
+    await press(page, "Next");
+    await expectText(card(page, "Events"), "slowlog-max-len 200");
+    await page.getByLabel("Kind").selectOption("swapdb");
+    await expect.poll(() => rows.count(), { timeout: 30_000 }).toBe(2);
+  });
+
   test("another web page can neither read the console nor open its WebSocket", async () => {
     const server = createServer((_, response) => response.end("another page")).listen(0, "127.0.0.1");
     await once(server, "listening");
@@ -316,6 +338,8 @@ describe("on one cluster", () => {
     await go(page, "Overview");
     await expectText(page.locator(".tiles"), /6 of 6/);
     await expect.poll(() => card(page, "Health").innerText(), { timeout: 60_000 }).not.toContain("being moved");
+    await go(page, "Events");
+    await expectText(card(page, "Events"), /the number of shards is 6.*CLUSTER RESHARD 6.*CLUSTER CANCEL-RESHARD/s);
   });
 
   test("a rebalance evens out uneven shards", async () => {
@@ -455,6 +479,8 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await press(page, "Cancel");
   await go(page, "Activity");
   await expectText(card(page, "Hot keys"), "This needs permission to run MONITOR.");
+  await go(page, "Events");
+  await expectText(page.locator("main"), "This needs permission to run SHERD.EVENTS.");
   expect(await page.evaluate("[localStorage.length, sessionStorage.length, document.cookie]")).toEqual([0, 0, ""]);
   await admin.call(["ACL", "DELUSER", "reader"]);
   await signIn(ADMIN.username, ADMIN.password);
@@ -473,6 +499,9 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await expectText(page.getByRole("dialog"), "leaves the cluster for good");
   await confirm(page, "Remove");
   await nodes().not.toContain("node-4");
+  await go(page, "Events");
+  await expectText(card(page, "Events"), /node-4 has left.*CLUSTER REMOVE-NODE \S+\s+done\s+admin/s);
+  await checkLayout(page, "events-members");
 });
 
 test("the console works over TLS, where a client certificate counts like a password", async () => {

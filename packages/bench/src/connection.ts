@@ -102,6 +102,7 @@ class FakeNode {
       changeUsers: () => {},
       publish: () => {},
       onPublished: () => {},
+      recordEvent: () => undefined,
       warnRateLimited: () => {},
       requestIteration: () => {},
       changeMembers: () => undefined,

@@ -38,6 +38,10 @@ export function duration(ms: number | undefined): string {
 /** The local time of day, with seconds. */
 export const clock = (ms: number): string => new Date(ms).toTimeString().slice(0, 8);
 
+/** The local date and time, as in `2026-01-31 12:00:00`. */
+export const dateAndTime = (ms: number): string =>
+  `${new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 10)} ${clock(ms)}`;
+
 export interface SlotRange {
   readonly from: number;
   readonly to: number;

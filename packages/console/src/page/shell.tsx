@@ -8,6 +8,7 @@ import { type Loaded, usePoll, useRoute, useSignedIn } from "./common/hooks.ts";
 import { RequestError } from "./common/node.ts";
 import { Badge, Empty, Prose } from "./common/parts.tsx";
 import { Data } from "./data/data.tsx";
+import { Events } from "./events/events.tsx";
 import { healthOf, Overview } from "./overview/overview.tsx";
 import { Terminal } from "./terminal/terminal.tsx";
 
@@ -16,6 +17,7 @@ const VIEWS: ReadonlyMap<string, string> = new Map([
   ["", "Overview"],
   ["cluster", "Cluster"],
   ["activity", "Activity"],
+  ["events", "Events"],
   ["data", "Data"],
   ["commands", "Command line"],
 ]);
@@ -46,7 +48,8 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
   }, [view]);
   const health =
     error === undefined ? cluster && healthOf(cluster) : ({ tone: "critical", word: "No status" } as const);
-  const refusal = session.refusals[view === "data" || view === "commands" ? "commands" : "status"];
+  const refusal =
+    session.refusals[view === "data" || view === "commands" ? "commands" : view === "events" ? view : "status"];
   return (
     <>
       <header class="top">
@@ -76,6 +79,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
         {view === "" && cluster && <Overview cluster={cluster} />}
         {view === "cluster" && cluster && <Cluster cluster={cluster} />}
         {view === "activity" && <Activity cluster={cluster} />}
+        {view === "events" && refusal === undefined && <Events kind={route.parameters.get("kind") ?? ""} />}
         {view === "data" && refusal === undefined && (
           <Data cluster={cluster} parameters={route.parameters} isDown={error !== undefined || cluster?.ok === false} />
         )}

@@ -14,6 +14,7 @@ const SUBCOMMANDS: readonly { readonly names: readonly string[]; load(): Promise
   { names: ["config"], load: () => import("./config.ts") },
   { names: ["plan"], load: () => import("./plan.ts") },
   { names: ["status"], load: () => import("./status.ts") },
+  { names: ["events"], load: () => import("./events.ts") },
   { names: ["cluster"], load: () => import("./cluster.ts") },
   { names: ["machine"], load: () => import("./machine.ts") },
   { names: ["wait"], load: () => import("./wait.ts") },

@@ -17,6 +17,7 @@ import { LuaRuntimes } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
 import { type ClusterMap, type NodeInfo, OUTDATED, SavedMap } from "../core/replication/cluster/index.ts";
+import { EventLog } from "../core/service/event-log/index.ts";
 import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
@@ -28,9 +29,10 @@ import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { controlMemory, engineLimits, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
+import { EventFiles } from "./event-log/index.ts";
 import { checkExposure, exposureWarning } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
-import { BOOTSTRAPPED, checkNotOutdated, REMOVED } from "./identity.ts";
+import { BOOTSTRAPPED, checkNotOutdated, dataPaths, REMOVED } from "./identity.ts";
 import { joinOrBootstrap } from "./join.ts";
 import { CLOSE_MS_MAX, CLOSE_SLOW_MS } from "./limits.ts";
 import { MembershipMarker } from "./membership-marker.ts";
@@ -51,7 +53,7 @@ const LEADERSHIP_TRANSFER_POLL_MS = TICK_MS;
 /** The components of a node, in the order in which they are opened. */
 interface Parts {
   readonly config: NodeConfig;
-  readonly env: Env;
+  readonly env: Env & { readonly eventLog: EventLog };
   readonly scheduler: IterationScheduler;
   readonly tls: NodeTls;
   readonly disk: Disk;
@@ -73,7 +75,7 @@ export const startNode: StartNode = async (config) => {
   try {
     const parts = await openParts(config, cleanup);
     const node = new ComposedNode(parts, cleanup);
-    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory);
+    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog);
     cleanup.add("the client ports", () => fronts.close());
     return node;
   } catch (error) {
@@ -103,11 +105,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const { logger, fatal } = given;
   const scheduler = new IterationScheduler();
   cleanup.add("the event loop scheduler", () => scheduler.stop());
-  const env = platformEnv({
-    fatal,
-    log: logTo(logger),
-    requestIteration: scheduler.request,
-  });
+  const hostEnv = platformEnv({ fatal, log: logTo(logger), requestIteration: scheduler.request });
+  const env = { ...hostEnv, eventLog: openEventLog(hostEnv, given.dataDirectory, cleanup) };
   const disk = openPlatformDisk(given.dataDirectory, env);
   const savedMap = new SavedMap(disk);
   const savedUsers = new SavedUsers(disk);
@@ -170,6 +169,12 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft });
   return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node, memory };
+}
+
+function openEventLog(env: Env, dataDirectory: string, cleanup: CleanupStack): EventLog {
+  const files = new EventFiles(join(dataPaths(dataDirectory).logs, "events"), env);
+  cleanup.add("the event log", () => files.close());
+  return new EventLog(env, files.load(), (name, events) => files.save(name, events));
 }
 
 function openRaftCore(env: Env, { raftBytes }: MemoryBudget): RaftCore {

@@ -1,6 +1,7 @@
 import type { BudgetUse } from "../core/base/index.ts";
 import type { Node } from "../core/node/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
+import { type EventLog } from "../core/service/event-log/index.ts";
 import {
   type CallOptions,
   type FinishedCall,
@@ -15,6 +16,7 @@ import {
   startResp,
 } from "../front/index.ts";
 import { openConsole } from "./console/index.ts";
+import { EventCollector } from "./event-log/index.ts";
 import type { NodeConfig } from "./node-config.ts";
 import type { NodeTls } from "./tls.ts";
 import { VERSION } from "./version.ts";
@@ -42,7 +44,13 @@ function grpcOptions(
 }
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
-export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, budgetUse: BudgetUse): Promise<Fronts> {
+export async function openFronts(
+  config: NodeConfig,
+  node: Node,
+  tls: NodeTls,
+  budgetUse: BudgetUse,
+  eventLog: EventLog,
+): Promise<Fronts> {
   const { addresses, logger, budget } = config;
   const onError = (error: Error): void =>
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
@@ -56,9 +64,11 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
     tls: tls.clients,
     onExportFailed: (error) => logger.warn({ component: "front", error }, "the export for SYNC failed"),
   });
+  const events = new EventCollector(node, node.components.queries, eventLog);
   const connections: Connections = new Connections(node, {
     ...facts,
     transfers,
+    readEvents: (query, done) => void events.collect(query).then(done),
     respPortMode: config.respPortMode,
     tls: tls.clients !== undefined,
     budget,
@@ -73,7 +83,7 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
     certificates: () => tls.facts,
     inspect: () => node.inspect(),
   });
-  const browserConsole = openConsole(config, node, connections, grpc);
+  const browserConsole = openConsole(config, node, connections, grpc, events);
   const open: Front[] = [];
   const close = async (): Promise<void> => {
     browserConsole.close();

@@ -48,6 +48,7 @@ test("an invalid request file creates no user, and a request that fails is retri
   const said: string[] = [];
   const node: ConstructorParameters<typeof RescueWatch>[1] = {
     changeUsers: (_, complete) => complete(errorReply("CLUSTERDOWN", "not now")),
+    recordEvent: ({ text }) => void said.push(text),
     warnRateLimited: (_, message) => void said.push(message),
   };
   const watch = new RescueWatch(config.dataDirectory, node);

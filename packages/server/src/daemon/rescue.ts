@@ -30,10 +30,10 @@ const RESCUE_MS_MAX: number = REQUEST_MS_MAX + 5_000;
 /** Polls for a rescue request on behalf of a running node. */
 export class RescueWatch {
   readonly #path: string;
-  readonly #node: Pick<NodeApi, "changeUsers" | "warnRateLimited">;
+  readonly #node: Pick<NodeApi, "changeUsers" | "recordEvent" | "warnRateLimited">;
   #polling = false;
 
-  constructor(dataDirectory: string, node: Pick<NodeApi, "changeUsers" | "warnRateLimited">) {
+  constructor(dataDirectory: string, node: Pick<NodeApi, "changeUsers" | "recordEvent" | "warnRateLimited">) {
     this.#path = dataPaths(dataDirectory).rescue;
     this.#node = node;
   }
@@ -62,6 +62,7 @@ export class RescueWatch {
     ];
     const reply = await new Promise<Reply>((resolve) => this.#node.changeUsers(change, resolve));
     if (reply !== OK) return this.#warn(`user ${RESCUE_USER} could not be created: ${textOf(reply)}`);
+    this.#node.recordEvent({ kind: "users", text: `sherd acl rescue has created the user ${RESCUE_USER}` });
     await rm(this.#path, { force: true });
     this.#warn(`\`sherd acl rescue\` created the user ${RESCUE_USER} with all permissions: delete it after use`);
   }

@@ -12,6 +12,8 @@ export interface Requester {
   readonly address: string;
   /** Either `gRPC` or `HTTP`. */
   readonly protocol: string;
+  /** Called if the sender has authenticated, but may not run the command. */
+  readonly onDenied?: (user: User) => void;
 }
 
 /** The reason for a denial. `loading` means that the node has not loaded the ACL users yet. */
@@ -42,6 +44,7 @@ export function userFor(
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
   logDenial(access, requester, denial.reason, denial.object, user.name);
+  requester.onDenied?.(user);
   return denial.reason;
 }
 

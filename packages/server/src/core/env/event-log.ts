@@ -6,6 +6,7 @@ export const EVENT_LEVELS = {
   flushdb: "info",
   swapdb: "info",
   functions: "info",
+  "function-load": "info",
   scripts: "info",
   users: "info",
   settings: "info",

@@ -1,4 +1,5 @@
 import { type GroupId, type LargeRequestLimits, type NodeId, type RequestLimits, type Slot } from "../base/index.ts";
+import { type NewEvent } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import type { Reply } from "../execution/commands/index.ts";
 import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
@@ -142,6 +143,8 @@ export interface NodeApi {
   /** Counters that the caller increments when it reads keys of several shards atomically. */
   readonly atomicReads: AtomicReadCounts;
   readonly latencySources: readonly LatencySource[];
+  /** Adds an event to this node's event log. */
+  recordEvent(event: NewEvent): void;
   /**
    * Logs a warning about a client or a peer. Warnings with the same `key` are logged at most once per LOG_REPEAT_MS.
    */

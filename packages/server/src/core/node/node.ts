@@ -6,7 +6,7 @@ import {
   requestLimitsAt,
   type Slot,
 } from "../base/index.ts";
-import type { Env } from "../env/index.ts";
+import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { noEffectError, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
@@ -229,6 +229,10 @@ export class Node implements NodeApi {
 
   get latencySources(): readonly LatencySource[] {
     return this.components.collector.latencySources;
+  }
+
+  recordEvent(event: NewEvent): void {
+    recordEvent(this.env, event);
   }
 
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {

@@ -1,4 +1,5 @@
 import {
+  assert,
   type GroupId,
   type Index,
   type LargeRequestLimits,
@@ -8,7 +9,7 @@ import {
   type Slot,
   utf8,
 } from "../base/index.ts";
-import type { Clock, Env, PeerLinks } from "../env/index.ts";
+import { type Clock, type Env, type PeerLinks, recordEvent } from "../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
@@ -34,6 +35,7 @@ import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
+import { mapEventsOf } from "./cluster-map/map-events.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
@@ -225,8 +227,11 @@ export class ReplicaHost implements HostingNode {
   }
 
   #onMapApplied(map: ClusterMap): void {
+    const before = this.#deps.map.current;
     this.#deps.map.update(map);
-    if (this.#deps.replicas.get(META_GROUP)?.leads === true) this.#hasNewMap = true;
+    if (this.#deps.replicas.get(META_GROUP)?.leads !== true) return;
+    this.#hasNewMap = true;
+    for (const event of mapEventsOf(before, map)) recordEvent(this.env, event);
   }
 
   #onScriptEffect(effect: ScriptEffect): void {
@@ -234,6 +239,7 @@ export class ReplicaHost implements HostingNode {
       const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
       return this.env.log(SCRIPT_LOG_LEVELS[effect.logLevel] ?? "info", `script: ${text}`);
     }
+    assert(effect.type === "publish", "the coordinator reports changes of databases with the reply");
     // Local subscribers receive the message as if another node had published it.
     this.#deps.broadcast.receive(effect);
     this.#deps.broadcast.publish(effect);

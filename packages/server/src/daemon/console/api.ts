@@ -1,5 +1,6 @@
 /** The JSON that the console's routes return. The page imports these types. They are not a public interface. */
 import type { Reports, Topic } from "../../core/service/console/index.ts";
+import type { ClusterEvents } from "../../core/service/event-log/index.ts";
 import type { ClusterStatus } from "../status-summary.ts";
 
 export type { LoadSample, MemberAction, Reports, Sample, Topic } from "../../core/service/console/index.ts";
@@ -13,7 +14,8 @@ export interface Session {
   readonly node: string;
   readonly version: string;
   /** The reason for each topic that the user may not see, and for `commands` if the user may send none. */
-  readonly refusals: Partial<Record<Topic | "commands", string>>;
+  readonly refusals: Partial<Record<Topic | "commands" | "events", string>>;
+  readonly eventKinds: readonly string[];
 }
 
 /** Something that is wrong or in progress. */
@@ -56,4 +58,10 @@ export interface CollectedReports<T extends Topic> {
 export interface PlanCheck {
   /** The reason why the cluster would refuse the action. */
   readonly obstacle: string | undefined;
+}
+
+/** The route `events`. */
+export interface EventsView extends ClusterEvents {
+  /** The nodes also have older events. */
+  readonly hasMore: boolean;
 }

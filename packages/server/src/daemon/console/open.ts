@@ -2,6 +2,7 @@ import type { Node } from "../../core/node/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
 import { ConsolePolicy, HISTORY_SAMPLE_MS, History, Reporter } from "../../core/service/console/index.ts";
 import { consoleRoutes, type ExtraRoutes, type GrpcStatistics } from "../../front/index.ts";
+import { type EventCollector } from "../event-log/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 import { ReportCollector } from "./report-collector.ts";
 import { NodeConsole } from "./service.ts";
@@ -17,12 +18,13 @@ export function openConsole(
   node: Node,
   connections: Connections,
   grpc: GrpcStatistics,
+  events: EventCollector,
 ): OpenConsole {
   const { queries, host } = node.components;
   const { slotLoad } = host;
   const history = new History({ node, slotLoad, statistics: connections.statistics, calls: grpc.durations });
   const reporter = new Reporter({ node, slotLoad, connections, history });
-  queries.answerWith((query) => reporter.answer(query));
+  queries.answerWith((query) => reporter.answer(query) ?? events.answer(query));
 
   let timer: NodeJS.Timeout;
   // Samples are taken at multiples of HISTORY_SAMPLE_MS, so that all nodes take them at the same times. A multiple that
@@ -38,7 +40,7 @@ export function openConsole(
 
   const { mode = "protected", hosts = [] } = config.console ?? {};
   const policy = new ConsolePolicy({ mode, hosts: [config.addresses.host, config.listenHost, ...hosts] });
-  const service = new NodeConsole(connections, policy, new ReportCollector(node, queries, reporter));
+  const service = new NodeConsole(connections, policy, new ReportCollector(node, queries, reporter), events);
   return {
     routes: mode === "no" ? undefined : consoleRoutes(service, connections),
     close() {

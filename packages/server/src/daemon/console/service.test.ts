@@ -22,7 +22,7 @@ import { ReportCollector } from "./report-collector.ts";
 import { NodeConsole } from "./service.ts";
 
 type Headers = Record<string, string>;
-const DATA_ROUTES = ["load", "hotKeys", "slowCommands", "clients", "commands", "plan?action=drain&node=x"];
+const DATA_ROUTES = ["load", "hotKeys", "slowCommands", "clients", "events", "commands", "plan?action=drain&node=x"];
 const ROUTES = ["session", "status", "history", ...DATA_ROUTES];
 /** A client on another host, behind a proxy on this one. */
 const REMOTE = { "x-forwarded-for": "192.0.2.1" };
@@ -40,7 +40,8 @@ async function start(users: readonly string[] = [], mode: ConsoleMode = "protect
     { ask: () => "down" },
     new Reporter({ node, slotLoad, connections, history }),
   );
-  const service = new NodeConsole(connections, new ConsolePolicy({ mode, hosts: ["db.example"] }), collector);
+  const events = { collect: () => Promise.resolve({ events: [], missing: [] }) };
+  const service = new NodeConsole(connections, new ConsolePolicy({ mode, hosts: ["db.example"] }), collector, events);
   const further = consoleRoutes(service, connections, pathToFileURL(`${directory}/`));
   const front = await startHttp(node, { host: "127.0.0.1", port: 0, access: connections.access, further });
   onTestFinished(async () => {
@@ -130,7 +131,7 @@ test("from another host, more than the status needs a password, unless the opera
   }
   expect([(await tunnel(REMOTE)).refusal, (await tunnel(REMOTE, "bob:x")).refusal]).toEqual([403, 403]);
   const { refusals } = await json<Session>("session", REMOTE);
-  expect(Object.keys(refusals).sort()).toEqual(["clients", "commands", "hotKeys", "load", "slowCommands"]);
+  expect(Object.keys(refusals).sort()).toEqual(["clients", "commands", "events", "hotKeys", "load", "slowCommands"]);
   expect(await statuses(ROUTES, { ...REMOTE, ...as("alice:pw") })).toEqual(all(ROUTES, 200));
   expect(await (await tunnel(REMOTE, "alice:pw")).call("ACL WHOAMI")).toContain("alice");
   expect(await (await start([], "yes")).statuses(ROUTES, REMOTE)).toEqual(all(ROUTES, 200));

@@ -12,14 +12,19 @@ import {
   TOPICS,
   type Topic,
 } from "../../core/service/console/index.ts";
+import { EVENT_KINDS, isEventKind } from "../../core/service/event-log/index.ts";
 import { userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
-import type { ClusterView, CollectedReports, PlanCheck, Session } from "./api.ts";
+import { type EventCollector } from "../event-log/index.ts";
+import type { ClusterView, CollectedReports, EventsView, PlanCheck, Session } from "./api.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 import type { ReportCollector } from "./report-collector.ts";
 
 /** Every user may run HELLO, so checking it only authenticates. */
 const HELLO = commandsOf("hello")?.[0] as CommandSpec;
+const EVENTS = commandsOf("sherd.events")?.[0] as CommandSpec;
+/** The number of events that the page gets each time it asks. */
+const EVENTS_SHOWN_MAX = 500;
 
 const SIGN_IN = new Refused(401, "The user name or the password is wrong.");
 const LOADING = new Refused(
@@ -39,12 +44,19 @@ export class NodeConsole implements ConsoleService {
   readonly #connections: Connections;
   readonly #policy: ConsolePolicy;
   readonly #collector: ReportCollector;
+  readonly #eventCollector: Pick<EventCollector, "collect">;
 
-  constructor(connections: Connections, policy: ConsolePolicy, collector: ReportCollector) {
+  constructor(
+    connections: Connections,
+    policy: ConsolePolicy,
+    collector: ReportCollector,
+    events: Pick<EventCollector, "collect">,
+  ) {
     this.#node = connections.node;
     this.#connections = connections;
     this.#policy = policy;
     this.#collector = collector;
+    this.#eventCollector = events;
   }
 
   admitToFiles(request: ConsoleRequest): Refused | undefined {
@@ -66,6 +78,7 @@ export class NodeConsole implements ConsoleService {
       return admitted instanceof Refused ? admitted : {};
     }
     if (route === "plan") return this.#plan(request, query);
+    if (route === "events") return this.#events(request, query.get("kind") || undefined);
     if (!isTopic(route)) return new Refused(404, "The console has no such route.");
     const user = this.#admit(request, commandOfTopic(route), scopeOf(route));
     if (user instanceof Refused) return user;
@@ -110,8 +123,10 @@ export class NodeConsole implements ConsoleService {
       if (denialOf(user, spec, []) !== undefined) refusals[topic] = needs(spec);
       else if (noData !== undefined && scopeOf(topic) === "data") refusals[topic] = noData;
     }
+    const noEvents = denialOf(user, EVENTS, []) === undefined ? noData : needs(EVENTS);
+    if (noEvents !== undefined) refusals.events = noEvents;
     const node = this.#nameOf(this.#node.id);
-    return { user: user.name, node, version: this.#connections.serverInfo.version, refusals };
+    return { user: user.name, node, version: this.#connections.serverInfo.version, refusals, eventKinds: EVENT_KINDS };
   }
 
   #plan(request: ConsoleRequest, query: URLSearchParams): Refused | PlanCheck {
@@ -121,6 +136,14 @@ export class NodeConsole implements ConsoleService {
     return user instanceof Refused
       ? user
       : { obstacle: checkMemberAction(known.action, query.get("node") ?? "", this.#node) };
+  }
+
+  async #events(request: ConsoleRequest, kind: string | undefined): Promise<Refused | EventsView> {
+    const user = this.#admit(request, EVENTS, "data");
+    if (user instanceof Refused) return user;
+    if (kind !== undefined && !isEventKind(kind)) return new Refused(400, "There is no such kind of event.");
+    const { events, missing } = await this.#eventCollector.collect({ count: EVENTS_SHOWN_MAX + 1, kind });
+    return { events: events.slice(0, EVENTS_SHOWN_MAX), missing, hasMore: events.length > EVENTS_SHOWN_MAX };
   }
 
   async #status(): Promise<ClusterView> {

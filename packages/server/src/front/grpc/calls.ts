@@ -3,10 +3,11 @@ import { isLargeRequest } from "../../core/base/index.ts";
 import type { Access, User } from "../../core/execution/acl/index.ts";
 import { type CommandSpec, errorReply, INDETERMINATE, type Reply } from "../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
+import { CommandEvents, type CommandSender } from "../../core/service/event-log/index.ts";
 import { userFor } from "../credentials.ts";
 import { authFailureStatus } from "./auth-failure-status.ts";
 import { DeadlineCall, type Work } from "./call.ts";
-import { type Command, CommandWork } from "./command-work.ts";
+import { type Command, CommandWork, GRPC_CLIENT } from "./command-work.ts";
 import { InFlightLimit } from "./inflight.ts";
 import { type ClosingCall, LargeReplies } from "./large-replies.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT, LARGE_CALLS_BYTES_MAX } from "./limits.ts";
@@ -48,11 +49,20 @@ export interface ReplyReceiver {
   refuse(refusal: Refusal): void;
 }
 
+const DENIED = errorReply("NOPERM", "the user has no permissions to run this command");
+
+const senderOf = (user: User | undefined, remoteAddress: string): CommandSender => ({
+  user,
+  socket: { remoteAddress },
+  database: GRPC_CLIENT.database,
+});
+
 /** Runs the commands of all data services, and enforces permissions, the limit on calls in flight, and deadlines. */
 export class Calls {
   readonly #node: NodeApi;
   readonly #options: CallOptions;
   readonly #commandWork: CommandWork;
+  readonly #events: CommandEvents;
   readonly #inflight: InFlightLimit;
   readonly #largeInflight: InFlightLimit;
   readonly #largeReplies: LargeReplies = new LargeReplies();
@@ -61,6 +71,7 @@ export class Calls {
     this.#node = node;
     this.#options = options;
     this.#commandWork = new CommandWork(node);
+    this.#events = new CommandEvents(node);
     this.#inflight = new InFlightLimit(options.inflightMax ?? INFLIGHT_DEFAULT);
     this.#largeInflight = new InFlightLimit(options.inflightMax ?? INFLIGHT_DEFAULT, {
       running: LARGE_CALLS_BYTES_MAX,
@@ -70,7 +81,20 @@ export class Calls {
 
   /** Runs a command. Returns undefined if the call has already ended. */
   run(call: AnyCall, command: Command, receiver: ReplyReceiver): DeadlineCall | undefined {
-    return this.runWork(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), receiver);
+    return this.runWork(call, command, (user) => this.#workOf(command, call.getPeer(), user), receiver);
+  }
+
+  /** The event log gets the reply of each attempt, because an attempt continues after a deadline or a cancellation. */
+  #workOf(command: Command, peer: string, user: () => User | undefined): Work | Reply {
+    const work = this.#commandWork.of(command, peer, user);
+    const recorded = (reply: Reply): Reply => {
+      const sender = senderOf(user(), peer);
+      this.#events.onCommand(sender, command.spec, command.args, reply);
+      this.#events.onCoordinatorReply(sender, reply);
+      return reply;
+    };
+    if ("type" in work) return recorded(work);
+    return { ...work, run: (complete) => work.run((reply) => complete(recorded(reply))) };
   }
 
   /**
@@ -129,7 +153,9 @@ export class Calls {
     const { access } = this.#options;
     if (access === undefined) return undefined;
     const authorization = call.metadata.get("authorization")[0]?.toString();
-    const requester = { authorization, address: call.getPeer(), protocol: "gRPC" };
+    const address = call.getPeer();
+    const onDenied = (user: User): void => this.#events.onCommand(senderOf(user, address), spec, args, DENIED);
+    const requester = { authorization, address, protocol: "gRPC", onDenied };
     const refusal = userFor(this.#node, access, requester, spec, args);
     if (typeof refusal !== "string") return refusal;
     if (refusal === "unauthenticated" || refusal === "loading") return authFailureStatus(refusal, authorization);

@@ -68,7 +68,15 @@ export {
   type LibraryStore,
   NO_WRITES_FLAG,
 } from "./libraries.ts";
-export { argumentsOfMonitorLine, monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
+export {
+  argumentsOfMonitorLine,
+  databaseChangesOf,
+  monitorLine,
+  ScriptCalls,
+  scriptCallsOf,
+  withDatabaseChanges,
+  withScriptCalls,
+} from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
 export { areUnchanged, decodeObservation, type Observation } from "./observe.ts";

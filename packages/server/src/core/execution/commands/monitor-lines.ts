@@ -17,6 +17,11 @@ export class ScriptCalls {
   readonly lines: string[] = [];
   /** The number of commands beyond the limit. */
   omitted = 0;
+  /**
+   * The distinct calls of FLUSHALL, FLUSHDB and SWAPDB that have taken effect, for the event log. Each has the selected
+   * database, the command and its arguments, as in `0 swapdb 1 2`. They are reported even if the request is not traced.
+   */
+  databaseChanges: readonly string[] | undefined;
   #bytes = 0;
 
   called(database: number, argv: readonly Uint8Array[]): void {
@@ -59,6 +64,17 @@ export function scriptCallsOf(reply: TracedReply): ScriptCalls | undefined {
   }
   return all;
 }
+
+export function withDatabaseChanges(reply: Reply, changes: readonly string[]): Reply {
+  const calls = scriptCallsOf(reply) ?? new ScriptCalls();
+  // The empty list of a request that was not traced must not look complete.
+  if (calls.lines.length === 0) calls.omitted += changes.length;
+  calls.databaseChanges = changes;
+  return withScriptCalls(reply, calls);
+}
+
+export const databaseChangesOf = (reply: TracedReply): readonly string[] | undefined =>
+  reply.scriptCalls?.databaseChanges;
 
 /** Formats a MONITOR line without its timestamp. `sender` is a client's address, or `lua`. */
 export const monitorLine = (database: number, sender: string, argv: readonly Uint8Array[]): string =>

@@ -14,6 +14,7 @@ export class AsyncReply {
   readonly unblock: ((reply?: Reply) => void) | undefined;
   readonly #abandon: (() => void) | undefined;
   #onReady: ((reply: Reply) => void) | undefined;
+  #observer: ((reply: Reply) => void) | undefined;
 
   /** `abandon` is called if the client disconnects. The handler may still call `complete` afterwards. */
   constructor(abandon?: () => void, unblock?: (reply?: Reply) => void) {
@@ -25,12 +26,19 @@ export class AsyncReply {
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a deferred reply is completed only once");
     this.reply = reply;
+    this.#observer?.(reply);
     this.#onReady?.(reply);
   }
 
   /** The connection calls this to be notified when the reply is ready. */
   await(onReady: (reply: Reply) => void): void {
     this.#onReady = onReady;
+  }
+
+  /** Passes the reply to `observer` as soon as there is one, even if the client has disconnected. */
+  observe(observer: (reply: Reply) => void): void {
+    if (this.reply === undefined) this.#observer = observer;
+    else observer(this.reply);
   }
 
   /** The connection calls this when the client has disconnected. */

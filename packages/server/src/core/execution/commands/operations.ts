@@ -156,6 +156,15 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
     flags: ["admin", "noscript", "loading", "stale"],
   },
   {
+    name: "sherd.events",
+    syntax: "SHERD.EVENTS [COUNT count] [KIND kind]",
+    summary: "Returns the latest events of the cluster's event log, and the nodes whose events are missing.",
+    since: "",
+    arity: -1,
+    flags: ["admin", "noscript", "loading", "stale"],
+    repliesAsync: true,
+  },
+  {
     name: "lastsave",
     syntax: "LASTSAVE",
     summary: "Returns the current time, because every acknowledged write is already on disk.",

@@ -23,7 +23,10 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
 );
 
 /** The commands that release 0.3.0 lacks, each with the rule that introduces it. */
-const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([["sherd.expiry", "suspendsExpiry"]]);
+const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
+  ["sherd.expiry", "suspendsExpiry"],
+  ["sherd.events", "hasEventLog"],
+]);
 
 /**
  * Looks up a command that a script calls. A script can observe which commands exist, so an entry of a released format

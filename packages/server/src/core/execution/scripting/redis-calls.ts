@@ -4,6 +4,7 @@ import {
   CHANNEL_BYTES_MAX,
   databaseOf,
   type Level,
+  latin1,
   PUBLISHED_BYTES_MAX,
   requestLimitsAt,
   rulesAt,
@@ -72,6 +73,8 @@ const blockOption = (name: Uint8Array): ErrorReply =>
 
 /** A side effect of a script other than a write. It is performed once, on the node that proposed the script. */
 export type ScriptEffect =
+  /** See `ScriptCalls.databaseChanges`. Only the coordinator has this effect. */
+  | { readonly type: "databaseChange"; readonly change: string }
   | { readonly type: "log"; readonly logLevel: number; readonly text: Uint8Array }
   | {
       readonly type: "publish";
@@ -114,6 +117,7 @@ export class RedisCalls implements CallHandler {
   readonly #lastReplies: Map<CommandSpec, Reply> = new Map();
   readonly #speculation: Speculation = new Speculation();
   #current: ScriptRun | undefined;
+  #databaseChanges: Set<string> | undefined;
   /** The run's slot, in the currently selected database. */
   #slot!: Slot;
   readonly #writer: ReplyWriter = new ReplyWriter();
@@ -140,6 +144,7 @@ export class RedisCalls implements CallHandler {
 
   begin(run: ScriptRun, budget: number): void {
     this.#current = run;
+    this.#databaseChanges = undefined;
     this.#slot = run.slot;
     this.#budget = budget;
     this.#isBudgetSpeculative = false;
@@ -235,9 +240,18 @@ export class RedisCalls implements CallHandler {
     if (needsCoordinator) this.#escalate(undefined);
     const database = selectedDatabase(context, this.#slot);
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
+    if (reply === OK && rulesAt(context.level).hasEventLog) this.#noteDatabaseChange(database, spec, args);
     // After SWAPDB, the selected database number refers to another physical database.
     this.#slot = context.slotIn(database, this.#slot);
     return reply === ABORTED ? this.#onCacheMiss(args) : reply;
+  }
+
+  /** Repeated calls are noted once, so the number of databases limits these effects and they need no charge. */
+  #noteDatabaseChange(database: number, { name }: CommandSpec, args: readonly Uint8Array[]): void {
+    const change = [name === "flushdb" ? database : 0, name, ...(name === "swapdb" ? args.map(latin1) : [])].join(" ");
+    this.#databaseChanges ??= new Set();
+    if (!this.#databaseChanges.has(change)) this.effects.push({ type: "databaseChange", change });
+    this.#databaseChanges.add(change);
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {

@@ -1,5 +1,12 @@
 import { coverageProbe, slot as toSlot } from "../../base/index.ts";
-import { type ErrorReply, INDETERMINATE, isWrite, Outcome, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  INDETERMINATE,
+  isWrite,
+  Outcome,
+  type Reply,
+  withDatabaseChanges,
+} from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -79,8 +86,13 @@ export class CommitProposal {
     this.isCommitted = true;
     for (const [at, { request }] of this.#requests.entries()) {
       const { reply, effects } = this.#results[at] as RequestResult;
-      for (const effect of effects) scripts.onEffect(effect);
-      request.complete(reply);
+      let changes: Set<string> | undefined;
+      for (const effect of effects) {
+        if (effect.type === "databaseChange") changes = (changes ?? new Set<string>()).add(effect.change);
+        else scripts.onEffect(effect);
+      }
+      // The client's node records the changes, because only it knows the user and the address.
+      request.complete(changes === undefined ? reply : withDatabaseChanges(reply, [...changes]));
     }
     this.#deps.env.requestIteration();
   }

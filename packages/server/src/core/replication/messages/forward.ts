@@ -74,7 +74,7 @@ export interface ForwardReply {
    * gets both this size and `reply`.
    */
   readonly heldReplyBytes?: number;
-  /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
+  /** Set for a traced command, or if a script has changed databases. Decoding attaches it to the reply instead. */
   readonly scriptCalls?: ScriptCalls;
 }
 
@@ -215,15 +215,17 @@ export function decodeForwardReply(input: ByteReader): ForwardReply {
   return { id, reply, late: kind === ForwardReplyKind.lateReply };
 }
 
-function encodeScriptCalls(out: ByteWriter, { lines, omitted }: ScriptCalls): void {
+function encodeScriptCalls(out: ByteWriter, { lines, omitted, databaseChanges }: ScriptCalls): void {
   out.u32(omitted);
   out.u32(lines.length);
   for (const line of lines) out.block(utf8Bytes(line));
+  if (databaseChanges !== undefined) out.block(utf8Bytes(databaseChanges.join("\n")));
 }
 
 function decodeScriptCalls(input: ByteReader): ScriptCalls {
   const calls = new ScriptCalls();
   calls.omitted = input.u32();
   for (let left = input.u32(); left > 0; left -= 1) calls.add(utf8(input.block()));
+  if (input.remaining > 0) calls.databaseChanges = utf8(input.block()).split("\n");
   return calls;
 }

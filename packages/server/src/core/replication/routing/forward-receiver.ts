@@ -18,6 +18,7 @@ import {
 import type { Env } from "../../env/index.ts";
 import {
   type CommandSpec,
+  databaseChangesOf,
   type ErrorReply,
   err,
   isUnloggedError,
@@ -195,7 +196,7 @@ export class ForwardedRequest implements Request {
     if (isUnloggedError(reply) && this.sessionHeader !== undefined && this.sessionHeader.isFromClient !== true)
       return this.returnToSender();
     const response = { id: this.#id, reply, late: this.#isLate };
-    const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
+    const scriptCalls = this.#traced || databaseChangesOf(reply) !== undefined ? scriptCallsOf(reply) : undefined;
     // On a congested link, the sender of a read is told "not run, send it again" instead of the reply. That would be
     // false for a write in a session, which may have taken effect.
     const mayReportNotRun = this.sessionHeader === undefined;

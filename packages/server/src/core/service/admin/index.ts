@@ -11,6 +11,7 @@
  */
 
 import type { NodeHandlers } from "../../execution/commands/index.ts";
+import { eventHandlers } from "../event-log/index.ts";
 import { aclHandlers } from "./acl.ts";
 import { backupHandlers } from "./backups.ts";
 import { clusterHandlers } from "./cluster.ts";
@@ -38,6 +39,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...commandHandlers,
   ...commandLogHandlers(sources),
   ...configHandlers(sources),
+  ...eventHandlers(sources.serverInfo.readEvents),
   ...infoHandlers(sources),
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),

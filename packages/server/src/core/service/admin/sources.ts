@@ -1,6 +1,7 @@
 import type { BudgetUse, MemoryBudget } from "../../base/index.ts";
 import type { Access, Secrets, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { type EventReader } from "../event-log/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
 import type { TrackingCounts } from "../tracking/index.ts";
@@ -50,6 +51,8 @@ export interface ServerInfo {
   readonly respPortMode?: ServerMode | undefined;
   /** Undefined where the node has no real sockets, as in the simulator. */
   readonly transfers?: Transfers;
+  /** Undefined where the node has no event log, as in the simulator. */
+  readonly readEvents?: EventReader;
   /** Blocks the whole process for this time, for DEBUG SLEEP. */
   stall(ms: number): void;
 }

@@ -458,6 +458,7 @@ export class CommandIntake {
 
   /** Replies to a command that is rejected before it starts. */
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
+    if (spec !== undefined) this.#shared.commandEvents.onCommand(this.#client, spec, args, reply);
     // Some clients ignore a failed SELECT, and would go on to use the wrong database. `selectFailed` therefore makes
     // the connection reject commands on keys until a SELECT succeeds.
     const [database] = args;

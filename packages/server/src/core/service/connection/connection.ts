@@ -4,8 +4,14 @@ import type { PushedMessage } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { RequestSender } from "./request-sender.ts";
-import { type ClientSocket, CONNECTION_OUTPUT_BYTES_PAUSE, type InFlightRequest } from "./requests/index.ts";
+import {
+  type ClientSocket,
+  CONNECTION_OUTPUT_BYTES_PAUSE,
+  type InFlightRequest,
+  TO_COORDINATOR,
+} from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
+import { ExecRequest } from "./transactions/index.ts";
 
 /**
  * During a shutdown, a connection closes after it has been idle this long. That gives a cluster client the time to
@@ -129,6 +135,10 @@ export class Connection extends Client implements ScheduledWork {
     // read is then repeated later.
     if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
+    if (request.group === TO_COORDINATOR) {
+      const transaction = request instanceof ExecRequest ? request.events : undefined;
+      this.#shared.commandEvents.onCoordinatorReply(this, request.reply as Reply, transaction);
+    }
     // MONITOR also shows the commands that a script calls. The shard lists them in the reply if `traced` is set.
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());

@@ -55,6 +55,7 @@ export class LocalCommands {
     const named = subcommand ?? spec;
     const error = subcommandOrArityError(spec, args);
     if (error === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
+    this.#shared.commandEvents.onCommand(client, spec, args, error);
     return this.#shared.countRejected(named, error);
   }
 
@@ -65,6 +66,7 @@ export class LocalCommands {
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
     const result = (this.#handlers.get(spec) as NodeHandler<Client>)(args, client);
+    this.#shared.commandEvents.onCommand(client, spec, args, result);
     const command = { spec, args, owner: client };
     if ("type" in result) {
       timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));

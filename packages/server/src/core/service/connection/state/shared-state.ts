@@ -6,6 +6,7 @@ import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
 import { type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
+import { CommandEvents } from "../../event-log/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
 import { Tracking } from "../../tracking/index.ts";
@@ -55,6 +56,7 @@ class SharedInputBudget implements InputBudget {
 /** The state that all clients of a node share: the node, the ACL users, memory budgets and statistics. */
 export class SharedState {
   readonly node: NodeApi;
+  readonly commandEvents: CommandEvents;
   readonly dispatcher: Dispatcher;
   readonly serverInfo: ServerInfo;
   readonly access: Access;
@@ -88,6 +90,7 @@ export class SharedState {
 
   constructor(node: NodeApi, serverInfo: ServerInfo) {
     this.node = node;
+    this.commandEvents = new CommandEvents(node);
     this.serverInfo = serverInfo;
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);

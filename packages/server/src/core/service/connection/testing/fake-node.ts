@@ -24,6 +24,7 @@ import {
   term,
   withDatabaseNumber,
 } from "../../../base/index.ts";
+import { type NewEvent } from "../../../env/index.ts";
 import {
   ADMISSION_LIMITS,
   AdmissionControl,
@@ -345,6 +346,12 @@ export class FakeNode implements NodeApi {
     for (const listener of this.#onPublished) listener({ sharded: published.sharded, channel, message });
     channel.fill(0xcc);
     message.fill(0xcc);
+  }
+
+  readonly recordedEvents: NewEvent[] = [];
+
+  recordEvent(event: NewEvent): void {
+    this.recordedEvents.push(event);
   }
 
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {

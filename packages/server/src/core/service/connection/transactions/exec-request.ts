@@ -3,6 +3,7 @@ import type { User } from "../../../execution/acl/index.ts";
 import type { AdmissionControl, ScheduledWork } from "../../../execution/admission/index.ts";
 import {
   type CommandSpec,
+  databaseChangesOf,
   errorReply,
   needsCoordinator,
   type Reply,
@@ -10,6 +11,7 @@ import {
   transactions,
   withScriptCalls,
 } from "../../../execution/commands/index.ts";
+import { type TransactionEvents } from "../../event-log/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { isLocal, type Queued } from "./queued.ts";
@@ -30,6 +32,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
+  /** The queued commands that the event log records. */
+  events: TransactionEvents | undefined;
   #localReplies: readonly Reply[] | undefined;
   /** The shard's reply, while the local commands wait for admission control. */
   #shardReply: Reply | undefined;
@@ -72,7 +76,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
       this.#shardReply = reply;
       return;
     }
-    const calls = this.traced ? scriptCallsOf(reply) : undefined;
+    const calls = this.traced || databaseChangesOf(reply) !== undefined ? scriptCallsOf(reply) : undefined;
     super.complete(withScriptCalls(mergeReplies(this.#queue, reply.items, this.#localReplies), calls));
   }
 

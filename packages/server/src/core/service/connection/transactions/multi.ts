@@ -22,6 +22,7 @@ import {
 } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import { combinedScriptId, NOT_A_SCRIPT } from "../../dispatch/index.ts";
+import { type TransactionEvents } from "../../event-log/index.ts";
 import { LocalCommandBudget, type Queued } from "./queued.ts";
 
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
@@ -62,6 +63,8 @@ export class Multi {
   readonly localBudget: LocalCommandBudget;
   /** SELECT is among the queued commands. */
   selects = false;
+  /** The queued commands that the event log records. */
+  events: TransactionEvents | undefined;
   /** PUBLISH or SPUBLISH is among the queued commands. */
   publishes = false;
   /** The memory that the queued commands have reserved from the shared input budget. */

@@ -18,6 +18,7 @@ import {
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
+import { TransactionEvents } from "../../event-log/index.ts";
 import {
   allowsSubscriptions,
   discardedBecauseOf,
@@ -193,7 +194,11 @@ export class Transactions implements TransactionState {
     const onAllShards = this.#shared.dispatcher.mayCoordinate(this.#client)
       ? commandOnAllShards(spec, args)
       : undefined;
-    if (onAllShards !== undefined) return this.#queueForAllShards(multi, spec, onAllShards);
+    if (onAllShards !== undefined) {
+      multi.events ??= new TransactionEvents();
+      multi.events.add(spec, args, multi.database, multi.queue.length);
+      return this.#queueForAllShards(multi, spec, onAllShards);
+    }
     if (typeof selected === "number") {
       multi.database = selected;
       multi.selects = true;
@@ -356,6 +361,7 @@ export class Transactions implements TransactionState {
       admission,
     );
     request.selects = multi.selects;
+    request.events = multi.events;
     request.scriptId = multi.scriptId;
     return request;
   }

@@ -1,0 +1,69 @@
+import { RespError, type RespValue } from "@sherd/client";
+import { type Command, Option } from "commander";
+import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
+import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
+import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { addRespOptions, integerIn, type RespOptions, respAddress } from "./options.ts";
+import { table } from "./text-table.ts";
+
+interface Options extends RespOptions {
+  readonly count: number;
+  readonly kind?: string;
+  readonly json?: boolean;
+}
+
+/** The fields of one event in the reply of SHERD.EVENTS. */
+type Fields = Readonly<Partial<Record<string, string | number>>>;
+
+export function register(program: Command): void {
+  addRespOptions(program.command("events"))
+    .description("show the cluster's event log, newest first; exits with 1 if a node's events are missing")
+    .option("--count <number>", "most events to show", integerIn(1, EVENTS_READ_MAX), EVENTS_READ_DEFAULT)
+    .addOption(new Option("--kind <name>", "show only events of this kind").choices(EVENT_KINDS))
+    .option("--json", "print one JSON object per event")
+    .action((options: Options) => runSubcommand(() => show(options)));
+}
+
+async function show(options: Options): Promise<ExitCode> {
+  const { openConnection } = await import("./target/resp.ts");
+  const connection = await openConnection(respAddress(options));
+  const filter = options.kind === undefined ? [] : ["KIND", options.kind];
+  const reply = await connection
+    .call(["SHERD.EVENTS", "COUNT", `${options.count}`, ...filter])
+    .finally(() => connection.destroy());
+  if (reply instanceof RespError)
+    throw new SherdError("SHERD_OPERATION_FAILED", `The event log cannot be read: ${reply.message}.`);
+  const [, items, , missing] = reply as [RespValue, RespValue[][], RespValue, Uint8Array[]];
+  const events = items.map(fieldsOf);
+  const lines = options.json === true ? events.map((event) => JSON.stringify(event)) : textOf(events);
+  process.stdout.write(lines.map((line) => `${line}\n`).join(""));
+  if (missing.length === 0) return EXIT.ok;
+  process.stderr.write(
+    `The events of these nodes are missing, because they are unreachable or run an older release: ${missing.map(utf8).join(", ")}.\n`,
+  );
+  return EXIT.no;
+}
+
+function fieldsOf(pairs: readonly RespValue[]): Fields {
+  const fields: Record<string, string | number> = {};
+  for (let at = 0; at < pairs.length; at += 2) {
+    const [name, value] = [utf8(pairs[at] as Uint8Array), pairs[at + 1]];
+    if (name === "time" || name === "since") fields[name] = new Date(Number(value)).toISOString();
+    else fields[name] = value instanceof Uint8Array ? utf8(value) : Number(value);
+  }
+  return fields;
+}
+
+function textOf(events: readonly Fields[]): string[] {
+  if (events.length === 0) return ["No events."];
+  const rows = events.map(({ time, node, kind, user, address, outcome, shard, text, count, error }) => [
+    ...[time, node, kind, user, address, outcome].map((cell) => `${cell ?? "-"}`),
+    [
+      shard === undefined ? "" : shard === META_GROUP ? "cluster map: " : `shard ${shard}: `,
+      text,
+      count === 1 ? "" : ` (${count} times)`,
+      error === undefined ? "" : `: ${error}`,
+    ].join(""),
+  ]);
+  return table([["TIME", "NODE", "KIND", "USER", "ADDRESS", "OUTCOME", "EVENT"], ...rows]);
+}

@@ -1,0 +1,94 @@
+import { latin1Bytes, utf8 } from "../../base/index.ts";
+import {
+  type AsyncReply,
+  type CommandSpec,
+  databaseChangesOf,
+  errorReply,
+  findSubcommand,
+  INDETERMINATE,
+  OK,
+  type Reply,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type DescribedCommand, describeCommand } from "./recorded-commands.ts";
+
+/** A transaction remembers this many commands of each kind for the event log. */
+const TRANSACTION_EVENTS_PER_KIND_MAX = 32;
+const WATCH_FAILED = errorReply("EXECABORT", "a watched key has changed");
+
+/** The client that has sent a command. */
+export interface CommandSender {
+  /** The name holds raw bytes decoded as latin1. */
+  readonly user: { readonly name: string } | undefined;
+  readonly socket: { readonly remoteAddress: string };
+  readonly database: number;
+}
+
+/** If `spec` has subcommands, the first argument names one. */
+function describe(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  database: number,
+  within?: "transaction",
+): DescribedCommand | undefined {
+  const subcommand = spec.subcommands && args[0] && findSubcommand(spec, args[0]);
+  return describeCommand((subcommand ?? spec).name, subcommand === undefined ? args : args.slice(1), database, within);
+}
+
+/** The recorded commands that a transaction sends to the coordinator. */
+export class TransactionEvents {
+  readonly commands: (DescribedCommand & { readonly position: number })[] = [];
+
+  /** `position` is the index of the command's reply in the reply of EXEC. */
+  add(spec: CommandSpec, args: readonly Uint8Array[], database: number, position: number): void {
+    const command = describe(spec, args, database, "transaction");
+    if (command === undefined) return;
+    if (this.commands.filter(({ kind }) => kind === command.kind).length < TRANSACTION_EVENTS_PER_KIND_MAX)
+      this.commands.push({ ...command, position });
+  }
+}
+
+/** Turns clients' commands and their replies into events. It ignores the commands that are not recorded. */
+export class CommandEvents {
+  readonly #node: Pick<NodeApi, "recordEvent">;
+
+  constructor(node: Pick<NodeApi, "recordEvent">) {
+    this.#node = node;
+  }
+
+  /** An `AsyncReply` is recorded when it completes, even if the client has disconnected by then. */
+  onCommand(sender: CommandSender, spec: CommandSpec, args: readonly Uint8Array[], result: Reply | AsyncReply): void {
+    const command = describe(spec, args, sender.database);
+    if (command === undefined) return;
+    // The command may delete its own user and close the connection.
+    const asSent = { user: sender.user, socket: { remoteAddress: sender.socket.remoteAddress } };
+    if ("type" in result) this.#record(asSent, command, result);
+    else result.observe((reply) => this.#record(asSent, command, reply));
+  }
+
+  /** Records what a transaction or a script has done. Only the coordinator runs recorded commands for them. */
+  onCoordinatorReply(sender: CommandSender, reply: Reply, transaction?: TransactionEvents): void {
+    for (const command of transaction?.commands ?? []) {
+      if (reply.type === "array") this.#record(sender, command, reply.items[command.position] ?? INDETERMINATE);
+      else this.#record(sender, command, reply.type === "error" ? reply : WATCH_FAILED);
+    }
+    for (const change of databaseChangesOf(reply) ?? []) {
+      const [database, name = "", ...args] = change.split(" ");
+      const command = describeCommand(name, args.map(latin1Bytes), Number(database), "script");
+      // The change stays in effect even if the script has failed afterwards.
+      if (command !== undefined) this.#record(sender, command, OK);
+    }
+  }
+
+  #record({ user, socket }: Omit<CommandSender, "database">, command: DescribedCommand, reply: Reply): void {
+    const { kind, text, textIfRefused } = command;
+    const event = { kind, text, user: user && utf8(latin1Bytes(user.name)), address: socket.remoteAddress };
+    if (reply.type !== "error") return this.#node.recordEvent({ ...event, outcome: "done" });
+    const outcome = reply.kind === INDETERMINATE.kind ? "unknown" : "refused";
+    this.#node.recordEvent(
+      outcome === "refused" && textIfRefused !== undefined
+        ? { ...event, outcome, text: textIfRefused, error: reply.kind }
+        : { ...event, outcome, error: `${reply.kind} ${reply.text}` },
+    );
+  }
+}

@@ -1,0 +1,117 @@
+import { type Env, type EventKind, type EventRecorder, logEvent, type NewEvent } from "../../env/index.ts";
+
+/** The number of events that a node keeps in each list. */
+export const EVENTS_PER_LIST_MAX = 200;
+/** Each list writes at most this many lines per period to the diagnostic log, which a flood would otherwise rotate. */
+export const LINES_PER_PERIOD_MAX = 200;
+/** Equal events in a row are merged for this long. */
+export const PERIOD_MS = 60_000;
+const TEXT_CHARACTERS_MAX = 512;
+const FIELD_CHARACTERS_MAX = 256;
+
+/** Nodes of other releases read these, so fields may be added but not renamed. */
+export interface LoggedEvent extends NewEvent {
+  /** The event has happened `count` times, from `firstAtMs` to `atMs` on the host's clock. */
+  readonly atMs: number;
+  readonly firstAtMs: number;
+  readonly count: number;
+  /** Orders the events of one node, also within a millisecond. */
+  readonly sequence: number;
+}
+
+interface EventList {
+  /** The oldest event comes first. */
+  readonly events: LoggedEvent[];
+  periodEndMs: number;
+  linesLeft: number;
+  omittedLines: number;
+}
+
+/** Refusals have their own lists, so that a client without permissions cannot push out what was done. */
+const listNameOf = ({ kind, outcome }: NewEvent): string => (outcome === "refused" ? `${kind}-refused` : kind);
+
+const COMPARED_FIELDS = ["text", "group", "outcome", "error", "user", "address"] as const;
+
+/** Truncates the text, and escapes the characters that could control a terminal or hide other text. */
+function printable(text: string, charactersMax: number): string {
+  const escaped = text
+    .slice(0, charactersMax + 1)
+    .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+  return escaped.length > charactersMax ? `${escaped.slice(0, charactersMax)}…` : escaped;
+}
+
+type LogEnv = Pick<Env, "log" | "wallMs" | "monotonicMs">;
+/** `events` is the list itself, which later events change. */
+type OnChange = (listName: string, events: readonly LoggedEvent[]) => void;
+
+/** The events of one node, in one bounded list for each kind. */
+export class EventLog implements EventRecorder {
+  readonly #env: LogEnv;
+  readonly #onChange: OnChange;
+  readonly #lists: Map<string, EventList> = new Map();
+  #lastSequence: number;
+
+  constructor(env: LogEnv, saved: readonly LoggedEvent[], onChange: OnChange) {
+    this.#env = env;
+    this.#onChange = onChange;
+    this.#lastSequence = saved.reduce((last, { sequence }) => Math.max(last, sequence), 0);
+    for (const event of saved) this.#append(event);
+  }
+
+  record(given: NewEvent, details?: Readonly<Record<string, unknown>>): void {
+    const event = {
+      ...given,
+      text: printable(given.text, TEXT_CHARACTERS_MAX),
+      error: given.error && printable(given.error, FIELD_CHARACTERS_MAX),
+      user: given.user && printable(given.user, FIELD_CHARACTERS_MAX),
+    };
+    this.#lastSequence += 1;
+    const sequence = this.#lastSequence;
+    const atMs = Math.floor(this.#env.wallMs());
+    const list = this.#listOf(event);
+    const last = list.events.at(-1);
+    const isRepeated =
+      last !== undefined &&
+      Math.abs(atMs - last.firstAtMs) < PERIOD_MS &&
+      COMPARED_FIELDS.every((field) => last[field] === event[field]);
+    if (isRepeated) list.events[list.events.length - 1] = { ...last, sequence, atMs, count: last.count + 1 };
+    else this.#append({ ...event, sequence, atMs, firstAtMs: atMs, count: 1 });
+    this.#writeLine(list, event, details);
+    this.#onChange(listNameOf(event), list.events);
+  }
+
+  /** Returns the latest events of one kind or of all, newest first. */
+  latest(count: number, kind?: EventKind): LoggedEvent[] {
+    return [...this.#lists.values()]
+      .flatMap(({ events }) => (kind === undefined || events[0]?.kind === kind ? events : []))
+      .sort((left, right) => right.sequence - left.sequence)
+      .slice(0, count);
+  }
+
+  #append(event: LoggedEvent): void {
+    const { events } = this.#listOf(event);
+    if (events.push(event) > EVENTS_PER_LIST_MAX) events.shift();
+  }
+
+  #listOf(event: NewEvent): EventList {
+    const name = listNameOf(event);
+    const list = this.#lists.get(name) ?? { events: [], periodEndMs: 0, linesLeft: 0, omittedLines: 0 };
+    this.#lists.set(name, list);
+    return list;
+  }
+
+  #writeLine(list: EventList, event: NewEvent, details: Readonly<Record<string, unknown>> | undefined): void {
+    const nowMs = this.#env.monotonicMs();
+    if (nowMs >= list.periodEndMs) {
+      list.periodEndMs = nowMs + PERIOD_MS;
+      list.linesLeft = LINES_PER_PERIOD_MAX;
+    }
+    if (list.linesLeft === 0) {
+      list.omittedLines += 1;
+      return;
+    }
+    logEvent(this.#env, event, list.omittedLines === 0 ? details : { ...details, omitted: list.omittedLines });
+    list.linesLeft -= 1;
+    list.omittedLines = 0;
+  }
+}
