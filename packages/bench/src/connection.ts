@@ -7,7 +7,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LARGE_REQUEST_LIMITS, LEVEL_NEWEST, nodeId, REQUEST_LIMITS } from "sherd/core/base";
 import { ReplyMemory } from "sherd/core/execution/admission";
-import { type CommandContext, OK, type Reply } from "sherd/core/execution/commands";
+import { type CommandContext, type Handler, OK, type Reply, runHandler } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, Connections } from "sherd/core/service/connection";
@@ -38,6 +38,7 @@ class FakeNode {
     const rows = this.rows;
     this.#context = {
       nowMs: 0,
+      missCount: 0,
       version: 1,
       level: LEVEL_NEWEST,
       get: (_slot, key) => rows.get(toLatin1(key)) ?? null,
@@ -125,7 +126,7 @@ class FakeNode {
 
   #run(request: Request): void {
     if (this.#kind.constant) request.complete(request.args.length === 1 ? this.#value : OK);
-    else request.complete(request.spec.run?.(this.#context, request.slot, request.args) as Reply);
+    else request.complete(runHandler(request.spec.run as Handler, this.#context, request.slot, request.args) as Reply);
   }
 }
 

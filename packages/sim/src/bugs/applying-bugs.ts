@@ -1,4 +1,5 @@
-import { ABORTED, type CommandSpec, errorReply } from "sherd/core/execution/commands";
+import { ABORTED, type CommandSpec, errorReply, runHandler } from "sherd/core/execution/commands";
+import { abortCommand } from "sherd/core/storage/btree";
 import { LSNS_PER_ENTRY, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
@@ -44,9 +45,9 @@ export const rejectedOnCacheMiss: Sabotage = {
     let missed = 0;
     return changed((run) => (context, slot, args) => {
       if (missed === context.version) return errorReply("ERR", "too many rows");
-      const reply = run(context, slot, args);
+      const reply = runHandler(run, context, slot, args);
       missed = reply === ABORTED ? context.version : 0;
-      return reply;
+      return reply === ABORTED ? abortCommand() : reply;
     })(commandOf, wallMs);
   },
 };

@@ -28,11 +28,13 @@ function withLocalClock(wallMs: () => number, run: NonNullable<CommandSpec["run"
       },
       exists: (...args) => {
         const exists = context.exists(...args);
-        return exists === true && view.metadata(...args) === null ? false : exists;
+        return exists === true && context.lengthOf(...args) !== undefined && view.metadata(...args) === null
+          ? false
+          : exists;
       },
       put: (...args) => context.put(...args),
       delete(...args) {
-        const ended = view.get(...args) === null;
+        const ended = context.lengthOf(...args) !== undefined && view.metadata(...args) === null;
         return context.delete(...args) && !ended;
       },
       change: (changes) => context.change(changes),
@@ -48,6 +50,9 @@ function withLocalClock(wallMs: () => number, run: NonNullable<CommandSpec["run"
       lengthOf: (...args) => context.lengthOf(...args),
       charge: (bytes) => context.charge(bytes),
       replyBytesMax: context.replyBytesMax,
+      get missCount() {
+        return context.missCount;
+      },
       get workLeft() {
         return context.workLeft;
       },

@@ -1,11 +1,5 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import {
-  ABORTED,
-  type CollectionPages,
-  type CommandSpec,
-  commandByName,
-  NIL_ARRAY,
-} from "sherd/core/execution/commands";
+import { type CollectionPages, type CommandSpec, commandByName, NIL_ARRAY } from "sherd/core/execution/commands";
 import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
 import { idOf } from "sherd/core/storage/btree";
@@ -45,8 +39,7 @@ const incrementMovesField = commands(["hincrby"], (run) => (context, slot, args)
   const [key, field] = args as [Uint8Array, Uint8Array];
   const reply = run(context, slot, args);
   const row = context.get(slot, key);
-  if (reply === ABORTED || reply.type !== "integer" || row?.kind !== RowKind.hash || idOf(row.payload) !== 0)
-    return reply;
+  if (reply.type !== "integer" || row?.kind !== RowKind.hash || idOf(row.payload) !== 0) return reply;
   commandByName(latin1Bytes("hdel"))?.run?.(context, slot, [key, field]);
   return run(context, slot, [key, field, latin1Bytes(String(reply.value))]);
 });
@@ -59,14 +52,14 @@ const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot
   });
   const deferring = replaceMethods(context, { pages, change: (rows) => void writes.push(() => context.change(rows)) });
   const reply = run(deferring, slot, args);
-  if (reply !== ABORTED && reply.type !== "error") for (const write of writes) write();
+  if (reply.type !== "error") for (const write of writes) write();
   return reply;
 });
 
 /** Versions are log positions, so every replica drops the same replies. */
 const poppedElementLost = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
   const reply = run(context, slot, args);
-  return reply !== ABORTED && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
+  return reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
 });
 
 /** The first argument starts with a u8 kind and the u32 number of milliseconds waited. */

@@ -28,7 +28,7 @@ export const keysInMemory: Sabotage = {
   commands: (commandOf) =>
     scripts(commandOf, (run) => (context, slot, args) => {
       const isInMemory = ({ slot: at, key }: ScannedKey): boolean =>
-        context.metadata(withDatabaseNumber(databaseOf(slot), at), latin1Bytes(key)) !== undefined;
+        context.lengthOf(withDatabaseNumber(databaseOf(slot), at), latin1Bytes(key)) !== undefined;
       const keysOf: CommandContext["keysOf"] = (at) => context.keysOf(at)?.filter(isInMemory);
       return run(replaceMethods(context, { keysOf }), slot, args);
     }),

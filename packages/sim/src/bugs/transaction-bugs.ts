@@ -1,6 +1,7 @@
 import { ByteReader, bytesEqual, concatBytes } from "sherd/core/base";
-import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import { ABORTED, type CommandContext, type CommandSpec, runHandler } from "sherd/core/execution/commands";
 import { SlicedTransaction } from "sherd/core/execution/state-machine";
+import { abortCommand } from "sherd/core/storage/btree";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
@@ -66,6 +67,9 @@ export const transactionHalfDone: Sabotage = {
       lengthOf: (...args) => context.lengthOf(...args),
       charge: (bytes) => context.charge(bytes),
       replyBytesMax: context.replyBytesMax,
+      get missCount() {
+        return context.missCount;
+      },
       get workLeft() {
         return context.workLeft;
       },
@@ -78,10 +82,10 @@ export const transactionHalfDone: Sabotage = {
 /** Requests that run between the time slices of a transaction see its uncommitted writes. */
 export const transactionSeenEarly: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
-    const reply = run(context, slot, args);
+    const reply = runHandler(run, context, slot, args);
     const { slices } = context;
     if (slices?.isSuspended === true && slices.progress?.isComplete === true) slices.progress.rows.commit();
-    return reply;
+    return reply === ABORTED ? abortCommand() : reply;
   }),
 };
 
@@ -90,16 +94,17 @@ export const transactionLimitsReset: Sabotage = {
   commands(commandOf, wallMs) {
     if (Math.floor(wallMs()) % 2 === 0) return commandOf;
     return execs((run) => (context, slot, args) => {
-      const reply = run(context, slot, args);
+      const reply = runHandler(run, context, slot, args);
       const { slices } = context;
-      if (!(slices instanceof SlicedTransaction) || !slices.isSuspended) return reply;
+      if (reply !== ABORTED) return reply;
+      if (!(slices instanceof SlicedTransaction) || !slices.isSuspended) abortCommand();
       const begin = SlicedTransaction.prototype.beginSlice.bind(slices);
       slices.beginSlice = (rows, scripts) => {
         const { lookupsLeft, valuesLeft, workLeft } = rows;
         begin(rows, scripts);
         Object.assign(rows, { lookupsLeft, valuesLeft, workLeft });
       };
-      return reply;
+      return abortCommand();
     })(commandOf);
   },
 };
@@ -113,7 +118,7 @@ export const versionKept: Sabotage = {
     const changed = (context: CommandContext): CommandContext =>
       replaceMethods(context, {
         put(slot, key, row) {
-          const before = context.get(slot, key);
+          const before = context.lengthOf(slot, key) === row.payload.length ? context.get(slot, key) : undefined;
           const isKept = before?.payload !== undefined && bytesEqual(before.payload, row.payload);
           context.put(slot, key, { ...row, version: isKept ? before.version : row.version });
         },

@@ -20,8 +20,9 @@ const withoutFetches =
   (run: Handler): Handler =>
   (context, slot, args) => {
     const get: CommandContext["get"] = (at, key) => {
-      const row = context.get(at, key);
-      return row === undefined && context.databases === undefined && isMeant(key, args[0] as Uint8Array) ? null : row;
+      // Unlike `get`, `lengthOf` records no cache miss, which would make the runner abort the command.
+      const isCold = context.databases === undefined && context.lengthOf(at, key) === undefined;
+      return isCold && isMeant(key, args[0] as Uint8Array) ? null : context.get(at, key);
     };
     return run(replaceMethods(context, { get }), slot, args);
   };

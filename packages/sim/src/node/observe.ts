@@ -7,11 +7,13 @@ import {
   type CommandSpec,
   NEEDS_COORDINATOR,
   type RowEdit,
+  runHandler,
   slotFor,
   type TransactionSlices,
 } from "sherd/core/execution/commands";
 import type { RowContext, ShardPages } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
+import { abortCommand } from "sherd/core/storage/btree";
 import type { Row } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
@@ -58,7 +60,7 @@ function asText(name: string, value: unknown): unknown {
 /** What a shard's context tells about an abort. The contexts within transactions and scripts lack these members. */
 type AbortCause = Partial<Pick<RowContext, "hasCacheMiss" | "isWithinLimits" | "abortError">>;
 
-/** Whether a command that has returned ABORTED gets an error reply, as opposed to running again after a cache miss. */
+/** Whether a command that has aborted gets an error reply, as opposed to running again after a cache miss. */
 const isRefused = ({ hasCacheMiss }: CommandContext & AbortCause): boolean => hasCacheMiss === false;
 
 const isEscalatedBy = (context: CommandContext & AbortCause): boolean =>
@@ -87,10 +89,10 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
     const { slices } = context;
     const known = slices && (slices.progress ?? slices.steps) !== undefined ? begun.get(slices) : undefined;
     const seen = known ?? watched(context);
-    const reply = run(seen.context, slot, args);
+    const reply = runHandler(run, seen.context, slot, args);
     if (slices?.isSuspended === true) {
       begun.set(slices, seen);
-      return reply;
+      abortCommand();
     }
     const { rows, changes } = seen;
     if (reply !== ABORTED || isRefused(context)) {
@@ -99,7 +101,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
       const lsn = context.level === LEVEL_1 ? context.version * LSNS_PER_ENTRY : context.version;
       watcher.onEffect(lsn, context.level, groupOf(context, componentsOf), name, effect, changes);
     }
-    return reply;
+    return reply === ABORTED ? abortCommand() : reply;
   };
 }
 
@@ -217,6 +219,9 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     lengthOf: (slot, key) => context.lengthOf(slot, key),
     charge: (bytes) => context.charge(bytes),
     replyBytesMax: context.replyBytesMax,
+    get missCount() {
+      return context.missCount;
+    },
     get workLeft() {
       return context.workLeft;
     },

@@ -1,9 +1,10 @@
 import { ByteWriter, type GroupId, groupId, type Slot, u32At } from "../base/index.ts";
-import { ABORTED, type CommandSpec, defineInternalCommand, integer, type Reply } from "../execution/commands/index.ts";
+import { type CommandSpec, defineInternalCommand, integer, type Reply } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ShardInfo } from "../replication/cluster/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
+import { abortCommand } from "../storage/btree/index.ts";
 
 /** The replication progress of a shard, as its leader sees it. */
 export interface ReplicationProgress {
@@ -39,7 +40,7 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     run(_context, slot, [groupArgument]) {
       const group = groupArgument === undefined ? deps.shardOf(slot) : groupId(u32At(groupArgument, 0));
       const replica = group === undefined ? undefined : deps.replicaOf(group);
-      if (group === undefined || replica === undefined) return ABORTED;
+      if (group === undefined || replica === undefined) abortCommand();
       const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);

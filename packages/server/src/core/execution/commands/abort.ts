@@ -1,11 +1,11 @@
 /**
- * Lets deeply nested code end a command by throwing, instead of passing an error or `ABORTED` up through every caller.
- * The handlers of collections work this way. Code may throw only before the command's first write.
+ * How a command ends early. A handler throws, with `abortCommand` if it cannot finish now, or with a `ReplyError` if it
+ * fails. `runHandler` catches both. Code may throw only before the command's first write.
  */
 
-import { type Rules } from "../../base/index.ts";
-import { CommandAborted } from "../../storage/btree/index.ts";
-import { ABORTED, type CommandSpec, type Handler, type Reply } from "./types.ts";
+import { type Rules, type Slot } from "../../base/index.ts";
+import { abortCommand, CommandAborted } from "../../storage/btree/index.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Handler, type Reply, type RunResult } from "./types.ts";
 
 /** Thrown to make a command fail with the error `reply`. */
 export class ReplyError extends Error {
@@ -31,18 +31,30 @@ export const toCheck =
     }
   };
 
+/** Returns the result of a lookup, or aborts the command if that is undefined. Unlike `??`, it lets null pass. */
+export const orAbort = <Found>(found: Found | undefined): Found => (found === undefined ? abortCommand() : found);
+
 /**
- * Wraps a handler that may throw. `CommandAborted` becomes the result `ABORTED`, and a `ReplyError` becomes its reply.
- * `defineCommands` does this for all handlers of a family of collections.
+ * Calls a handler. The result is ABORTED if the handler has aborted, and also if it has replied after a cache miss,
+ * because a replica that has the row in memory could reply or charge differently.
+ *
+ * A transaction or script continues after a miss, to find more missing rows. It passes the context's `missCount` as
+ * `earlierMisses`, so that each of its commands is judged by its own lookups.
  */
-export const abortable =
-  (run: Handler): Handler =>
-  (context, slot, args) => {
-    try {
-      return run(context, slot, args);
-    } catch (error) {
-      if (error instanceof CommandAborted) return ABORTED;
-      if (error instanceof ReplyError) return error.reply;
-      throw error;
-    }
-  };
+export function runHandler(
+  run: Handler,
+  context: CommandContext,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  earlierMisses = 0,
+): RunResult {
+  let reply: Reply;
+  try {
+    reply = run(context, slot, args);
+  } catch (error) {
+    if (error instanceof CommandAborted) return ABORTED;
+    if (!(error instanceof ReplyError)) throw error;
+    reply = error.reply;
+  }
+  return context.missCount > earlierMisses ? ABORTED : reply;
+}

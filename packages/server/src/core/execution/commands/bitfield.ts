@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
-import type { PagedString } from "../../storage/btree/index.ts";
+import { abortCommand, type PagedString } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import {
   type FieldType,
   fit,
@@ -22,15 +23,7 @@ import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { mustUsePages, openForUpdate, saveChanges } from "./string-pages.ts";
 import { checksWithLimit, growsTooLong, isStringOrMissing, putWritablePayload, writablePayload } from "./string-row.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL,
-  ONE_KEY,
-  type Reply,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "./types.ts";
 
 const INVALID_TYPE = err(
   "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -171,10 +164,9 @@ function executeInPages(
   return items.length === operations.length ? items : undefined;
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key, true);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key, true));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const operations = operationsOf(args);
   if (!Array.isArray(operations)) return operations as Reply;
@@ -185,7 +177,7 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
     const string = openForUpdate(context, slot, key, row);
     if (written > string.length) onChange?.();
     const items = executeInPages(string, operations, onChange);
-    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return ABORTED;
+    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) abortCommand();
     return { type: "array", items };
   }
   const before = row === null ? EMPTY_BYTES : row.payload;

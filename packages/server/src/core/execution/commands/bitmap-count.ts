@@ -1,6 +1,7 @@
 import type { Slot } from "../../base/index.ts";
-import type { PagedString } from "../../storage/btree/index.ts";
+import { abortCommand, type PagedString } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { parseBit } from "./bitmap.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
@@ -11,15 +12,7 @@ import { integer } from "./replies.ts";
 import { openPaged, stringLength } from "./string-pages.ts";
 import { isInverted, rangeWithin } from "./string-range.ts";
 import { isStringOrMissing } from "./string-row.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 const BIT_ARGUMENT = err("The bit argument must be 1 or 0.");
 const NO_WORDS = new Int32Array(0);
@@ -149,9 +142,8 @@ function bitsWithin(length: number, range: Range): { from: number; to: number } 
   return within && { from: within.from * unitBits, to: (within.to + 1) * unitBits - 1 };
 }
 
-function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return ABORTED;
+function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
+  const row = orAbort(context.get(slot, args[0] as Uint8Array));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const range = rangeOf(args, 1, "end");
   if ("type" in range) return range;
@@ -159,10 +151,9 @@ function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[])
   const bits = bitsWithin(stringLength(row), range);
   if (bits === undefined) return ZERO;
   if (row.kind === RowKind.pagedString) {
-    const ones = countInPages(openPaged(context, slot, args[0] as Uint8Array, row), bits.from, bits.to);
-    return ones === undefined ? ABORTED : integer(ones);
+    return integer(orAbort(countInPages(openPaged(context, slot, args[0] as Uint8Array, row), bits.from, bits.to)));
   }
-  if (!context.charge((bits.to - bits.from) >> 3)) return ABORTED;
+  if (!context.charge((bits.to - bits.from) >> 3)) abortCommand();
   return integer(countOnes(row.payload, bits.from, bits.to));
 }
 
@@ -171,9 +162,8 @@ function checkCount(args: readonly Uint8Array[]): Reply | undefined {
   return "type" in range ? range : undefined;
 }
 
-function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return ABORTED;
+function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
+  const row = orAbort(context.get(slot, args[0] as Uint8Array));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const bit = parseBit(args[1] as Uint8Array);
   const range = rangeOf(args, 2, "unit");
@@ -187,7 +177,7 @@ function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]):
   if (row.kind === RowKind.pagedString)
     found = findInPages(openPaged(context, slot, args[0] as Uint8Array, row), bit, bits.from, bits.to);
   else if (context.charge((bits.to - bits.from) >> 3)) found = findBit(row.payload, bit, bits.from, bits.to);
-  if (found === undefined) return ABORTED;
+  if (found === undefined) abortCommand();
   // The bits past the end of the string also count as zeros, unless the range has an explicit end.
   if (found < 0 && bit === 0 && args.length < 4) return integer(stringLength(row) * 8);
   return integer(found);

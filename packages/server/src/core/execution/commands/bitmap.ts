@@ -7,8 +7,9 @@ import {
   type Slot,
   STRING_BYTES_MAX,
 } from "../../base/index.ts";
-import type { Extent } from "../../storage/btree/index.ts";
+import { abortCommand, type Extent } from "../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { NO_SCAN_OR_COPY } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
@@ -18,16 +19,7 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { extentsOf, mustUsePages, openForUpdate, openPaged, saveChanges, stringLength } from "./string-pages.ts";
 import { checksWithLimit, isStringOrMissing, putString, putWritablePayload, writablePayload } from "./string-row.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  ONE,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
@@ -57,10 +49,9 @@ export function parseBit(text: Uint8Array): 0 | 1 | undefined {
   return value === 0n ? 0 : value === 1n ? 1 : undefined;
 }
 
-function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key, true);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key, true));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
@@ -88,30 +79,27 @@ function setBitInPage(
   row: Row | null,
   offset: number,
   isSet: boolean,
-): HandlerResult {
+): Reply {
   const at = offset >>> 3;
   const string = openForUpdate(context, slot, key, row);
-  const byte = string.read(at, at + 1);
-  if (byte === undefined) return ABORTED;
+  const byte = orAbort(string.read(at, at + 1));
   const wasSet = bitAt(byte, offset & 7) === 1;
   if (isSet !== wasSet || at >= string.length) {
     byte[0] = withBit(byte[0] as number, offset, isSet);
-    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return ABORTED;
+    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) abortCommand();
   }
   return wasSet ? ONE : ZERO;
 }
 
-function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
   if (row === null) return ZERO;
   if (row.kind === RowKind.string) return bitAt(row.payload, offset) === 1 ? ONE : ZERO;
-  const byte = openPaged(context, slot, key, row).read(offset >>> 3, (offset >>> 3) + 1);
-  if (byte === undefined) return ABORTED;
+  const byte = orAbort(openPaged(context, slot, key, row).read(offset >>> 3, (offset >>> 3) + 1));
   return bitAt(byte, offset & 7) === 1 ? ONE : ZERO;
 }
 
@@ -269,7 +257,7 @@ function checkOperation(args: readonly Uint8Array[], rules: Rules): Reply | unde
   return name === "not" && sources !== 1 ? NOT_OF_ONE : undefined;
 }
 
-function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const combination = combinationOf(args[0] as Uint8Array, rulesAt(context.level));
   if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
@@ -288,9 +276,9 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (sum > LEVEL_2_BITOP_BYTES_MAX && !rulesAt(context.level).hasLargeStrings) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
-  if (!isCached || !context.charge(sum * combination.costPerByte)) return ABORTED;
+  if (!isCached || !context.charge(sum * combination.costPerByte)) abortCommand();
   const sources = rows.map((row, at) => extentsOf(context, slot, args[at + 2] as Uint8Array, row));
-  if (!sources.every((source) => source !== undefined)) return ABORTED;
+  if (!sources.every((source) => source !== undefined)) abortCommand();
   if (longest === 0) {
     context.delete(slot, key);
     return ZERO;

@@ -1,6 +1,6 @@
 /**
- * A handler that has had a cache miss must return ABORTED, and must not have written anything. A replica that has the
- * row in memory charges for it, so the replicas could otherwise disagree on whether a transaction exceeds its limits.
+ * Every handler looks up all its rows before it writes any, and aborts if a lookup fails. The runner discards what a
+ * handler does after a cache miss, but it cannot undo an earlier write, and a lookup also fails at a limit.
  */
 
 import fc from "fast-check";
@@ -150,8 +150,8 @@ const OTHER_COMMANDS = [
 
 test("every command aborts without effect after a cache miss", () => {
   const sequences = [
-    ...GENERATORS.map((one) => fc.sample(one, { seed: 1, numRuns: scaled(150) })),
-    ...[groupsOfConsumers, deletingWithPolicies].flatMap((one) => fc.sample(one, { seed: 1, numRuns: scaled(4) })),
+    ...GENERATORS.map((one) => fc.sample(one, { numRuns: scaled(150) })),
+    ...[groupsOfConsumers, deletingWithPolicies].flatMap((one) => fc.sample(one, { numRuns: scaled(4) })),
     OTHER_COMMANDS,
   ];
   const calls = new Map<CommandSpec, number>();

@@ -11,9 +11,10 @@ import {
 } from "../../base/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
+import { runHandler } from "./abort.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
 import { MapPages } from "./testing/map-pages.ts";
-import { ABORTED, type CommandContext, type CommandSpec, NIL, OK, ONE, ZERO } from "./types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Handler, NIL, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
 const spec = (name: string): CommandSpec => {
@@ -59,6 +60,7 @@ test("exactly the shard commands with the write flag are writes", () => {
 });
 
 class Rows implements CommandContext {
+  readonly missCount = 0;
   readonly nowMs = 0;
   readonly version = 7;
   readonly level = LEVEL_NEWEST;
@@ -115,7 +117,7 @@ class Rows implements CommandContext {
     return true;
   }
   run(name: string, ...args: string[]): unknown {
-    return spec(name).run?.(this, slot(0), args.map(bytes));
+    return runHandler(spec(name).run as Handler, this, slot(0), args.map(bytes));
   }
 }
 

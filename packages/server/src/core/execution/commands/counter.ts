@@ -1,5 +1,6 @@
 import { latin1Bytes, type Slot } from "../../base/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { addDecimals, decimalText, parseDecimal, rangeAt, TEXT_BYTES_MAX, ZERO } from "./decimal.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, WRONG_TYPE } from "./errors.ts";
@@ -8,7 +9,7 @@ import { INT64_MIN, isInt64, parseAnyInteger, parseInt64, parseShortInteger, toN
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
 import { isStringOrMissing, putString } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, ONE_KEY } from "./types.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "./types.ts";
 
 const WOULD_OVERFLOW = err("increment or decrement would overflow");
 const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
@@ -29,13 +30,11 @@ function numberText(
 }
 
 /** Adds to a counter and keeps its TTL. A missing key counts as 0. */
-function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): HandlerResult {
+function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Reply {
   const key = keyBytes;
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
-  const text = numberText(context, slot, key, row);
-  if (text === undefined) return ABORTED;
+  const text = orAbort(numberText(context, slot, key, row));
   const expiresAtMs = row === null ? 0 : row.expiresAtMs;
   const before = text === null ? 0 : parseShortInteger(text);
   if (typeof by === "number" && !Number.isNaN(before)) {
@@ -52,13 +51,11 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
   return { type: "integer", value: toNumberIfSafe(sum) };
 }
 
-function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
-  const text = numberText(context, slot, key, row);
-  if (text === undefined) return ABORTED;
+  const text = orAbort(numberText(context, slot, key, row));
   const range = rangeAt(context.level);
   const before = text === null ? ZERO : parseDecimal(text, range);
   const by = parseDecimal(args[1] as Uint8Array, range);

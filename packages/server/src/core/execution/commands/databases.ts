@@ -1,5 +1,7 @@
 import { DATABASES, databaseOf } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { newRow } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { copyValue } from "./collections/copy.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
@@ -7,7 +9,7 @@ import { moves } from "./events/key-rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import { ABORTED, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");
@@ -44,11 +46,10 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
       const row = context.get(slot, key);
       const target = context.metadata(to, key);
-      if (row === undefined || target === undefined) return ABORTED;
+      if (row === undefined || target === undefined) abortCommand();
       if (row === null || target !== null) return ZERO;
       // A collection's pages are stored under its database, so they have to be copied.
-      const moved = copyValue(context, slotFor(slot, key), row, slotFor(to, key));
-      if (moved === undefined) return ABORTED;
+      const moved = orAbort(copyValue(context, slotFor(slot, key), row, slotFor(to, key)));
       context.put(
         to,
         key,

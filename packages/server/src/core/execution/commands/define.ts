@@ -1,6 +1,5 @@
 /** Turns the declaration of a command into its `CommandSpec`. docs/inside/adding.md explains how to add a command. */
 
-import { abortable } from "./abort.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { MISSES } from "./events/rules.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
@@ -94,17 +93,13 @@ export const helpCommand = (container: string, since: string): NodeCommand => ({
 /** Replies of these types contain no byte arrays, so they cannot refer to a page. */
 const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil", "nilArray", "double"];
 
-/**
- * Adds the defaults that follow from the flags and the family. A read emits `keymiss` for its missing keys, and the
- * handler of a collection's command may throw.
- */
+/** Adds the defaults that follow from the flags and the family. A read emits `keymiss` for its missing keys. */
 function defineShardCommand(family: FamilyName, fields: ShardCommand): CommandSpec {
   return createSpec({
     ...fields,
     family,
     ...(fields.flags.includes("readonly") && fields.hasUndeclaredKeys !== true && { events: fields.events ?? MISSES }),
     ...(FAMILIES[family].isCollection === true && {
-      run: abortable(fields.run),
       isOnCollection: true,
       isReplySelfContained:
         fields.isReplySelfContained ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),

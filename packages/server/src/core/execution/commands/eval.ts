@@ -7,7 +7,6 @@ import {
   type CommandContext,
   type CommandSpec,
   type Handler,
-  type HandlerResult,
   NO_KEYS,
   OK,
   type Reply,
@@ -44,7 +43,7 @@ function run(
   slot: Slot,
   args: readonly Uint8Array[],
   rules: string | undefined,
-): HandlerResult {
+): Reply {
   const end = keysEnd(args);
   const script = args[0] as Uint8Array;
   return context.scripts.run(context, slot, {

@@ -7,20 +7,12 @@ import {
   rulesAt,
   type Slot,
 } from "../../base/index.ts";
+import { orAbort } from "./abort.ts";
 import { defineCommands, defineInternalCommand, helpCommand } from "./define.ts";
 import { err, errorReply } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { array, integer } from "./replies.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type ExpirySuspension,
-  type HandlerResult,
-  NO_KEYS,
-  OK,
-  type Reply,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, type ExpirySuspension, NO_KEYS, OK, type Reply } from "./types.ts";
 
 const OWN = { since: "", flags: ["admin", "noscript"], repliesAsync: true } as const;
 
@@ -79,13 +71,12 @@ function parseDatabases(args: readonly Uint8Array[]): DatabaseSet | undefined {
   return numbers.every((number) => number >= 0 && number < DATABASES) ? databaseSetOf(numbers) : undefined;
 }
 
-type Step = (suspension: ExpirySuspension, named: DatabaseSet, context: CommandContext, slot: Slot) => HandlerResult;
+type Step = (suspension: ExpirySuspension, named: DatabaseSet, context: CommandContext, slot: Slot) => Reply;
 
 /** A database must be empty, because keys and fields that have expired and are not deleted yet would reappear. */
 const suspend: Step = (suspension, named, context, slot) => {
   for (const database of databasesIn(named & ~suspension.suspended)) {
-    const keys = context.keyCount(context.slotIn(database, slot));
-    if (keys === undefined) return ABORTED;
+    const keys = orAbort(context.keyCount(context.slotIn(database, slot)));
     if (keys > 0) return notEmpty(database);
   }
   suspension.setSuspended(suspension.suspended | named);

@@ -1,5 +1,6 @@
 import { rulesAt, type Slot } from "../../base/index.ts";
 import { newRow } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
@@ -9,17 +10,7 @@ import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type Handler,
-  type HandlerResult,
-  ONE,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, type Handler, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 /** The replies of TTL and related commands for a missing key, and for a key without a TTL. */
 const NO_KEY: Reply = { type: "integer", value: -2 };
@@ -65,10 +56,9 @@ function expire(
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
-): HandlerResult {
+): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key));
   const conditions = conditionsOf(args);
   if ("type" in conditions) return conditions;
   const value = parseInt64(args[1] as Uint8Array);
@@ -97,8 +87,7 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" |
 
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) => {
-    const row = context.metadata(slot, args[0] as Uint8Array);
-    if (row === undefined) return ABORTED;
+    const row = orAbort(context.metadata(slot, args[0] as Uint8Array));
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;
     const timeMs = form.relative ? Math.max(0, row.expiresAtMs - context.nowMs) : row.expiresAtMs;
@@ -255,8 +244,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     events: emits("persist"),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.get(slot, key);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.get(slot, key));
       if (row === null || row.expiresAtMs === 0) return ZERO;
       context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, 0, context.version, row.payload)));
       return ONE;

@@ -1,5 +1,6 @@
 import { Glob, latin1, latin1Bytes, PATTERN_BYTES_MAX } from "../../base/index.ts";
 import { decodeFunctions, encodeFunctions, InvalidRdb, openPayload } from "../../rdb/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { defineInternalCommand, type InternalCommand } from "./define.ts";
 import { type ErrorReply, err, quoted, wrongForm } from "./errors.ts";
 import { word } from "./keywords.ts";
@@ -12,17 +13,7 @@ import {
   sizeOfLibrary,
 } from "./libraries.ts";
 import { array, bulk, bulkText, integer, mapOf } from "./replies.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type Handler,
-  type HandlerResult,
-  NIL,
-  NO_KEYS,
-  OK,
-  type Reply,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, type Handler, NIL, NO_KEYS, OK, type Reply } from "./types.ts";
 import { checkFlushMode } from "./whole-keyspace.ts";
 
 type Args = readonly Uint8Array[];
@@ -53,18 +44,18 @@ type Change = (
   libraries: Libraries,
   args: Args,
   mayRepeat: boolean,
-) => readonly [Libraries, Reply] | HandlerResult;
+) => readonly [Libraries, Reply] | Reply;
 
 const changing =
   (change: Change): Handler =>
   (context, _, [repetition, ...args]) => {
     const store = context.scripts.libraries;
     const libraries = store.readToReplace();
-    if (libraries === undefined || !chargeFor(context, libraries)) return ABORTED;
+    if (libraries === undefined || !chargeFor(context, libraries)) abortCommand();
     const result = change(context, libraries, args, repetition?.[0] === 1);
-    if (result === ABORTED || "type" in result) return result;
+    if ("type" in result) return result;
     const [next, reply] = result;
-    return store.replace(next) ? reply : ABORTED;
+    return store.replace(next) ? reply : abortCommand();
   };
 
 const chargeFor = (context: CommandContext, libraries: Libraries): boolean => context.charge(libraries.bytes);
@@ -84,7 +75,7 @@ function merged(libraries: Libraries, added: Libraries): Libraries | Reply {
 
 const load: Change = (context, libraries, args, mayRepeat) => {
   const library = context.scripts.examineLibrary(context, args.at(-1) as Uint8Array);
-  if (library === ABORTED || "type" in library) return library;
+  if ("type" in library) return library;
   const existing = libraries.named(library.name);
   if (existing !== undefined && args.length === 1) {
     return mayRepeat && existing.sha === library.sha ? bulkText(library.name) : alreadyExists(library);
@@ -111,8 +102,8 @@ function codesIn(bytes: Uint8Array): readonly Uint8Array[] | ErrorReply {
 }
 
 /** Examines the libraries of a payload, which must not conflict with each other. */
-function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | HandlerResult {
-  if (!context.charge(payload.length)) return ABORTED;
+function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | Reply {
+  if (!context.charge(payload.length)) abortCommand();
   const codes = codesIn(payload);
   if ("type" in codes) return codes;
   const found = new Map<string, Library>();
@@ -120,7 +111,7 @@ function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | 
   let bytes = 0;
   for (const code of codes) {
     const library = context.scripts.examineLibrary(context, code);
-    if (library === ABORTED || "type" in library) return library;
+    if ("type" in library) return library;
     if (found.has(library.name)) return alreadyExists(library);
     const taken = library.functions.find(({ name }) => functionNames.has(name.toLowerCase()));
     if (taken !== undefined) return err(`Function ${taken.name} already exists`);
@@ -135,7 +126,7 @@ function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | 
 const restore: Change = (context, libraries, [payload, given], mayRepeat) => {
   const policy = given === undefined ? "append" : word(given);
   const added = librariesIn(context, payload as Uint8Array);
-  if (added === ABORTED || "type" in added) return added;
+  if ("type" in added) return added;
   const conflicts = ({ name, sha }: Library): boolean => {
     const existing = libraries.named(name);
     return existing !== undefined && !(mayRepeat && existing.sha === sha);
@@ -162,10 +153,10 @@ const checkFlush = ([, ...args]: Args): Reply | undefined =>
 // --- Reads
 
 const reading =
-  (read: (libraries: Libraries, args: Args, context: CommandContext) => HandlerResult): Handler =>
+  (read: (libraries: Libraries, args: Args, context: CommandContext) => Reply): Handler =>
   (context, slot, args) => {
     const libraries = context.scripts.libraries.read(slot);
-    return libraries === undefined || !chargeFor(context, libraries) ? ABORTED : read(libraries, args, context);
+    return libraries === undefined || !chargeFor(context, libraries) ? abortCommand() : read(libraries, args, context);
   };
 
 interface ListOptions {
@@ -207,14 +198,14 @@ function describe({ name, functions, code }: Library, withCode: boolean): Reply 
   ]);
 }
 
-function list(libraries: Libraries, args: Args, context: CommandContext): HandlerResult {
+function list(libraries: Libraries, args: Args, context: CommandContext): Reply {
   const { pattern, withCode } = listOptions(args) as ListOptions;
   const glob = pattern && new Glob(latin1(pattern).toLowerCase());
   const items: Reply[] = [];
   for (const library of libraries.all) {
     const steps = glob?.steps ?? 0;
     if (glob?.matches(library.name.toLowerCase()) !== false) items.push(describe(library, withCode));
-    if (!context.charge((glob?.steps ?? 0) - steps)) return ABORTED;
+    if (!context.charge((glob?.steps ?? 0) - steps)) abortCommand();
   }
   return array(items);
 }

@@ -1,5 +1,7 @@
 import { bytesEqual, databaseOf, firstLevelOf, LEVEL_1, type Slot } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { copyValue } from "./collections/copy.ts";
 import { copyRehashed, needsRehash } from "./collections/rehash.ts";
 import { moveValue } from "./collections/unshared-id.ts";
@@ -15,11 +17,9 @@ import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
 import {
-  ABORTED,
   ALL_KEYS,
   type CommandContext,
   type CommandSpec,
-  type HandlerResult,
   OK,
   ONE,
   ONE_KEY,
@@ -54,8 +54,8 @@ function allCached(context: CommandContext, slot: Slot, args: readonly Uint8Arra
   return isCached;
 }
 
-function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  if (!allCached(context, slot, args)) return ABORTED;
+function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
+  if (!allCached(context, slot, args)) abortCommand();
   let deleted = 0;
   for (let i = 0; i < args.length; i += 1) {
     if (context.delete(slot, args[i] as Uint8Array)) deleted += 1;
@@ -63,7 +63,7 @@ function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return integer(deleted);
 }
 
-function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   let found = 0;
   let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
@@ -71,31 +71,31 @@ function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8
     if (exists === undefined) isCached = false;
     else if (exists) found += 1;
   }
-  return isCached ? integer(found) : ABORTED;
+  return isCached ? integer(found) : abortCommand();
 }
 
 /**
  * Renames a key and keeps its TTL. With `onlyNew` (RENAMENX), the reply is 0 if the new name is taken and 1 otherwise.
  */
-function rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[], onlyNew: boolean): HandlerResult {
+function rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[], onlyNew: boolean): Reply {
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);
   const target = context.metadata(slot, to);
-  if (row === undefined || target === undefined) return ABORTED;
+  if (row === undefined || target === undefined) abortCommand();
   if (row === null) return NO_SUCH_KEY;
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
     if (needsRehash(context, row, before, after)) {
-      const copied = copyRehashed(context, { slot, key: from }, row, { slot, key: to });
-      if (copied !== OK) return copied;
+      copyRehashed(context, { slot, key: from }, row, { slot, key: to });
       context.delete(slot, from);
       return onlyNew ? ONE : OK;
     }
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
-    const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
-    if (moved === undefined) return ABORTED;
+    const moved = orAbort(
+      before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after),
+    );
     context.change([
       {
         slot,
@@ -220,8 +220,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     replies: ["simple"],
     cost: READS_NO_VALUE,
     run(context, slot, args) {
-      const row = context.metadata(slot, args[0] as Uint8Array);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.metadata(slot, args[0] as Uint8Array));
       return row === null ? NONE : { type: "simple", text: TYPE_NAMES[row.kind] };
     },
   },
@@ -290,15 +289,14 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if ("type" in options) return options;
       const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
       const target = context.metadata(at, to);
-      if (row === undefined || target === undefined) return ABORTED;
+      if (row === undefined || target === undefined) abortCommand();
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;
       if (needsRehash(context, row, slotFor(slot, from), slotFor(at, to))) {
-        const copied = copyRehashed(context, { slot, key: from }, row, { slot: at, key: to });
-        return copied === OK ? ONE : copied;
+        copyRehashed(context, { slot, key: from }, row, { slot: at, key: to });
+        return ONE;
       }
-      const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
-      if (copy === undefined) return ABORTED;
+      const copy = orAbort(copyValue(context, slotFor(slot, from), row, slotFor(at, to)));
       context.put(
         at,
         to,

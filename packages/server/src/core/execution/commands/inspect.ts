@@ -1,6 +1,7 @@
 import { latin1, type Slot } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
-import { abortable } from "./abort.ts";
+import { orAbort } from "./abort.ts";
 import { valueEncoding } from "./collections/encoding.ts";
 import { pagesBytes } from "./collections/memory.ts";
 import { READS_NO_VALUE } from "./costs.ts";
@@ -12,16 +13,7 @@ import { word } from "./keywords.ts";
 import { bulkText, integer } from "./replies.ts";
 import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL,
-  ONE,
-  type Reply,
-  SUBCOMMAND_KEY,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 
 /** Up to this length, Redis uses the `embstr` encoding. */
 const EMBEDDED_BYTES_MAX = 44;
@@ -47,9 +39,9 @@ function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: R
 }
 
 /** Runs an OBJECT subcommand. `args` starts with the name of the subcommand. */
-function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  const row = context.get(slot, args[1] as Uint8Array);
-  if (row === undefined) return ABORTED;
+/** The OBJECT subcommands share one opcode and this handler, which dispatches on the first argument. */
+function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
+  const row = orAbort(context.get(slot, args[1] as Uint8Array));
   if (row === null) return NIL;
   switch (nameOf(args)) {
     case "encoding":
@@ -63,9 +55,6 @@ function describeObject(context: CommandContext, slot: Slot, args: readonly Uint
   }
 }
 
-/** The OBJECT subcommands share one opcode and this handler, which dispatches on the first argument. */
-const runObject = abortable(describeObject);
-
 const SAMPLES_DEFAULT = 5;
 
 const samplesOf = (args: readonly Uint8Array[]): number =>
@@ -74,19 +63,18 @@ const samplesOf = (args: readonly Uint8Array[]): number =>
 /**
  * Runs MEMORY USAGE. A string's length is in its metadata, so only the short head row of a collection has to be read.
  */
-function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[1] as Uint8Array;
-  const metadata = context.metadata(slot, key);
-  if (metadata === undefined) return ABORTED;
+  const metadata = orAbort(context.metadata(slot, key));
   if (metadata === null) return NIL;
   const bytes = key.length + metadata.payload.length + ROW_OVERHEAD_BYTES;
   if (metadata.kind === RowKind.string) return integer(bytes);
   const row = context.get(slot, key);
-  if (row === undefined || row === null) return ABORTED;
+  if (row === undefined || row === null) abortCommand();
   if (row.kind === RowKind.pagedString) {
     const string = openPaged(context, slot, key, row);
     const pages = string.countPages();
-    return pages === undefined ? ABORTED : integer(bytes + pages * (string.pageBytes + ROW_OVERHEAD_BYTES));
+    return pages === undefined ? abortCommand() : integer(bytes + pages * (string.pageBytes + ROW_OVERHEAD_BYTES));
   }
   return integer(bytes + pagesBytes(context, slot, key, row, samplesOf(args), ROW_OVERHEAD_BYTES));
 }
@@ -129,7 +117,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           replies: ["bulk", "nil"],
           events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
-          run: runObject,
+          run: describeObject,
         },
         {
           name: "object|freq",
@@ -146,7 +134,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           replies: ["integer", "nil"],
           events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
-          run: runObject,
+          run: describeObject,
         },
         helpCommand("object", "6.2.0"),
         {
@@ -164,7 +152,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           replies: ["nil"],
           events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
-          run: runObject,
+          run: describeObject,
         },
         {
           name: "object|refcount",
@@ -181,7 +169,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           replies: ["integer", "nil"],
           events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
-          run: runObject,
+          run: describeObject,
         },
       ],
     },
@@ -250,7 +238,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           events: NO_EVENTS,
           cost: READS_NO_VALUE,
           check: checkSamples,
-          run: abortable(bytesOf),
+          run: bytesOf,
         },
       ],
     },

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, type Slot, utf8Bytes } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -7,7 +8,7 @@ import { word } from "./keywords.ts";
 import { bulk, integer } from "./replies.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isStringOrMissing } from "./string-row.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, type Reply, TWO_KEYS } from "./types.ts";
+import { type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "./types.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");
@@ -75,10 +76,10 @@ function positions(matches: readonly Match[], length: number, options: Options):
   };
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const leftRow = context.get(slot, args[0] as Uint8Array);
   const rightRow = context.get(slot, args[1] as Uint8Array);
-  if (leftRow === undefined || rightRow === undefined) return ABORTED;
+  if (leftRow === undefined || rightRow === undefined) abortCommand();
   if (!isStringOrMissing(leftRow) || !isStringOrMissing(rightRow)) return NO_STRINGS;
   const options = optionsOf(args);
   if ("type" in options) return options;
@@ -86,8 +87,8 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   if (isTooLarge(cells)) return TABLE_TOO_LARGE;
   const left = leftRow === null ? EMPTY_BYTES : readString(context, slot, args[0] as Uint8Array, leftRow);
   const right = rightRow === null ? EMPTY_BYTES : readString(context, slot, args[1] as Uint8Array, rightRow);
-  if (left === undefined || right === undefined) return ABORTED;
-  if (!context.charge(cells * LCS_CELL_WORK_BYTES)) return ABORTED;
+  if (left === undefined || right === undefined) abortCommand();
+  if (!context.charge(cells * LCS_CELL_WORK_BYTES)) abortCommand();
   const common = new CommonSubsequence(left, right, !options.len);
   const { length } = common;
   if (options.len) return integer(length);

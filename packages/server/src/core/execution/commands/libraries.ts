@@ -99,14 +99,14 @@ export class Libraries {
   }
 }
 
-/** Where a command finds the libraries. If a method returns undefined, the handler must return `ABORTED`. */
+/** Where a command finds the libraries. If a method returns undefined, the handler must abort. */
 export interface LibraryStore {
   /** `slot` is the one by which the command was routed. */
   read(slot: Slot): Libraries | undefined;
   /** Reads the libraries in order to replace them. Only the coordinator can do that. */
   readToReplace(): Libraries | undefined;
   /**
-   * Locks all shards, unless they have these libraries. If this returns false, the handler must return `ABORTED`.
+   * Locks all shards, unless they have these libraries. If this returns false, the handler must abort.
    */
   replace(libraries: Libraries): boolean;
 }

@@ -3,13 +3,14 @@
  * its keys last changed, and the node reads again to confirm that they have not changed in between.
  */
 
+import { abortCommand } from "../../storage/btree/index.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err } from "./errors.ts";
 import { NO_EVENTS } from "./events/rules.ts";
 import type { EventRule } from "./events/types.ts";
 import { array, integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
-import { ABORTED, ALL_KEYS, type CommandSpec, type Handler, type Reply } from "./types.ts";
+import { ALL_KEYS, type CommandSpec, type Handler, type Reply } from "./types.ts";
 
 /** What a shard has seen of some keys at one moment. */
 export interface Observation {
@@ -50,7 +51,7 @@ const observe =
     }
     if (!isCounted) history.forgetLookups();
     const values = readValues?.(context, slot, keys);
-    if (!isComplete || values === ABORTED) return ABORTED;
+    if (!isComplete) abortCommand();
     if (values?.type === "error") return values;
     const numbers = [history.lsn, lastChange, existing].map((number) => integer(number));
     return array(values === undefined ? numbers : [...numbers, values]);

@@ -1,5 +1,4 @@
 import {
-  assert,
   BumpAllocator,
   canRetainWithoutCopy,
   databaseOf,
@@ -9,6 +8,7 @@ import {
   rulesAt,
   type Slot,
 } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../storage/store/index.ts";
 import type { EventRecorder, Presence } from "./events/types.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
@@ -177,7 +177,7 @@ export class Overlay implements TransactionRows {
   delete(slot: Slot, key: Uint8Array): boolean {
     const before = this.exists(slot, key);
     // A command that has exceeded its work limit is discarded, so the result does not matter in that case.
-    assert(before !== undefined || !this.charge(0), "a command looks up a key before it deletes the key");
+    if (before === undefined && this.charge(0)) abortCommand();
     this.#buffer(slot, key, null);
     return before === true;
   }
@@ -228,6 +228,10 @@ export class Overlay implements TransactionRows {
 
   get replyBytesMax(): number {
     return this.#base.replyBytesMax;
+  }
+
+  get missCount(): number {
+    return this.#base.missCount;
   }
 
   get workLeft(): number {

@@ -7,15 +7,18 @@ import type { Presence } from "./events/types.ts";
  * How a handler reads and writes keys. Each key is stored as one row, which has the key's type, version and expiry
  * time, and a payload with the value. A large value also has pages (`CollectionPages`).
  *
- * If a row is not in memory, the lookup queues it for fetching and returns undefined, and the handler must return
- * `ABORTED`. The same applies if the command may not continue, for example because it has exceeded a limit. A handler
- * must therefore finish all its lookups before its first write.
+ * If a row is not in memory, the lookup queues it for fetching and returns undefined, and the handler must abort
+ * (`orAbort`). The same applies if the command may not continue, for example because it has exceeded a limit. A handler
+ * must therefore finish all its lookups before its first write. After a cache miss, no write reaches the store and any
+ * reply is discarded, whatever the handler does.
  *
  * A lookup waits for the disk instead only if cache misses have restarted the command repeatedly (`RestartTracker`).
  */
 export interface RowAccess {
   // --- Lookups
 
+  /** The number of cache misses in this run, including those of the enclosing transaction or script. */
+  readonly missCount: number;
   /**
    * Returns the key's row, or null if the key does not exist or has expired. With `isForUpdate`, the caller promises
    * not to use the payload in a reply or in another row. A transaction or script can then go on changing that payload
@@ -128,15 +131,15 @@ export interface CollectionPages {
   readonly paging: Paging;
   /** The same as `WorkLimits.charge`. */
   charge(bytes: number): boolean;
-  /** Returns undefined if the page is not in memory. The handler must then return `ABORTED`. */
+  /** Returns undefined if the page is not in memory. The handler must then abort. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagePrefetcher.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
   /** Returns whether the page exists, or undefined if it must be fetched first. The command is not charged for this. */
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
-   * Reports that another collection has overwritten this one's pages (`btree/value-id.ts`). The handler must return
-   * `ABORTED`, and the client gets an error.
+   * Reports that another collection has overwritten this one's pages (`btree/value-id.ts`). The handler must abort,
+   * and the client gets an error.
    */
   failOnLostPage(valueId: number): void;
   /**

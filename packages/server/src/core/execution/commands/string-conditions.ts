@@ -1,5 +1,7 @@
 import { bytesEqual, latin1, type Slot } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import type { Row } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { defineCommands } from "./define.ts";
 import { err, WRONG_TYPE, wrongArity } from "./errors.ts";
 import { DELETES } from "./events/rules.ts";
@@ -9,11 +11,9 @@ import { type Condition, conditionOf } from "./string-options.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isStringOrMissing } from "./string-row.ts";
 import {
-  ABORTED,
   type CommandContext,
   type CommandSpec,
   type Handler,
-  type HandlerResult,
   NIL,
   NO_KEYS,
   ONE,
@@ -31,16 +31,15 @@ const NOT_A_DIGEST = err(`must be exactly ${DIGEST_DIGITS} hexadecimal character
 const NOT_A_STRING = err("Key should be of string type if conditions are specified");
 const UNKNOWN_CONDITION = err("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
 
-/** Returns the XXH3 hash of a string in hex, or undefined if the handler must return ABORTED. */
-function digestOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string | undefined {
+/** Returns the XXH3 hash of a string in hex. */
+function digestOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string {
   const bytes = readString(context, slot, key, row);
-  if (bytes === undefined || !context.charge(DIGEST_WORK_BYTES + HASHED_BYTE_WORK_BYTES * bytes.length))
-    return undefined;
+  if (bytes === undefined || !context.charge(DIGEST_WORK_BYTES + HASHED_BYTE_WORK_BYTES * bytes.length)) abortCommand();
   return xxh3(bytes).toString(16).padStart(DIGEST_DIGITS, "0");
 }
 
 /**
- * Tests a condition on a string. A missing key differs from every value. Returns an error or `ABORTED` if the test
+ * Tests a condition on a string. A missing key differs from every value. Returns an error if the test
  * cannot be made.
  */
 export function meetsCondition(
@@ -49,16 +48,17 @@ export function meetsCondition(
   key: Uint8Array,
   row: Row | null,
   { isOnDigest, wantsEqual, operand }: Condition,
-): boolean | HandlerResult {
+): boolean | Reply {
   if (row === null) return !wantsEqual;
   if (isOnDigest) {
     if (operand.length !== DIGEST_DIGITS) return NOT_A_DIGEST;
-    const digest = digestOf(context, slot, key, row);
-    return digest === undefined ? ABORTED : (digest === latin1(operand).toLowerCase()) === wantsEqual;
+    return (digestOf(context, slot, key, row) === latin1(operand).toLowerCase()) === wantsEqual;
   }
   if (stringLength(row) !== operand.length) return !wantsEqual;
   const bytes = readString(context, slot, key, row);
-  return bytes === undefined || !context.charge(bytes.length) ? ABORTED : bytesEqual(bytes, operand) === wantsEqual;
+  return bytes === undefined || !context.charge(bytes.length)
+    ? abortCommand()
+    : bytesEqual(bytes, operand) === wantsEqual;
 }
 
 /** `condition` is undefined if its name is unknown. As in Redis, that is an error only if the key holds a string. */
@@ -68,9 +68,8 @@ function deleteIf(
   key: Uint8Array,
   condition: Condition | undefined,
   wrongType: Reply,
-): HandlerResult {
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+): Reply {
+  const row = orAbort(context.get(slot, key));
   if (row === null) return ZERO;
   if (!isStringOrMissing(row)) return wrongType;
   const isMet = condition === undefined ? UNKNOWN_CONDITION : meetsCondition(context, slot, key, row, condition);
@@ -82,7 +81,7 @@ function deleteIf(
 const deleteExtended: Handler = (context, slot, args) => {
   const [key, name, operand] = args as [Uint8Array, Uint8Array?, Uint8Array?];
   if (name !== undefined) return deleteIf(context, slot, key, conditionOf(name, operand as Uint8Array), NOT_A_STRING);
-  if (context.exists(slot, key) === undefined) return ABORTED;
+  orAbort(context.exists(slot, key));
   return context.delete(slot, key) ? ONE : ZERO;
 };
 
@@ -145,12 +144,10 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     isReplySelfContained: true,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.get(slot, key);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.get(slot, key));
       if (row === null) return NIL;
       if (!isStringOrMissing(row)) return WRONG_TYPE;
-      const digest = digestOf(context, slot, key, row);
-      return digest === undefined ? ABORTED : bulkText(digest);
+      return bulkText(digestOf(context, slot, key, row));
     },
   },
 ]);

@@ -1,4 +1,6 @@
 import { type Rules, rulesAt, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
+import { orAbort } from "./abort.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "./errors.ts";
@@ -8,44 +10,29 @@ import type { EventRule } from "./events/types.ts";
 import { parseShortInteger } from "./integer-text.ts";
 import { valuesTooLong } from "./reply-errors.ts";
 import { parseExpiry, parseStringOptions, type StringOptions } from "./string-options.ts";
-import { stringLength } from "./string-pages.ts";
-import { bulkOf, checksWithLimit, isStringOrMissing, putString, valueTooLong } from "./string-row.ts";
+import { readString, stringLength } from "./string-pages.ts";
+import { checksWithLimit, isStringOrMissing, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
-import {
-  ABORTED,
-  ALL_KEYS,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL,
-  NO_KEYS,
-  OK,
-  ONE,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { ALL_KEYS, type CommandContext, type CommandSpec, NIL, NO_KEYS, OK, ONE, type Reply, ZERO } from "./types.ts";
 
-function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): HandlerResult {
+function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply {
   const items: Reply[] = [];
-  let arePagesCached = true;
   let bytes = 0;
-  let areRowsCached = true;
+  let isComplete = true;
   for (let i = 0; i < keys.length; i += 1) {
     const key = keys[i] as Uint8Array;
     const row = context.get(slot, key);
     if (row === undefined) {
-      areRowsCached = false;
+      isComplete = false;
       continue;
     }
     bytes += row === null || isStringOrMissing(row) ? stringLength(row) : row.payload.length;
-    // After a cache miss, the command has been charged less than on a replica that has everything in memory.
-    if (bytes > context.replyBytesMax)
-      return areRowsCached && arePagesCached ? valuesTooLong(context.replyBytesMax) : ABORTED;
-    const item = isStringOrMissing(row) ? bulkOf(context, slot, key, row) : NIL;
-    if (item === ABORTED) arePagesCached = false;
-    else items.push(item);
+    if (bytes > context.replyBytesMax) return isComplete ? valuesTooLong(context.replyBytesMax) : abortCommand();
+    const value = row !== null && isStringOrMissing(row) ? readString(context, slot, key, row) : null;
+    if (value === undefined) isComplete = false;
+    else items.push(value === null ? NIL : { type: "bulk", bytes: value });
   }
-  return areRowsCached && arePagesCached ? { type: "array", items } : ABORTED;
+  return isComplete ? { type: "array", items } : abortCommand();
 }
 
 /**
@@ -53,13 +40,13 @@ function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]
  */
 function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): number | undefined {
   let existing = 0;
-  let areRowsCached = true;
+  let isComplete = true;
   for (let i = 0; i < args.length; i += 2) {
     const exists = context.exists(slot, args[i] as Uint8Array);
-    if (exists === undefined) areRowsCached = false;
+    if (exists === undefined) isComplete = false;
     else if (exists) existing += 1;
   }
-  return areRowsCached ? existing : undefined;
+  return isComplete ? existing : undefined;
 }
 
 function putAll(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): void {
@@ -104,7 +91,7 @@ const optionsOf = (args: readonly Uint8Array[]): StringOptions =>
 const keysOfPairs = (args: readonly Uint8Array[]): Uint8Array[] =>
   args.slice(1, pairsEnd(args)).filter((_, at) => at % 2 === 0);
 
-function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const { nx, xx, keepTtl, form, time } = optionsOf(args);
   const expiry =
     form === undefined ? 0 : parseExpiry("msetex", form, time as Uint8Array, context.nowMs, rulesAt(context.level));
@@ -112,7 +99,7 @@ function setAllWithOptions(context: CommandContext, slot: Slot, args: readonly U
   const keys = keysOfPairs(args);
   const existing = countExisting(context, slot, args.slice(1, pairsEnd(args)));
   const metadata = keepTtl ? keys.map((key) => context.metadata(slot, key)) : [];
-  if (existing === undefined || metadata.includes(undefined)) return ABORTED;
+  if (existing === undefined || metadata.includes(undefined)) abortCommand();
   if ((nx && existing > 0) || (xx && existing < keys.length)) return ZERO;
   for (const [at, key] of keys.entries())
     putString(context, slot, key, args[2 * at + 2] as Uint8Array, metadata[at]?.expiresAtMs ?? expiry);
@@ -162,7 +149,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
     run(context, slot, args) {
-      if (countExisting(context, slot, args) === undefined) return ABORTED;
+      orAbort(countExisting(context, slot, args));
       putAll(context, slot, args);
       return OK;
     },
@@ -184,8 +171,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     cost: READS_NO_VALUE,
     ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {
-      const existing = countExisting(context, slot, args);
-      if (existing === undefined) return ABORTED;
+      const existing = orAbort(countExisting(context, slot, args));
       if (existing > 0) return ZERO;
       putAll(context, slot, args);
       return ONE;

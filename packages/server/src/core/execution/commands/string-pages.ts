@@ -4,7 +4,7 @@
  * hide the difference from commands.
  *
  * Unless a function's comment says otherwise, the result undefined or false means that pages are not in memory, or that
- * the command has exceeded a limit. The handler must then return `ABORTED`.
+ * the command has exceeded a limit. The handler must then abort.
  */
 
 import { coverageProbe, type Slot } from "../../base/index.ts";

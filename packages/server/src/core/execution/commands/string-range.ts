@@ -1,5 +1,7 @@
 import { appended, EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, WRONG_TYPE } from "./errors.ts";
@@ -17,15 +19,7 @@ import {
   stringBytesMaxAt,
   writablePayload,
 } from "./string-row.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 const OFFSET_OUT_OF_RANGE = err("offset is out of range");
 const EMPTY = bulk(EMPTY_BYTES);
@@ -49,9 +43,8 @@ export function rangeWithin(length: number, first: bigint, last: bigint): { from
   return from > to ? undefined : { from, to };
 }
 
-function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
-  const row = context.get(slot, args[0] as Uint8Array);
-  if (row === undefined) return ABORTED;
+function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
+  const row = orAbort(context.get(slot, args[0] as Uint8Array));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const first = parseInt64(args[1] as Uint8Array);
   const last = parseInt64(args[2] as Uint8Array);
@@ -59,14 +52,12 @@ function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   if (row === null || isInverted(first, last)) return EMPTY;
   const range = rangeWithin(stringLength(row), first, last);
   if (range === undefined) return EMPTY;
-  const bytes = readRange(context, slot, args[0] as Uint8Array, row, range.from, range.to + 1);
-  return bytes === undefined ? ABORTED : bulk(bytes);
+  return bulk(orAbort(readRange(context, slot, args[0] as Uint8Array, row, range.from, range.to + 1)));
 }
 
-function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key, true);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key, true));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const length = stringLength(row);
   const offset = Number(parseInt64(args[1] as Uint8Array));
@@ -74,17 +65,16 @@ function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   if (part.length === 0) return integer(length);
   const after = Math.max(length, offset + part.length);
   if (mustUsePages(context, row, after))
-    return writeRange(context, slot, key, row, offset, part) ? integer(after) : ABORTED;
+    return writeRange(context, slot, key, row, offset, part) ? integer(after) : abortCommand();
   const payload = writablePayload(context, row, after);
   payload.set(part, offset);
   putWritablePayload(context, slot, key, row, payload);
   return integer(after);
 }
 
-function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key, true);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key, true));
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const part = args[1] as Uint8Array;
   const length = stringLength(row);
@@ -94,19 +84,18 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   if (row === null) putString(context, slot, key, part, 0);
   else if (!mustUsePages(context, row, after))
     putString(context, slot, key, appended(row.payload, part), row.expiresAtMs);
-  else if (!writeRange(context, slot, key, row, length, part)) return ABORTED;
+  else if (!writeRange(context, slot, key, row, length, part)) abortCommand();
   return integer(after);
 }
 
-function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const metadata = context.metadata(slot, key);
-  if (metadata === undefined) return ABORTED;
+  const metadata = orAbort(context.metadata(slot, key));
   if (metadata === null) return ZERO;
   if (metadata.kind === RowKind.string) return integer(metadata.payload.length);
   if (!isStringOrMissing(metadata)) return WRONG_TYPE;
   const row = context.get(slot, key);
-  return row === undefined ? ABORTED : integer(stringLength(row));
+  return row === undefined ? abortCommand() : integer(stringLength(row));
 }
 
 function checkSetRange(args: readonly Uint8Array[], bytesMax: number): Reply | undefined {

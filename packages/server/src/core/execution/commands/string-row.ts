@@ -12,19 +12,18 @@ import {
   STRING_BYTES_MAX,
 } from "../../base/index.ts";
 import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { err } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, NIL, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, type Reply } from "./types.ts";
 
 /** Returns true if a string command can use the row. A missing key counts as an empty string. */
 export const isStringOrMissing = (row: RowMetadata | null): boolean =>
   row === null || row.kind === RowKind.string || row.kind === RowKind.pagedString;
 
 /** Returns the reply of GET. The caller must have checked the row with `isStringOrMissing`. */
-export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): HandlerResult {
-  if (row === null) return NIL;
-  const bytes = readString(context, slot, key, row);
-  return bytes === undefined ? ABORTED : { type: "bulk", bytes };
+export function bulkOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): Reply {
+  return row === null ? NIL : { type: "bulk", bytes: orAbort(readString(context, slot, key, row)) };
 }
 
 export const stringBytesMaxOf = (rules: Rules): number =>

@@ -7,12 +7,14 @@
  * - `context.metadata` does the same, but the row has only the value's length instead of its bytes.
  * - `context.exists` returns true or false.
  *
- * All three return undefined if the command cannot continue, and the handler then returns `ABORTED`. The usual cause is
+ * All three return undefined if the command cannot continue, and the handler then aborts. The usual cause is
  * that the key's row is not in memory. In that case the handler runs again when the row has been fetched.
  */
 
 import { assert, type Rules, rulesAt, type Slot } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
+import { orAbort } from "./abort.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
@@ -24,25 +26,12 @@ import { meetsCondition } from "./string-conditions.ts";
 import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { bulkOf, CHECK_VALUE, isStringOrMissing, putString, stringBytesMaxOf, valueTooLong } from "./string-row.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL,
-  NO_KEYS,
-  OK,
-  ONE,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, NO_KEYS, OK, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
-function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.metadata(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.metadata(slot, key));
   const options = parseStringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : NO_TTL;
@@ -54,16 +43,13 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   }
   let oldValue: Reply | undefined;
   if (options.get || options.condition !== undefined) {
-    const rowWithValue = context.get(slot, key);
-    if (rowWithValue === undefined) return ABORTED;
+    const rowWithValue = orAbort(context.get(slot, key));
     if (!isStringOrMissing(rowWithValue)) return WRONG_TYPE;
-    const value = options.get ? bulkOf(context, slot, key, rowWithValue) : undefined;
-    if (value === ABORTED) return value;
-    oldValue = value;
+    if (options.get) oldValue = bulkOf(context, slot, key, rowWithValue);
     const isMet =
       options.condition === undefined || meetsCondition(context, slot, key, rowWithValue, options.condition);
     if (isMet === false) return oldValue ?? NIL;
-    // Any other result is an error or `ABORTED`.
+    // Any other result is an error.
     if (isMet !== true) return isMet;
   }
   // XX requires that the key exists, and NX that it does not.
@@ -106,7 +92,7 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
     },
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      if (context.exists(slot, key) === undefined) return ABORTED;
+      orAbort(context.exists(slot, key));
       const expiry = parseExpiry(name, form, args[1] as Uint8Array, context.nowMs, rulesAt(context.level));
       if (typeof expiry !== "number") return expiry;
       putString(context, slot, key, args[2] as Uint8Array, expiry);
@@ -115,10 +101,9 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
   };
 }
 
-function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
+function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const key = args[0] as Uint8Array;
-  const row = context.get(slot, key);
-  if (row === undefined) return ABORTED;
+  const row = orAbort(context.get(slot, key));
   if (row === null) return NIL;
   if (!isStringOrMissing(row)) return WRONG_TYPE;
   const options = parseStringOptions("getex", args, 1);
@@ -138,7 +123,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
     expiresAtMs = expiry;
   }
   const value = bulkOf(context, slot, key, row);
-  if (value === ABORTED || expiresAtMs === row.expiresAtMs) return value;
+  if (expiresAtMs === row.expiresAtMs) return value;
   if (expiresAtMs !== NO_TTL && expiresAtMs <= context.expiryCutoffMs(slot)) context.delete(slot, key);
   else
     context.put(
@@ -167,7 +152,8 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return ABORTED;
+      // The reply is discarded after a cache miss. Returning one saves the most common read the cost of an exception.
+      if (row === undefined) return context.missCount > 0 ? NIL : abortCommand();
       return isStringOrMissing(row) ? bulkOf(context, slot, key, row) : WRONG_TYPE;
     },
   },
@@ -198,7 +184,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       const key = args[0] as Uint8Array;
       // SET does not read the old value. It looks the key up because `put` must know whether the key exists, in order
       // to update the key count and to free the old value's pages.
-      if (context.exists(slot, key) === undefined) return ABORTED;
+      orAbort(context.exists(slot, key));
       // A handler's arguments may become invalid when it returns, so `put` copies the value. It skips the copy only for
       // a large value in a buffer that is known never to change (`canRetainWithoutCopy`).
       const payload = args[1] as Uint8Array;
@@ -226,8 +212,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.metadata(slot, key);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.metadata(slot, key));
       if (row !== null) return ZERO;
       putString(context, slot, key, args[1] as Uint8Array, NO_TTL);
       return ONE;
@@ -284,11 +269,10 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.get(slot, key);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.get(slot, key));
       if (!isStringOrMissing(row)) return WRONG_TYPE;
       const oldValue = bulkOf(context, slot, key, row);
-      if (oldValue !== ABORTED) putString(context, slot, key, args[1] as Uint8Array, NO_TTL);
+      putString(context, slot, key, args[1] as Uint8Array, NO_TTL);
       return oldValue;
     },
   },
@@ -308,12 +292,11 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     events: readsFirstKey(DELETES),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.get(slot, key);
-      if (row === undefined) return ABORTED;
+      const row = orAbort(context.get(slot, key));
       if (row === null) return NIL;
       if (!isStringOrMissing(row)) return WRONG_TYPE;
       const oldValue = bulkOf(context, slot, key, row);
-      if (oldValue !== ABORTED) context.delete(slot, key);
+      context.delete(slot, key);
       return oldValue;
     },
   },

@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, slot } from "../../base/index.ts";
+import { runHandler } from "./abort.ts";
 import {
   ABORTED,
   type CommandSpec,
@@ -18,6 +19,7 @@ import {
 } from "./index.ts";
 import { bitfields, bitmaps, counters, keys, strings } from "./testing/random-commands.ts";
 import { Rows, shown } from "./testing/rows.ts";
+import { type Handler } from "./types.ts";
 
 const bytes = latin1Bytes;
 const specOf = (name: string): CommandSpec => commandByName(bytes(name)) as CommandSpec;
@@ -33,7 +35,7 @@ function blob(lines: readonly string[], watched: Readonly<Record<string, number>
 }
 
 const exec = (rows: Rows, lines: readonly string[], watched?: Readonly<Record<string, number>>) =>
-  transactions.grow.run?.(rows, slot(0), [blob(lines, watched)]) as Reply | typeof ABORTED;
+  runHandler(transactions.grow.run as Handler, rows, slot(0), [blob(lines, watched)]);
 
 test("opcodes are on disk: they never change", () => {
   const { read, write, grow, watch } = transactions;
@@ -59,7 +61,7 @@ test("commands of a transaction see the writes of earlier ones, and a failing co
 
 test("a reply outlives the bytes that the transaction came in", () => {
   const argument = blob(["set a before", "get a"]);
-  const reply = transactions.grow.run?.(new Rows(), slot(0), [argument]) as Reply;
+  const reply = runHandler(transactions.grow.run as Handler, new Rows(), slot(0), [argument]) as Reply;
   argument.fill(0x78);
   expect(shown(reply)).toBe('[OK "before"]');
 });
@@ -86,7 +88,7 @@ test("property: commands have the same replies and effects in a transaction as a
         answers.push(shown(single.run(name as string, ...given) as Reply));
       }
       if (encoder.count === 0) return;
-      const reply = transactions.grow.run?.(together, slot(0), [encoder.finish([])]) as Reply;
+      const reply = runHandler(transactions.grow.run as Handler, together, slot(0), [encoder.finish([])]) as Reply;
       expect(reply.type === "array" ? reply.items.map(shown) : reply).toEqual(answers);
       // Comparing values of 8 MiB would take half a minute.
       const [rows, expected] = [together, single].map((each) =>
@@ -104,7 +106,7 @@ test("a watched key with another version aborts the transaction; a missing key h
   const rows = new Rows();
   rows.version = 5;
   rows.ask("set a 1");
-  const versions = transactions.watch.run?.(rows, slot(0), [bytes("a"), bytes("none")]) as Reply;
+  const versions = runHandler(transactions.watch.run as Handler, rows, slot(0), [bytes("a"), bytes("none")]) as Reply;
   expect(shown(versions)).toBe("[5 0]");
   rows.version = 8;
   expect(exec(rows, ["set a 2"], { a: 4 })).toBe(NIL_ARRAY);

@@ -1,4 +1,5 @@
 import { assert, type Level, rulesAt, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runCommand } from "./events/recorder.ts";
@@ -9,16 +10,7 @@ import { replyLimitText, tooManyElements } from "./reply-errors.ts";
 import { selectedDatabase } from "./slots.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
-import {
-  ABORTED,
-  ALL_KEYS,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL_ARRAY,
-  NO_KEYS,
-  type Reply,
-} from "./types.ts";
+import { ABORTED, ALL_KEYS, type CommandContext, type CommandSpec, NIL_ARRAY, NO_KEYS, type Reply } from "./types.ts";
 import { arityFits, checkArguments } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
@@ -135,7 +127,7 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
  * take effect. If a command needs a row that is not in memory, the remaining commands still run, so that all missing
  * rows are fetched together. The transaction then aborts without committing.
  */
-function run(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
+function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {
@@ -158,20 +150,16 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Han
   for (progress.next ??= remaining.next(); progress.next.done !== true; progress.next = remaining.next()) {
     if (slices?.shouldSuspend(rows.workLeft) === true) {
       slices.progress = progress;
-      return ABORTED;
+      abortCommand();
     }
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.charge(fixedWorkOf(args, context.level))) return ABORTED;
+    if (!rows.charge(fixedWorkOf(args, context.level))) abortCommand();
     const commandDatabase = database ?? ownDatabase;
-    const reply = runCommand(
-      spec,
-      rows,
-      commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot),
-      args,
-    );
+    const commandSlot = commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot);
+    const reply = runCommand(spec, rows, commandSlot, args, rows.missCount);
     // The command's writes are charged too, and may have exceeded the work limit.
-    if (!rows.charge(0)) return ABORTED;
+    if (!rows.charge(0)) abortCommand();
     if (reply === ABORTED) progress.isComplete = false;
     if (reply === ABORTED || !progress.isComplete) continue;
     progress.bytes += rulesAt(context.level).hasLargeReplies ? replyBytes(reply) : replyBytesBelowLevel3(reply);
@@ -180,7 +168,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Han
     if (progress.objects > objectsMax) return tooManyElements(objectsMax);
     items.push(reply);
   }
-  if (!progress.isComplete || slices?.mayCommit(rows.changes) === false) return ABORTED;
+  if (!progress.isComplete || slices?.mayCommit(rows.changes) === false) abortCommand();
   rows.commit();
   return { type: "array", items };
 }

@@ -33,13 +33,15 @@ export * from "./work-limits.ts";
  * `slot` is the hash slot of the command's first key. Its upper bits also hold the database number, and a flag that
  * says whether the other keys may be in other slots (`base/slots.ts`). A handler passes it to the context unchanged,
  * whichever key it accesses. `args` excludes the command name, and its bytes are valid only during the call.
+ *
+ * A handler that cannot finish now calls `abortCommand`, which throws. Call handlers through `runHandler`.
  */
-export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => HandlerResult;
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply;
 
-export type HandlerResult = Reply | typeof ABORTED;
+export type RunResult = Reply | typeof ABORTED;
 
 /**
- * A handler returns this instead of a reply if it cannot finish now. It must not have changed anything. The context has
+ * `runHandler` returns this instead of a reply if the command has aborted. It has changed nothing. The context has
  * recorded the reason, which decides what happens next:
  * - A row is not in memory. The row is fetched, and the command runs again. After repeated restarts, lookups may wait
  *   for the disk instead (`RestartTracker`).
@@ -90,7 +92,7 @@ export interface CommandContext extends RowAccess, WorkLimits {
   readonly databases?: DatabaseChanges | undefined;
   /**
    * Gives the command up, so that the client's node sends it to the coordinator. If this returns true, the handler must
-   * return `ABORTED`. It returns false below format level 3, where there is no coordinator.
+   * abort. It returns false below format level 3, where there is no coordinator.
    */
   escalate?(): boolean;
   /**
@@ -98,11 +100,11 @@ export interface CommandContext extends RowAccess, WorkLimits {
    * cache miss or a guess. It is infinite in any other run. It depends on the cache, so it must not affect a result.
    */
   speculativeWorkLeft?(): number;
-  /** Gives up a speculative run, so that the command runs again after a fetch. The handler must return `ABORTED`. */
+  /** Gives up a speculative run, so that the command runs again after a fetch. The handler must abort. */
   abandonSpeculation?(): void;
   /**
    * A script calls this before each command with the flag `denyoom`. If it returns false, the disk is nearly full, and
-   * the handler must return `ABORTED`.
+   * the handler must abort.
    */
   requireDiskSpace?(): boolean;
   /** Undefined if the command must run without a pause. */
@@ -307,7 +309,7 @@ export interface TransactionRows extends CommandContext {
 
 /**
  * Lets a long transaction, or a command with `runsInSlices`, pause so that the node's event loop can do other work. The
- * handler stores its progress here and returns `ABORTED`. It is called again for the next time slice.
+ * handler stores its progress here and aborts. It is called again for the next time slice.
  */
 export interface TransactionSlices {
   /** The progress of a command with `runsInSlices`. Undefined until its first pause. */
@@ -316,11 +318,11 @@ export interface TransactionSlices {
   progress: TransactionProgress | undefined;
   /** True if the last time slice ended before the transaction did. */
   readonly isSuspended: boolean;
-  /** Call this before each command or step. If it returns true, the handler must return `ABORTED` to pause. */
+  /** Call this before each command or step. If it returns true, the handler must abort to pause. */
   shouldSuspend(workLeft: number): boolean;
   /**
    * Call this before committing. If it returns false, rows that the commit needs were evicted from the cache during a
-   * pause, and the handler must return `ABORTED`.
+   * pause, and the handler must abort.
    */
   mayCommit(changes: Iterable<RowChange>): boolean;
 }
@@ -357,7 +359,7 @@ export interface ScriptCall {
 /** The script engine and script cache of a shard. `scripting/` implements this interface. */
 export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
-  run(context: CommandContext, slot: Slot, call: ScriptCall): HandlerResult;
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array, level: Level): Reply;
   textOf(sha: Uint8Array): Uint8Array | undefined;
@@ -368,5 +370,5 @@ export interface Scripts {
   clear(): void;
   readonly libraries: LibraryStore;
   /** Runs the top level of a library to find its functions, and stores nothing. */
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | HandlerResult;
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply;
 }

@@ -1,11 +1,11 @@
 import { rulesAt, type Slot } from "../../base/index.ts";
-import { CommandAborted, nextExpiryOf } from "../../storage/btree/index.ts";
+import { abortCommand, CommandAborted, nextExpiryOf } from "../../storage/btree/index.ts";
 import { RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { Hash } from "./collections/hash-slow-path.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
-import { ABORTED, type CommandContext, type HandlerResult, type Reply } from "./types.ts";
+import { type CommandContext, type Reply } from "./types.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
@@ -42,7 +42,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
  * 2. a log sequence number since which the missing keys have not existed, or 0 if that is unknown;
  * 3. how often the slots of the missing keys have moved to another shard, in total.
  */
-export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): HandlerResult {
+export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;
@@ -67,7 +67,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   if (absentSince !== undefined) items.push(integer(Number.isFinite(untilMs) ? untilMs : 0), integer(absentSince));
   else if (Number.isFinite(untilMs)) items.push(integer(untilMs));
   if (moves > 0) items.push(integer(moves));
-  return isComplete ? { type: "array", items } : ABORTED;
+  return isComplete ? { type: "array", items } : abortCommand();
 }
 
 /** Returns true if no watched key has changed, or undefined if that depends on rows that are not in memory. */

@@ -8,6 +8,8 @@ import {
   type Slot,
   withDatabaseNumber,
 } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
+import { orAbort, runHandler } from "./abort.ts";
 import { databaseNamed } from "./databases.ts";
 import { defineInternalCommand, type InternalCommand } from "./define.ts";
 import { type ErrorReply, err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -21,7 +23,7 @@ import {
   type CommandContext,
   type CommandSpec,
   type DatabaseChanges,
-  type HandlerResult,
+  type Handler,
   NIL,
   NO_KEYS,
   OK,
@@ -67,8 +69,7 @@ export const wholeKeyspace: Readonly<
     arity: 1,
     flags: ["readonly"],
     run(context, slot) {
-      const count = context.keyCount(slot);
-      return count === undefined ? ABORTED : integer(count);
+      return integer(orAbort(context.keyCount(slot)));
     },
   }),
   keys: define({
@@ -154,13 +155,11 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
   return OK;
 }
 
-function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => HandlerResult): HandlerResult {
-  const count = context.keyCount(slot);
-  if (count === undefined) return ABORTED;
+function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Reply): Reply {
+  const count = orAbort(context.keyCount(slot));
   if (count > LISTED_KEYS_MAX) return rulesAt(context.level).hasCoordinator ? TOO_MANY : TOO_MANY_BELOW_LEVEL_3;
-  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return ABORTED;
-  const keys = context.keysOf(slot);
-  return keys === undefined ? ABORTED : run(keys);
+  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) abortCommand();
+  return run(orAbort(context.keysOf(slot)));
 }
 
 /** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
@@ -183,14 +182,13 @@ function keysMatching(
 
 const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Bytes(key))));
 
-function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): HandlerResult {
-  const matches = keysMatching(context, keys, pattern);
-  if (matches === undefined) return ABORTED;
+function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Reply {
+  const matches = orAbort(keysMatching(context, keys, pattern));
   return "type" in matches ? matches : names(matches);
 }
 
 /** Returns all matching keys at once, with the cursor 0. That is allowed, because COUNT is only a hint. */
-function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): HandlerResult {
+function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Reply {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
   let kind: string | undefined;
@@ -206,20 +204,20 @@ function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...optio
       if (count < 1n) return SYNTAX_ERROR;
     }
   }
-  const matches = keysMatching(context, keys, pattern);
-  if (matches === undefined) return ABORTED;
+  const matches = orAbort(keysMatching(context, keys, pattern));
   if ("type" in matches) return matches;
   const selected = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
-  return selected === undefined ? ABORTED : array([bulkText("0"), names(selected)]);
+  return selected === undefined ? abortCommand() : array([bulkText("0"), names(selected)]);
 }
 
 function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {
   const selected: Keys[number][] = [];
   let missed = false;
   for (const one of keys) {
-    const type = TYPE.run?.(context, withDatabaseNumber(database, one.slot), [latin1Bytes(one.key)]);
+    const slot = withDatabaseNumber(database, one.slot);
+    const type = runHandler(TYPE.run as Handler, context, slot, [latin1Bytes(one.key)], context.missCount);
     if (type === ABORTED) missed = true;
-    else if (type?.type === "simple" && type.text === kind) selected.push(one);
+    else if (type.type === "simple" && type.text === kind) selected.push(one);
   }
   return missed ? undefined : selected;
 }

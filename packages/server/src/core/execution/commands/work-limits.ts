@@ -6,7 +6,7 @@
 export interface WorkLimits {
   /**
    * Charges the command for work that it is about to do. Lookups and writes of rows are charged automatically. If this
-   * returns false, the command has exceeded a limit, and the handler must return `ABORTED`.
+   * returns false, the command has exceeded a limit, and the handler must abort.
    */
   charge(bytes: number): boolean;
   /** The work that the command may still do. */

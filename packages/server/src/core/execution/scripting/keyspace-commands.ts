@@ -4,8 +4,10 @@ import {
   type CommandContext,
   type CommandSpec,
   err,
+  type Handler,
   isWrite,
   type Reply,
+  runHandler,
   wholeKeyspace,
   wholeKeyspaceCommandOf,
 } from "../commands/index.ts";
@@ -34,6 +36,7 @@ export function runKeyspaceCommand(
   // A read runs concurrently with applying, so it would not see all keys as of one point in time.
   if (isRead && spec !== wholeKeyspace.dbsize) return NOT_IN_READS;
   return (
-    spec.check?.(args, rulesAt(context.level)) ?? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args)
+    spec.check?.(args, rulesAt(context.level)) ??
+    runHandler(spec.run as Handler, context, slot, args, context.missCount)
   );
 }

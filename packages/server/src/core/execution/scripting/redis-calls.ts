@@ -12,6 +12,7 @@ import {
   u32At,
   withDatabaseNumber,
 } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
   ABORTED,
@@ -51,9 +52,6 @@ import { commandKnownAt } from "./known-commands.ts";
 import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES } from "./limits.ts";
 import type { CallHandler } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";
-
-/** Thrown to abort a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
-export const RUN_ABORTED: unique symbol = Symbol("run aborted");
 
 /** The memory that an effect takes, in addition to its texts. */
 const EFFECT_BYTES = 256;
@@ -171,7 +169,7 @@ export class RedisCalls implements CallHandler {
   }
 
   /**
-   * Counts the instructions since the last call, plus `bytes`, against the command's work limit. Throws `RUN_ABORTED`
+   * Counts the instructions since the last call, plus `bytes`, against the command's work limit. Aborts the command
    * if that exceeds the limit.
    */
   charge(bytes: number): void {
@@ -179,12 +177,12 @@ export class RedisCalls implements CallHandler {
     const left = instance.budget;
     const work = (this.#budget - left) * INSTRUCTION_WORK_BYTES + bytes;
     this.#budget = left;
-    if (!context.charge(work)) throw RUN_ABORTED;
+    if (!context.charge(work)) abortCommand();
   }
 
   /**
    * Lowers the instruction budget to what remains of the command's work limit, or of the budget of a speculative run,
-   * and returns it. Throws `RUN_ABORTED` if a speculative run has no budget left.
+   * and returns it. Aborts the command if a speculative run has no budget left.
    */
   capBudget(): number {
     const { context } = this.#run;
@@ -199,7 +197,7 @@ export class RedisCalls implements CallHandler {
     return this.#budget;
   }
 
-  /** Call this when Lua has run out of instructions. Throws `RUN_ABORTED` if a run on the right data would have more. */
+  /** Call this when Lua has run out of instructions. Aborts the command if a run on the right data would have more. */
   onBudgetExhausted(): void {
     if (!this.#isBudgetSpeculative) return;
     // The instructions are charged, so that the next script of a transaction does not get the same budget again.
@@ -209,7 +207,7 @@ export class RedisCalls implements CallHandler {
 
   #abandon(): never {
     this.#run.context.abandonSpeculation();
-    throw RUN_ABORTED;
+    abortCommand();
   }
 
   #execute(argv: readonly Uint8Array[]): Reply {
@@ -267,8 +265,8 @@ export class RedisCalls implements CallHandler {
       return blockOption(name);
     if (shardOf(slot) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
-    if (spec.flags.includes("denyoom") && !context.requireDiskSpace()) throw RUN_ABORTED;
-    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), slot), args);
+    if (spec.flags.includes("denyoom") && !context.requireDiskSpace()) abortCommand();
+    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), slot), args, context.missCount);
     if (reply === ABORTED) return this.#onCacheMiss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;
@@ -279,7 +277,7 @@ export class RedisCalls implements CallHandler {
    * there is no coordinator, and the call returns `fallback`.
    */
   #escalate<Result>(fallback: Result): Result {
-    if (this.#run.context.escalate()) throw RUN_ABORTED;
+    if (this.#run.context.escalate()) abortCommand();
     return fallback;
   }
 
@@ -288,7 +286,7 @@ export class RedisCalls implements CallHandler {
     const { context, missesMax } = this.#run;
     this.missedCalls += 1;
     // Abort the run if the command has exceeded a limit, or if the speculation has found enough missing rows.
-    if (!context.charge(0) || !this.#speculation.recordMiss(args, placeholder, missesMax)) throw RUN_ABORTED;
+    if (!context.charge(0) || !this.#speculation.recordMiss(args, placeholder, missesMax)) abortCommand();
     return placeholder;
   }
 

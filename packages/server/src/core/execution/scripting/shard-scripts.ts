@@ -8,10 +8,10 @@ import {
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import { parseUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
-  ABORTED,
   array,
   bulk,
   type CommandContext,
@@ -41,7 +41,7 @@ import {
   SPECULATIVE_ROWS_MAX,
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
-import { RedisCalls, RUN_ABORTED, type ScriptEffect } from "./redis-calls.ts";
+import { RedisCalls, type ScriptEffect } from "./redis-calls.ts";
 import { isParsable, parseScriptReply, REPLY_TEXT_BYTES_MAX, withoutReservedPrefix } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
@@ -181,19 +181,18 @@ export class ShardScripts implements Scripts {
     return this.#effects;
   }
 
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED {
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply {
     this.#runs += 1;
     if (call.source === "function") return this.#runFunction(context, slot, call);
     const bySha = call.source === "sha";
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script. The command is then escalated to the coordinator, which asks all shards.
     const isElsewhere = script === NOSCRIPT_ERROR && hasOtherShards(this.#requireDependencies().shardOf);
-    if (isElsewhere && context.escalate?.() === true) return ABORTED;
+    if (isElsewhere && context.escalate?.() === true) abortCommand();
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
-    if (reply === ABORTED) return reply;
     const text = bySha ? undefined : call.script;
     if (!this.#isRead) this.#uses.push({ sha: script.sha, text });
     else if (text !== undefined) this.#cacheReadOnlyText(script.sha, text);
@@ -204,9 +203,9 @@ export class ShardScripts implements Scripts {
    * A call is charged for restoring the library's memory image, but not for building it. A node builds each image only
    * once, and FUNCTION LOAD has been charged for that.
    */
-  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof ABORTED {
+  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply {
     const libraries = this.libraries.read(slot);
-    if (libraries === undefined || !context.charge(call.script.length)) return ABORTED;
+    if (libraries === undefined || !context.charge(call.script.length)) abortCommand();
     const location =
       call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
     if (location === undefined) return NO_FUNCTION;
@@ -215,11 +214,11 @@ export class ShardScripts implements Scripts {
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
     const { lua, meter } = this.#requireDependencies();
     const image = lua.at(context.level).imageOf(library, libraries, meter);
-    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return ABORTED;
+    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) abortCommand();
     return this.#runTraced({ image, index }, context, slot, call, noWrites);
   }
 
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof ABORTED {
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply {
     this.#runs += 1;
     const { lua, meter } = this.#requireDependencies();
     const lines: ScriptEffect[] = [];
@@ -228,21 +227,15 @@ export class ShardScripts implements Scripts {
         lines.push({ type: "log", logLevel, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
     };
     const { result, instructions } = lua.at(context.level).loadLibrary(code, log, meter);
-    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return ABORTED;
+    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) abortCommand();
     this.#effects.push(...lines);
     return "type" in result ? result : result.library;
   }
 
-  #runTraced(
-    program: Program,
-    context: CommandContext,
-    slot: Slot,
-    call: ScriptCall,
-    readOnly: boolean,
-  ): Reply | typeof ABORTED {
+  #runTraced(program: Program, context: CommandContext, slot: Slot, call: ScriptCall, readOnly: boolean): Reply {
     const trace = this.#requireDependencies().isTracing?.() === true ? new ScriptCalls() : undefined;
     const reply = this.#execute(program, new Overlay(context, "script"), slot, call, readOnly, trace);
-    return reply === ABORTED ? reply : withScriptCalls(reply, trace);
+    return withScriptCalls(reply, trace);
   }
 
   #execute(
@@ -252,7 +245,7 @@ export class ShardScripts implements Scripts {
     call: ScriptCall,
     readOnly: boolean,
     trace: ScriptCalls | undefined,
-  ): Reply | typeof ABORTED {
+  ): Reply {
     const calls = this.#calls;
     const { lua, meter } = this.#requireDependencies();
     const runtime = lua.at(overlay.level);
@@ -283,12 +276,12 @@ export class ShardScripts implements Scripts {
         meter,
       );
       if (result === "budget") calls.onBudgetExhausted();
-      if (calls.missedCalls > 0) return ABORTED;
+      if (calls.missedCalls > 0) abortCommand();
       if (result === "budget" && budget < instructionsMax) {
         // The budget came from the command's work limit, not from the script's instruction limit. Exceeding that limit
         // makes the command fail with the usual error.
         overlay.charge(overlay.workLeft + 1);
-        return ABORTED;
+        abortCommand();
       }
       if (typeof result === "string") {
         // Charge the instructions of the stopped script. Otherwise a transaction could contain any number of scripts
@@ -302,9 +295,6 @@ export class ShardScripts implements Scripts {
       overlay.commit();
       for (const effect of calls.effects) this.#effects.push(effect);
       return rulesAt(overlay.level).masksReservedScriptErrors ? withoutReservedPrefix(reply) : reply;
-    } catch (error) {
-      if (error === RUN_ABORTED) return ABORTED;
-      throw error;
     } finally {
       calls.end();
     }

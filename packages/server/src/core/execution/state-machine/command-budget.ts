@@ -119,7 +119,7 @@ export class CommandBudget {
     this.valuesLeft = -1;
   }
 
-  /** Returns the reply of a command that has returned ABORTED without a cache miss. */
+  /** Returns the reply of a command that has aborted without a cache miss. */
   abortError(): Reply {
     if (this.#error !== undefined) return this.#error;
     coverageProbe("state machine: command exceeds its limits");

@@ -71,8 +71,7 @@ export class CommandRunner {
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
-    // An abort without a cache miss, for example at a limit, would only repeat itself, so it becomes an error reply.
-    if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : context.abortError();
+    if (reply === ABORTED) return context.resultOfAbort();
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
@@ -84,7 +83,7 @@ export class CommandRunner {
     if (this.level1.refuses(position)) return VALUES_TOO_LARGE;
     context.version = index;
     context.begin(NO_LIMITS);
-    const reply = spec.run(context, slot, args);
+    const reply = runCommand(spec, context, slot, args);
     assert(reply !== ABORTED, "at level 1 all rows of an entry are in memory while it is applied");
     return reply;
   }

@@ -36,8 +36,8 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
  *
  * The layers are base classes and not separate objects, so that a command pays for no forwarding calls.
  *
- * `put`, `editRow` and `delete` never fail and never wait for the disk. The handler must therefore look up all its keys
- * before it changes the first one.
+ * `put`, `editRow` and `delete` cannot be undone and never wait for the disk. The handler must therefore look up all
+ * its keys before it changes the first one. If one of those lookups has missed, the first write aborts the command.
  */
 export class RowContext extends RowLookups implements CommandContext, SlicedContext {
   /** The version that is stored in the rows that the command writes. WATCH compares versions to detect a write. */
@@ -135,6 +135,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   // --- Writes of one key
 
   put(commandSlot: Slot, key: Uint8Array, row: Row): void {
+    this.beforeWrite();
     const slot = slotFor(commandSlot, key);
     this.#announceChange(slot, key, true);
     // Charge the written bytes, without checking the limit, because `put` cannot abort.
@@ -178,6 +179,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
    * or the earliest field expiry, so none of the bookkeeping of `put` is needed.
    */
   editRow(commandSlot: Slot, key: Uint8Array, edit: RowEdit): void {
+    this.beforeWrite();
     const slot = slotFor(commandSlot, key);
     this.#announceChange(slot, key, true);
     this.workLeft -= edit.chargedBytes;
@@ -202,6 +204,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
 
   /** Returns whether the key existed. An expired key does not count, although its row is deleted too. */
   delete(commandSlot: Slot, key: Uint8Array): boolean {
+    this.beforeWrite();
     const slot = slotFor(commandSlot, key);
     const oldExpiresAtMs = this.keyspace.expiryOf(slot, key);
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command deletes is known");
@@ -238,6 +241,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
 
   /** Applies puts and deletes together, so that a value that moves to another key (RENAME) keeps its pages. */
   change(changes: readonly RowChange[]): void {
+    this.beforeWrite();
     this.#retainedValues = valuesIn(this.level, changes);
     for (const { slot, key, row, hasExisted } of changes) {
       if (row !== null) this.put(slot, key, row);

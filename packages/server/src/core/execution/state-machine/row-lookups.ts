@@ -1,4 +1,5 @@
 import {
+  assert,
   databaseOf,
   LEVEL_1,
   LEVEL_2_COMMAND_VALUES_BYTES_MAX,
@@ -8,6 +9,7 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import { abortCommand } from "../../storage/btree/index.ts";
 import {
   NO_ROW,
   type Row,
@@ -17,7 +19,7 @@ import {
   type ScannedKey,
 } from "../../storage/store/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
-import { err, NEEDS_COORDINATOR, type Presence, slotFor } from "../commands/index.ts";
+import { ABORTED, err, NEEDS_COORDINATOR, type Presence, type RunResult, slotFor } from "../commands/index.ts";
 import { CommandBudget } from "./command-budget.ts";
 import type { KeyCounts } from "./key-counts.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
@@ -47,7 +49,7 @@ export type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashes
  * command's limits. `CommandContext` documents the methods that command handlers call.
  *
  * `get` and `metadata` return null for a key that does not exist, and `exists` returns false. All three return
- * undefined if the command cannot continue. The handler then returns ABORTED without having written anything. It may
+ * undefined if the command cannot continue. The handler then aborts without having written anything. It may
  * look up more keys first, so that all missing rows are fetched together. An abort has one of these causes:
  * - A cache miss (`hasCacheMiss`). The caller fetches what is missing, and runs the command again.
  * - An error (`abortError`), which becomes the command's reply. For example, the command has exceeded a limit, or it
@@ -95,6 +97,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
   /** The physical database whose keys must be listed, because the command needs them and `keyLists` lacks them. */
   databaseToList: number | undefined;
+  #hasWritten = false;
 
   /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
   keyHits = 0;
@@ -133,6 +136,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     this.awaitsLogTime = false;
     if (this.missingRows.length > 0) this.missingRows = [];
     this.databaseToList = undefined;
+    this.#hasWritten = false;
     this.keyHits = 0;
     this.keyMisses = 0;
     this.#lastKey = undefined;
@@ -330,7 +334,28 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
    * replica that has all the rows in memory.
    */
   get hasCacheMiss(): boolean {
-    return this.missingRows.length > 0 || this.databaseToList !== undefined;
+    return this.missCount > 0;
+  }
+
+  get missCount(): number {
+    return this.missingRows.length + (this.databaseToList === undefined ? 0 : 1);
+  }
+
+  /** Every method that changes a row or page calls this first. It aborts a command that has had a cache miss. */
+  beforeWrite(): void {
+    if (this.hasCacheMiss) abortCommand();
+    this.#hasWritten = true;
+  }
+
+  /**
+   * Returns ABORTED if the aborted command must run again after a fetch. An abort without a cache miss, for example at a
+   * limit, would only repeat itself, so it becomes an error reply.
+   */
+  resultOfAbort(): RunResult {
+    if (!this.hasCacheMiss) return this.abortError();
+    // Another run would repeat the write, and only on this replica.
+    assert(!this.#hasWritten, "a command looks up all its rows before its first write");
+    return ABORTED;
   }
 
   speculativeWorkLeft(): number {

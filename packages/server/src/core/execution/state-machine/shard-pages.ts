@@ -55,6 +55,8 @@ export interface PageBudget {
   chargePage(name: Uint8Array, bytes: number): boolean;
   charge(bytes: number): boolean;
   recordMissingPage(page: RowToFetch): void;
+  /** Aborts the command if it has had a cache miss. */
+  beforeWrite(): void;
   readonly meter: WorkMeter;
   /** The command's cache misses. If there are any, the command restarts, and this run's charges are discarded. */
   readonly missingRows: readonly RowToFetch[];
@@ -203,6 +205,7 @@ export class ShardPages implements CollectionPages {
   // --- Writing pages
 
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
+    this.#budget.beforeWrite();
     this.meter.add(bytes?.length ?? 0);
     this.#recent.forget();
     this.#keyspace.putPage(slot, this.#pageName(valueId, page), bytes);
@@ -210,6 +213,7 @@ export class ShardPages implements CollectionPages {
   }
 
   editPage(slot: Slot, valueId: number, edit: PageEdit): void {
+    this.#budget.beforeWrite();
     const name = this.#pageName(valueId, edit.number);
     const address = this.#recent.addressToEdit(this.#recentSlotOf(slot), valueId, edit.number);
     const buffer = this.#keyspace.editPageInPlace(slot, name, edit.lengthAfter, address);
@@ -220,6 +224,7 @@ export class ShardPages implements CollectionPages {
   }
 
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
+    this.#budget.beforeWrite();
     if (pages.length > 0) this.garbage.add({ slot, valueId, pages });
   }
 

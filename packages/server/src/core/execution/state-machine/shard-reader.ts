@@ -104,7 +104,7 @@ export class ShardReader implements StateReader {
     if (slices?.isSuspended === true) slices.suspend(scripts);
     // A read that has only exceeded the lowered limit `workMax` has not failed. It runs again once it is admitted.
     this.wasPreempted = slices?.isSuspended ?? (hasWorkLimit && context.valuesLeft >= 0 && !context.charge(0));
-    return this.wasPreempted || context.hasCacheMiss ? ABORTED : context.abortError();
+    return this.wasPreempted ? ABORTED : context.resultOfAbort();
   }
 
   #fetch(bytes: Uint8Array): Reply | typeof ABORTED {

@@ -22,9 +22,11 @@ import {
   type CommandSpec,
   commandByName,
   commandByOpcode,
+  type Handler,
   level1,
   type QueuedCommand,
   type Reply,
+  runHandler,
   TransactionEncoder,
   transactions,
 } from "../../execution/commands/index.ts";
@@ -78,6 +80,7 @@ class Cost {
 
 /** A context that counts the bytes that commands write. */
 class Counting implements CommandContext {
+  readonly missCount = 0;
   readonly nowMs: number;
   readonly version: number;
   readonly level: Level;
@@ -133,7 +136,7 @@ function workDone(context: CommandContext, at: Slot, commands: Iterable<QueuedCo
     const next = level1.workOf(overlay, at, spec, args) as number;
     if (work + next > LEVEL_1_TRANSACTION_WORK_MAX) break;
     work += next;
-    spec.run?.(overlay, at, args);
+    runHandler(spec.run as Handler, overlay, at, args);
   }
   return work;
 }

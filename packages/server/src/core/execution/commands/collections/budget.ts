@@ -1,4 +1,4 @@
-/** Charges a command for work and memory, and aborts it if that exceeds its limits. The handler must be `abortable`. */
+/** Charges a command for work and memory, and aborts it if that exceeds its limits. */
 
 import { rulesAt } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";

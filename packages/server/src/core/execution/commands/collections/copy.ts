@@ -28,7 +28,7 @@ export function allPages(
 
 /**
  * Copies the pages of the row's value into slot `to` under a new value id, and returns the head row of the copy. If
- * this returns undefined, the handler must return `ABORTED`. This is the command's first write, so the caller must
+ * this returns undefined, the handler must abort. This is the command's first write, so the caller must
  * already have looked up all other rows.
  */
 export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {

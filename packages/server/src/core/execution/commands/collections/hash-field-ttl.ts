@@ -1,6 +1,6 @@
 import { type Rules, rulesAt, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
-import { abortable, ReplyError, toCheck } from "../abort.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { HSETEX } from "../events/collection-rules.ts";
@@ -11,17 +11,7 @@ import { parseInt64 } from "../integer-text.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import {
-  type CommandContext,
-  type CommandSpec,
-  type Handler,
-  type HandlerResult,
-  NIL,
-  ONE,
-  ONE_KEY,
-  type Reply,
-  ZERO,
-} from "../types.ts";
+import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { forEachWithPrefetch } from "./for-each-with-prefetch.ts";
 import { Hash } from "./hash-slow-path.ts";
@@ -239,38 +229,26 @@ function hashWithExpiredFields(context: CommandContext, slot: Slot, key: Uint8Ar
  * Deletes up to `fieldsMax` expired fields, the earliest first, and replies 1 if more remain. Deleting the last field
  * deletes the key.
  */
-export const deleteExpiredFields = (
-  context: CommandContext,
-  slot: Slot,
-  key: Uint8Array,
-  fieldsMax: number,
-): HandlerResult =>
-  abortable(() => {
-    const hash = hashWithExpiredFields(context, slot, key);
-    if (hash === undefined) return ZERO;
-    // The hash's pages are garbage-collected later, so this command need not read them.
-    if (hash.isFullyExpired) {
-      context.delete(slot, key);
-      return ZERO;
-    }
-    hash.removeExpired(hash.expiredFields(fieldsMax));
-    hash.save();
-    return hash.mayHaveExpiredFields ? ONE : ZERO;
-  })(context, slot, []);
+export function deleteExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Reply {
+  const hash = hashWithExpiredFields(context, slot, key);
+  if (hash === undefined) return ZERO;
+  // The hash's pages are garbage-collected later, so this command need not read them.
+  if (hash.isFullyExpired) {
+    context.delete(slot, key);
+    return ZERO;
+  }
+  hash.removeExpired(hash.expiredFields(fieldsMax));
+  hash.save();
+  return hash.mayHaveExpiredFields ? ONE : ZERO;
+}
 
 /** Fetches the rows that `deleteExpiredFields` will need, without changing anything. */
-export const prefetchExpiredFields = (
-  context: CommandContext,
-  slot: Slot,
-  key: Uint8Array,
-  fieldsMax: number,
-): HandlerResult =>
-  abortable(() => {
-    const hash = hashWithExpiredFields(context, slot, key);
-    if (hash !== undefined && !hash.isFullyExpired)
-      forEachWithPrefetch(hash, hash.expiredFields(fieldsMax), (field) => hash.seek(field));
-    return ZERO;
-  })(context, slot, []);
+export function prefetchExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Reply {
+  const hash = hashWithExpiredFields(context, slot, key);
+  if (hash !== undefined && !hash.isFullyExpired)
+    forEachWithPrefetch(hash, hash.expiredFields(fieldsMax), (field) => hash.seek(field));
+  return ZERO;
+}
 
 export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash", [
   {

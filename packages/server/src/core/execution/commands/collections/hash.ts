@@ -8,7 +8,7 @@
  * uses the slow path.
  *
  * Both paths throw if a row or page is not in memory, if the command exceeds a limit, or if its reply is an error such
- * as WRONGTYPE. `defineCommands` wraps each handler, and turns the exception into `ABORTED` or into the error reply.
+ * as WRONGTYPE. `runHandler` turns the exception into `ABORTED` or into the error reply.
  */
 
 import { latin1Bytes, type Slot } from "../../../base/index.ts";

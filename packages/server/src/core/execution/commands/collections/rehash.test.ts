@@ -1,8 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashSlotOf, latin1Bytes, slot, withMultiSlotFlag } from "../../../base/index.ts";
+import { runHandler } from "../abort.ts";
 import { ABORTED, type CommandSpec, commandByName, type Reply, slotOfKey } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
+import { type Handler } from "../types.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 
@@ -17,7 +19,7 @@ function withSeedsBySlot(): Rows {
 function ask(rows: Rows, line: string): string {
   const [name, ...args] = line.split(" ") as [string, ...string[]];
   const spec = commandByName(latin1Bytes(name)) as CommandSpec;
-  const reply = spec.run?.(rows, withMultiSlotFlag(slot(0)), args.map(latin1Bytes));
+  const reply = runHandler(spec.run as Handler, rows, withMultiSlotFlag(slot(0)), args.map(latin1Bytes));
   expect(reply, line).not.toBe(ABORTED);
   const text = shown(reply as Reply);
   return /^(s|hkeys)/.test(name)

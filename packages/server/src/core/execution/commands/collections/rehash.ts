@@ -16,9 +16,8 @@ import {
   type Tree,
 } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
-import { abortable } from "../abort.ts";
 import { slotFor } from "../slots.ts";
-import { type CommandContext, type HandlerResult, OK } from "../types.ts";
+import { type CommandContext } from "../types.ts";
 import { chargeForMemory } from "./budget.ts";
 import { Collection } from "./collection.ts";
 import { allPages } from "./copy.ts";
@@ -127,28 +126,24 @@ export const needsRehash = (context: CommandContext, { kind }: Row, from: Slot, 
   !haveSameSeeds(context, from, to) && TYPES.some((type) => type.kind === kind);
 
 /**
- * Overwrites `to` with a copy of the hash, set or sorted set in `row`, and returns OK. Any other result means that
- * nothing has changed. The caller must already have looked up both keys.
+ * Overwrites `to` with a copy of the hash, set or sorted set in `row`. The caller must already have looked up both
+ * keys.
  */
-export function copyRehashed(context: CommandContext, from: Location, row: Row, to: Location): HandlerResult {
-  const copy = abortable(() => {
-    const type = TYPES.find(({ kind }) => kind === row.kind) ?? abortCommand();
-    const id = idOf(row.payload);
-    // This fetches the missing pages at each height of the tree together.
-    if (allPages(row.payload, (page) => context.pages.page(slotFor(from.slot, from.key), id, page)) === undefined)
-      abortCommand();
-    const source = new Collection(context, from.slot, from.key, type, row);
-    const target = new Collection(context, to.slot, to.key, type, null);
-    if (row.kind === RowKind.hash) copyFields(source, target);
-    else if (row.kind === RowKind.sortedSet) copyScores(source, target);
-    else {
-      const batch = rehashAll(context, { tree: source.tree, slot: source.slot, hasScores: false }, target.slot);
-      target.tree.bulkLoad(batch, batch.sorted());
-    }
-    target.save(row.expiresAtMs);
-    return OK;
-  });
-  return copy(context, from.slot, []);
+export function copyRehashed(context: CommandContext, from: Location, row: Row, to: Location): void {
+  const type = TYPES.find(({ kind }) => kind === row.kind) ?? abortCommand();
+  const id = idOf(row.payload);
+  // This fetches the missing pages at each height of the tree together.
+  if (allPages(row.payload, (page) => context.pages.page(slotFor(from.slot, from.key), id, page)) === undefined)
+    abortCommand();
+  const source = new Collection(context, from.slot, from.key, type, row);
+  const target = new Collection(context, to.slot, to.key, type, null);
+  if (row.kind === RowKind.hash) copyFields(source, target);
+  else if (row.kind === RowKind.sortedSet) copyScores(source, target);
+  else {
+    const batch = rehashAll(context, { tree: source.tree, slot: source.slot, hasScores: false }, target.slot);
+    target.tree.bulkLoad(batch, batch.sorted());
+  }
+  target.save(row.expiresAtMs);
 }
 
 function copyScores({ context, tree }: Collection, target: Collection): void {

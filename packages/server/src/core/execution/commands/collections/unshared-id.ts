@@ -73,7 +73,7 @@ export function withUnsharedId(value: Original, changes: EncodedChanges, earlier
 
 /**
  * For RENAME within a slot: returns the head row for the new key. The pages normally stay where they are, but a legacy
- * id must be claimed or replaced first. If this returns undefined, the handler must return `ABORTED`. This may be the
+ * id must be claimed or replaced first. If this returns undefined, the handler must abort. This may be the
  * command's first write, so the caller must already have looked up all other rows.
  */
 export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {

@@ -1,6 +1,7 @@
 import { latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
+import { runHandler } from "../abort.ts";
 import { selectedDatabase } from "../slots.ts";
-import { ABORTED, type CommandContext, type CommandSpec, type HandlerResult, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, type CommandSpec, type Handler, type Reply, type RunResult } from "../types.ts";
 import { keysOf } from "../validate.ts";
 import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
@@ -16,11 +17,17 @@ const EVENT_BYTES = 64;
 type Args = readonly Uint8Array[];
 type Invocation = Pick<CommandSpec, "run" | "events" | "keys" | "keysIn" | "keyUses">;
 
-/** Runs a command's handler, and records its events if the context has a recorder. */
-export const runCommand = (spec: Invocation, context: CommandContext, slot: Slot, args: Args): HandlerResult =>
+/** Works like `runHandler`, and records the command's events if the context has a recorder. */
+export const runCommand = (
+  spec: Invocation,
+  context: CommandContext,
+  slot: Slot,
+  args: Args,
+  earlierMisses = 0,
+): RunResult =>
   context.events === undefined || spec.events === undefined
-    ? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args)
-    : (context.events as KeyEvents).run(spec, context, slot, args);
+    ? runHandler(spec.run as Handler, context, slot, args, earlierMisses)
+    : (context.events as KeyEvents).run(spec, context, slot, args, earlierMisses);
 
 /**
  * Collects the keyspace events of one command, transaction or script. Only one replica records them, so nothing here
@@ -39,10 +46,10 @@ export class KeyEvents implements EventRecorder {
     this.classes = classes;
   }
 
-  run(spec: Invocation, context: CommandContext, slot: Slot, args: Args): HandlerResult {
+  run(spec: Invocation, context: CommandContext, slot: Slot, args: Args, earlierMisses: number): RunResult {
     const command = new RunningCommand(this, spec, context, slot, args);
     this.#running = command;
-    const reply = (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);
+    const reply = runHandler(spec.run as Handler, context, slot, args, earlierMisses);
     this.#running = undefined;
     if (reply !== ABORTED) command.finish(spec.events as EventRule, reply);
     return reply;

@@ -1,7 +1,7 @@
 import type { Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
-import { abortable, ReplyError } from "../abort.ts";
+import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { rowsOf } from "../collections/collection.ts";
@@ -122,7 +122,7 @@ export const hyperloglogCommands: readonly CommandSpec[] = defineCommands("hyper
     keyUses: ["RW insert"],
     replies: ["integer"],
     events: emits("pfadd"),
-    run: abortable(add),
+    run: add,
   },
   {
     name: "pfcount",
@@ -142,7 +142,7 @@ export const hyperloglogCommands: readonly CommandSpec[] = defineCommands("hyper
       for (const key of command.args) command.emitMiss(key);
     },
     isReplySelfContained: true,
-    run: abortable(count),
+    run: count,
   },
   {
     name: "pfmerge",
@@ -158,6 +158,6 @@ export const hyperloglogCommands: readonly CommandSpec[] = defineCommands("hyper
     keyUses: ["RW access insert", "RO access"],
     replies: ["simple"],
     events: readsFirstKey(emits("pfadd")),
-    run: abortable(merge),
+    run: merge,
   },
 ]);

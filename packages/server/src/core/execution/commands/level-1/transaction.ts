@@ -6,11 +6,13 @@ import {
   LEVEL_1_TRANSACTION_WRITES_BYTES_MAX,
   type Slot,
 } from "../../../base/index.ts";
+import { abortCommand } from "../../../storage/btree/index.ts";
+import { orAbort, runHandler } from "../abort.ts";
 import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
-import { ABORTED, type CommandContext, type HandlerResult, NIL_ARRAY, type Reply } from "../types.ts";
+import { ABORTED, type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
@@ -26,10 +28,9 @@ const WRITES_TOO_MUCH = err(
 );
 
 /** As in Redis, a failing command contributes its error as its reply, and the other commands still take effect. */
-function runCommands(context: CommandContext, slot: Slot, transaction: Transaction, overlay: Overlay): HandlerResult {
+function runCommands(context: CommandContext, slot: Slot, transaction: Transaction, overlay: Overlay): Reply {
   for (const { key, version } of transaction.watched) {
-    const row = context.metadata(slot, key);
-    if (row === undefined) return ABORTED;
+    const row = orAbort(context.metadata(slot, key));
     if ((row?.version ?? 0) !== version) return NIL_ARRAY;
   }
   const items: Reply[] = [];
@@ -38,12 +39,11 @@ function runCommands(context: CommandContext, slot: Slot, transaction: Transacti
   for (const { spec, args } of transaction.commands) {
     assert(spec.run !== undefined, "a queued command runs on a shard");
     // The work is measured just before each command, because earlier commands change the lengths.
-    const next = workOf(context, slot, spec, args);
-    if (next === undefined) return ABORTED;
+    const next = orAbort(workOf(context, slot, spec, args));
     work += next;
     if (work > LEVEL_1_TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
-    const reply = spec.run(context, slot, args);
-    if (reply === ABORTED) return ABORTED;
+    const reply = runHandler(spec.run, context, slot, args);
+    if (reply === ABORTED) abortCommand();
     if (overlay.bytes > LEVEL_1_TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
     bytes += replyBytesBelowLevel3(reply);
     if (bytes > LEVEL_1_TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
@@ -55,12 +55,12 @@ function runCommands(context: CommandContext, slot: Slot, transaction: Transacti
 /**
  * Runs a transaction by the rules of format level 1. They must not change, because they decide what its entries mean.
  */
-export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): HandlerResult {
+export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): Reply {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > LEVEL_1_TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
   const overlay = new Overlay(context);
   const reply = runCommands(overlay, slot, transaction, overlay);
-  if (reply !== ABORTED && reply.type === "array") overlay.commit();
+  if (reply.type === "array") overlay.commit();
   return reply;
 }

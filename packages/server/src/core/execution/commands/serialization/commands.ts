@@ -1,7 +1,7 @@
 import { rulesAt, type Slot } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
-import { abortable, ReplyError, toCheck } from "../abort.ts";
+import { ReplyError, toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { parseInteger } from "../collections/members.ts";
 import { READS_NO_VALUE } from "../costs.ts";
@@ -12,16 +12,7 @@ import { invalidExpireTime, PX, PXAT, toExpiryMs } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import {
-  ABORTED,
-  type CommandContext,
-  type CommandSpec,
-  type HandlerResult,
-  NIL,
-  OK,
-  ONE_KEY,
-  type Reply,
-} from "../types.ts";
+import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
@@ -83,7 +74,7 @@ function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Gener
   return OK;
 }
 
-function restore(context: CommandContext, slot: Slot, args: Args): HandlerResult {
+function restore(context: CommandContext, slot: Slot, args: Args): Reply {
   const { slices } = context;
   const steps = slices?.steps ?? restoreInSteps(context, slot, args);
   for (;;) {
@@ -91,7 +82,7 @@ function restore(context: CommandContext, slot: Slot, args: Args): HandlerResult
     if (step.done === true) return step.value;
     if (slices?.shouldSuspend(context.workLeft) !== true) continue;
     slices.steps = steps;
-    return ABORTED;
+    abortCommand();
   }
 }
 
@@ -104,7 +95,7 @@ const DUMP = {
   replies: ["bulk", "nil"],
   tips: [NONDETERMINISTIC_OUTPUT],
   isReplySelfContained: true,
-  run: abortable(dump),
+  run: dump,
 } as const satisfies Partial<ShardCommand>;
 
 const RESTORE_ARGUMENTS = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]";
@@ -122,7 +113,7 @@ const RESTORE = {
   cost: READS_NO_VALUE,
   runsInSlices: true,
   check: toCheck(parseRestore),
-  run: abortable(restore),
+  run: restore,
 } as const satisfies Partial<ShardCommand>;
 
 /** The commands that exchange single values in Redis' serialization format. */

@@ -1,7 +1,6 @@
 import { latin1 } from "../../../base/index.ts";
 import { RDB_TARGETS } from "../../../rdb/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
-import { abortable } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { defineInternalCommand } from "../define.ts";
 import { type ErrorReply, err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
@@ -95,7 +94,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
     arity: 3,
     flags: ["readonly"],
     keys: ONE_KEY,
-    run: abortable((context, slot, args) => {
+    run(context, slot, args) {
       const key = arg(args, 0);
       const row = context.get(slot, key);
       if (row === undefined) abortCommand();
@@ -104,7 +103,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
       if (row === null || payload === undefined) return NIL;
       const ttlMs = row.expiresAtMs === 0 ? 0 : Math.max(1, row.expiresAtMs - context.nowMs);
       return array([bulk(payload), integer(ttlMs), integer(versionOf(context, slotFor(slot, key), row))]);
-    }),
+    },
   }),
   /**
    * Takes a key and a version, and deletes the key if it still has that version. Replies with 1 if it did, with 0 if
@@ -118,7 +117,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
     flags: ["write"],
     events: DELETES,
     keys: ONE_KEY,
-    run: abortable((context, slot, args) => {
+    run(context, slot, args) {
       const key = arg(args, 0);
       const row = context.metadata(slot, key);
       if (row === undefined) abortCommand();
@@ -126,6 +125,6 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
       if (Number(parseInt64(arg(args, 1))) !== versionOf(context, slotFor(slot, key), row)) return ZERO;
       context.delete(slot, key);
       return ONE;
-    }),
+    },
   }),
 };

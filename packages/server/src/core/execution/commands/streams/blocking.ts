@@ -1,6 +1,6 @@
 import { ByteWriter, LEVEL_NEWEST, type Level, latin1, latin1Bytes, rulesAt, u64At } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
-import { abortable, toCheck } from "../abort.ts";
+import { toCheck } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../define.ts";
 import { array, integer } from "../replies.ts";
@@ -75,7 +75,7 @@ const internal = (name: string, opcode: number, arity: number, keys: KeyPosition
     flags: ["readonly"],
     keys,
     isOnCollection: true,
-    run: abortable(run),
+    run,
   });
 
 /**

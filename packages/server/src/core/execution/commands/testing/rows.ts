@@ -13,6 +13,7 @@ import { idOf, topPagesOf } from "../../../storage/btree/index.ts";
 import { type Row, RowKind, type ScannedKey } from "../../../storage/store/index.ts";
 import type { ShardScripts } from "../../scripting/index.ts";
 import { testScripts } from "../../scripting/testing/scripts.ts";
+import { runHandler } from "../abort.ts";
 import {
   ABORTED,
   array,
@@ -27,6 +28,7 @@ import {
   validateCommand,
   valueKeysOf,
 } from "../index.ts";
+import { type Handler } from "../types.ts";
 import { MapPages } from "./map-pages.ts";
 import { keysInMap, nameOf } from "./names.ts";
 
@@ -34,6 +36,8 @@ import { keysInMap, nameOf } from "./names.ts";
 export class Rows implements CommandContext {
   nowMs = 0;
   version = 7;
+  /** Misses are not counted, so that tests see what the handler itself does after one. */
+  readonly missCount = 0;
   level: Level = LEVEL_NEWEST;
   readonly latin1 = latin1;
   readonly workLeft = LEVEL_2_COMMAND_WORK_BYTES_MAX;
@@ -142,7 +146,7 @@ export class Rows implements CommandContext {
     this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);
     const at = typeof admitted === "number" ? admitted : slot(0);
-    const reply = spec.run?.(this, at, bytes) as Reply | typeof ABORTED;
+    const reply = runHandler(spec.run as Handler, this, at, bytes);
     if (reply !== ABORTED) this.scripts.commit();
     this.#values = undefined;
     if (reply !== ABORTED && reply.type !== "error" && !spec.replies.includes(reply.type)) {

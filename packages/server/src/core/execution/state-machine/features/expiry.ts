@@ -1,5 +1,5 @@
 import { ByteReader } from "../../../base/index.ts";
-import { nextExpiryOf } from "../../../storage/btree/index.ts";
+import { abortCommand, nextExpiryOf } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
   ABORTED,
@@ -9,6 +9,7 @@ import {
   NO_EVENTS,
   OK,
   prefetchExpiredFields,
+  runHandler,
 } from "../../commands/index.ts";
 import { type CommandState } from "../command-state.ts";
 import type { JobReplica, JobServices, LeaderJob, ShardFeature } from "../feature.ts";
@@ -30,7 +31,7 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
         if (state.ownership.excludes(slot)) return OK;
         if (state.participant.lockingBatch?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
-        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : ABORTED);
+        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : abortCommand());
         // No event rule is needed, because removing an expired row always emits `expired`.
         return context.notifier.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
@@ -42,7 +43,7 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
         context.locks = state.participant.lockingBatch;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         const reply = context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
-        return reply === ABORTED && !context.hasCacheMiss ? context.abortError() : reply;
+        return reply === ABORTED ? context.resultOfAbort() : reply;
       },
     },
     leaderJobs: (node, replica) => expiryJobs(state, node, replica),
@@ -68,7 +69,7 @@ export function expiryJobs(state: CommandState, node: JobServices, replica: JobR
     missingForFields(slot, key, fieldsMax, clockMs) {
       context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
       context.begin(limits);
-      prefetchExpiredFields(context, slot, key, fieldsMax);
+      runHandler(() => prefetchExpiredFields(context, slot, key, fieldsMax), context, slot, []);
       return context.missingRows;
     },
   };

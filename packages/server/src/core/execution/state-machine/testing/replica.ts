@@ -44,7 +44,7 @@ export class Entries {
   add(...lines: readonly string[]): Entry {
     return this.#add((encoder) => {
       for (const line of lines) {
-        const [opcode, args] = line.startsWith("exec ") ? exec(line.slice(5).split(" ; ")) : parse(line);
+        const [opcode, args] = parse(line);
         encoder.add(opcode, SLOT, undefined, args);
       }
     });
@@ -77,6 +77,7 @@ export function isAdmitted([name = "", ...args]: readonly string[], level?: numb
 
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
   const [name = "", ...args] = line.split(" ");
+  if (name === "exec") return exec(line.slice(5).split(" ; "));
   if (name === "flushall") return [Opcode.clearKeys, []];
   if (name === "clear") return [Opcode.collectPages, []];
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];

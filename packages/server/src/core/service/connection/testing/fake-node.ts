@@ -32,7 +32,15 @@ import {
   type LargeReplyLimits,
   ReplyMemory,
 } from "../../../execution/admission/index.ts";
-import { ABORTED, type CommandContext, movedReply, OK, type Reply } from "../../../execution/commands/index.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type Handler,
+  movedReply,
+  OK,
+  type Reply,
+  runHandler,
+} from "../../../execution/commands/index.ts";
 import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
@@ -181,6 +189,7 @@ export class FakeNode implements NodeApi {
       accessCountOf: () => 0,
       charge: () => true,
       latin1,
+      missCount: 0,
       workLeft: LEVEL_2_COMMAND_WORK_BYTES_MAX,
       replyBytesMax: REPLY_BYTES_MAX,
       scripts: this.#scripts,
@@ -415,8 +424,8 @@ export class FakeNode implements NodeApi {
     }
     this.#version += 1;
     this.#scripts.begin(request.spec.flags.includes("readonly"));
-    const reply = request.spec.run?.(this.#context, request.slot, request.args);
-    if (reply === undefined || reply === ABORTED) throw new Error("a Map holds every row");
+    const reply = runHandler(request.spec.run as Handler, this.#context, request.slot, request.args);
+    if (reply === ABORTED) throw new Error("a Map holds every row");
     this.#scripts.commit();
     request.complete(reply);
   }

@@ -1,0 +1,94 @@
+/** The runner's guarantees hold for handlers that break the rules. Each test replaces the handler of a real command. */
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { EMPTY_BYTES, groupId, latin1Bytes, type Slot } from "../../base/index.ts";
+import { newRow, RowKind } from "../../storage/store/index.ts";
+import { ReplyError } from "../commands/abort.ts";
+import { type CommandContext, commandByName, err, type Handler, integer, OK } from "../commands/index.ts";
+import { testLua } from "../scripting/testing/lua.ts";
+import { Entries, Replica } from "./testing/replica.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+function replaceHandler(name: string, run: Handler): void {
+  vi.spyOn(commandByName(latin1Bytes(name)) as { run: Handler }, "run").mockImplementation(run);
+}
+
+/** A replica without a cache, so that a flush evicts all its rows and frees their blocks. */
+class Shard extends Replica {
+  readonly #log = new Entries().raise();
+
+  constructor() {
+    super(0, {}, 65_536, { lua: testLua, shardOf: () => groupId(1), onEffect: () => undefined });
+  }
+
+  write(...lines: string[]): string | undefined {
+    this.#log.add(...lines);
+    this.apply(this.#log);
+    return [...this.replies.values()].at(-1);
+  }
+}
+
+/** This key is in the hash slot that `Entries` gives to all commands. */
+const KEY = "k10884";
+const inScript = (name: string): string => `return(redis.call('${name}',KEYS[1])) 1 ${KEY}`;
+const stringRow = ({ version }: CommandContext, text: string) => newRow(RowKind.string, 0, version, latin1Bytes(text));
+
+function coldShard(): Shard {
+  const shard = new Shard();
+  shard.write(`set ${KEY} abc px 100000`);
+  shard.flush();
+  return shard;
+}
+
+describe.each([
+  ["alone", `incr ${KEY}`, "3"],
+  ["in a transaction", `exec incr ${KEY}`, "[3]"],
+  ["in a script", `eval ${inScript("incr")}`, "3"],
+  ["in a script in a transaction", `exec eval ${inScript("incr")}`, "[3]"],
+])("a write that takes a cache miss for a missing key, %s,", (_, line, expected) => {
+  const mistakes: Record<string, (context: CommandContext, slot: Slot, key: Uint8Array) => unknown> = {
+    reply: () => undefined,
+    fail() {
+      throw new ReplyError(err("no such key"));
+    },
+    put: (context, slot, key) => context.put(slot, key, stringRow(context, "wrong")),
+    delete: (context, slot, key) => context.delete(slot, key),
+    change: (context, slot, key) => context.change([{ slot, key, row: null }]),
+    putPage: ({ pages }, slot) => pages.putPage(slot, 1, 1, EMPTY_BYTES),
+    unlink: ({ pages }, slot) => pages.unlink(slot, 1, [{ page: 1, mayHaveLinks: false, hasOverflowPages: false }]),
+  };
+  test.each(Object.entries(mistakes))("cannot %s", (_name, mistake) => {
+    const shard = coldShard();
+    const onMiss = vi.fn(mistake);
+    const putPage = vi.spyOn(shard.keyspace, "putPage");
+    replaceHandler("incr", (context, slot, [key = EMPTY_BYTES]) => {
+      const row = context.get(slot, key);
+      if (!row) onMiss(context, slot, key);
+      return integer(row?.payload.length ?? 0);
+    });
+    expect([shard.write(line), shard.read(`get ${KEY}`)]).toEqual([expected, '"abc"']);
+    expect(onMiss).toHaveBeenCalledOnce();
+    expect(putPage).not.toHaveBeenCalled();
+  });
+});
+
+test.each([
+  [`strlen ${KEY}`, "3"],
+  [`exec strlen ${KEY}`, "[3]"],
+  [`eval_ro ${inScript("strlen")}`, "3"],
+])("a read cannot reply after a cache miss: %s", (line, expected) => {
+  replaceHandler("strlen", (context, slot, [key = EMPTY_BYTES]) =>
+    integer(context.get(slot, key)?.payload.length ?? 0),
+  );
+  expect(coldShard().read(line)).toBe(expected);
+});
+
+test("a command that has a cache miss after a write does not run again", () => {
+  replaceHandler("incr", (context, slot, [key = EMPTY_BYTES]) => {
+    context.pages.putPage(slot, 1, 1, EMPTY_BYTES);
+    context.get(slot, key);
+    return OK;
+  });
+  expect(() => coldShard().write(`incr ${KEY}`)).toThrow("before its first write");
+});
