@@ -31,7 +31,6 @@ test("any bytes survive being written and read", () => {
       expect(line.indexOf("\n")).toBe(line.length - 1);
       expect(parseLine(line)).toMatchObject({ key, items: [[value]], expiresAtMs });
     }),
-    { seed: 1 },
   );
 });
 

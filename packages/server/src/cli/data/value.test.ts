@@ -42,7 +42,7 @@ test("a staging key is in the slot of its key and within the length limit", () =
       expect(keySlot(staging)).toBe(keySlot(key));
       expect(staging.length).toBeLessThanOrEqual(KEY_BYTES_MAX);
     }),
-    { seed: 1, numRuns: 1_000 },
+    { numRuns: 1_000 },
   );
 });
 

@@ -244,6 +244,6 @@ test("reads see the newest rows, whatever is flushed in the middle of a rewrite"
       check();
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 40 });
+  fc.assert(property, { numRuns: 40 });
   expect(rewrites).toBeGreaterThan(200);
 });

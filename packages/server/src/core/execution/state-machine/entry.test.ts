@@ -122,6 +122,5 @@ test("skimming yields the same first arguments as decoding, and stops where an e
         });
       }
     }),
-    { seed: 1 },
   );
 });

@@ -86,7 +86,7 @@ describe.skipIf(version === undefined)("collections with thousands of elements b
     );
     const line = fc.oneof(...FAMILIES[family].map(lineOf));
     const entry = fc.tuple(fc.array(line, { minLength: 1, maxLength: 25 }), below(3), below(8));
-    for (const [lines, exec, flush] of fc.sample(entry, { numRuns: scaled(60), seed: 7 })) {
+    for (const [lines, exec, flush] of fc.sample(entry, { numRuns: scaled(60) })) {
       await ask(lines, exec === 0);
       if (flush === 0) replica.flush();
     }

@@ -57,7 +57,7 @@ test("a pipeline that is written completely before it is read gets its replies i
       expect(client.take()).toEqual(values.flatMap((value) => ["OK", "QUEUED", ["OK"], value]));
       expect([client.closed, connections.backlogs.bytes, connections.backlogs.stalled.size]).toEqual([true, 0, 0]);
     }),
-    { seed: 5, numRuns: 20 },
+    { numRuns: 20 },
   );
 });
 

@@ -80,7 +80,7 @@ async function compare(program: string, sequences: fc.Arbitrary<readonly Command
   onTestFinished(() => server.stop());
   const drain = await listen(server);
   let compared = 0;
-  for (const commands of fc.sample(sequences, { numRuns: scaled(10), seed: 1 })) {
+  for (const commands of fc.sample(sequences, { numRuns: scaled(10) })) {
     const rows = new RecordingRows();
     rows.nowMs = Date.now();
     await server.asker.ask(["flushall"]);
