@@ -3,6 +3,9 @@ import type { Job, Outcome } from "./jobs.ts";
 import { failureReport } from "./report.ts";
 import { type RunOptions, type RunResult, runSeed } from "./run.ts";
 
+/** The default number of commands that clients send before the faults stop. */
+export const STEPS = 1_500;
+
 export function optionsOf(job: Job): RunOptions {
   const bug = job.bug === undefined ? undefined : bugByName(job.bug);
   return {

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
-import { BUG_STEPS, bugByName, bugs, findBug } from "./bugs/index.ts";
+import { BUG_SEEDS_MAX, BUG_STEPS, bugByName, bugs, findBug } from "./bugs/index.ts";
 import { ENGINE_KINDS } from "./engine/index.ts";
-import { commandOf, optionsOf, outcomeOf } from "./job.ts";
+import { commandOf, optionsOf, outcomeOf, STEPS } from "./job.ts";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
 import { minimize } from "./minimize.ts";
 import { PROFILES, profileOf } from "./profiles.ts";
@@ -10,9 +10,6 @@ import { runSeed } from "./run.ts";
 
 /** The interval between progress lines with `--minutes`. */
 const PROGRESS_MS = 10_000;
-/** The number of seeds that `--bug all` tries for each deliberate bug. */
-const BUG_SEEDS_MAX = 40;
-const STEPS = 1_500;
 
 const USAGE = `Usage: npm run sim -- [options]
 

@@ -3,6 +3,8 @@ import { type Bug, settingOf } from "./bug.ts";
 
 /** The steps of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
 export const BUG_STEPS = 1_000;
+/** The number of seeds to try for each bug. */
+export const BUG_SEEDS_MAX = 40;
 const RUN = { steps: BUG_STEPS, nodes: 3, shards: 2 } as const;
 
 const optionsOf = (bug: Bug, seed: bigint): RunOptions => ({

@@ -1,0 +1,78 @@
+// npm run soak: see `USAGE`. Progress goes to the standard error, and the final table to the standard output.
+
+import { randomInt } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { BUG_NAMES } from "@sherd/sim/verdicts";
+import { currentRevision, longSuites } from "./checkout.ts";
+import { type Options, readOptions, USAGE } from "./options.ts";
+import { hasProblem, tableOf } from "./report.ts";
+import { hasPassed, idOf, loadRound, planRound, type Round, roundOf, saveRound, type Task } from "./round.ts";
+import { isSimulation, runTasks } from "./schedule.ts";
+import { Simulations } from "./simulations.ts";
+import { runVitest } from "./vitest-run.ts";
+
+/** Fresh seeds lie above those that tests name, and fit the 32 bits of fast-check's seeds. */
+const SEED_MIN = 1_000_000;
+const SEED_MAX = 2_000_000_000;
+const PROGRESS_FILE = "round.json";
+
+process.exitCode = await main();
+
+async function main(): Promise<number> {
+  let options: Options;
+  try {
+    options = readOptions(process.argv.slice(2));
+  } catch (error) {
+    console.error(`${(error as Error).message}\n\n${USAGE}`);
+    return 2;
+  }
+  if (options.help) {
+    console.log(USAGE);
+    return 0;
+  }
+  const round = chooseRound(options);
+  const chosen = round.tasks.filter((task) => options.only?.test(idOf(task)) ?? true);
+  if (chosen.length === 0) {
+    console.error(`No task matches --only ${options.only?.source}.\n\n${USAGE}`);
+    return 2;
+  }
+  await work(
+    round,
+    chosen.filter((task) => !hasPassed(task)),
+    options,
+  );
+  console.log(`\n${tableOf(round.tasks)}\n`);
+  const revisions = new Set(round.tasks.flatMap(({ attempts }) => attempts.at(-1)?.revision ?? []));
+  console.log(`First seed: ${round.firstSeed}. Revisions: ${[...revisions].join(", ")}. Logs: ${options.directory}`);
+  return round.tasks.some(hasProblem) ? 1 : 0;
+}
+
+function chooseRound({ directory, seeds, only, minutes }: Options): Round {
+  const saved = loadRound(join(directory, PROGRESS_FILE));
+  const catalog = { suites: longSuites(), bugs: BUG_NAMES };
+  if (saved !== undefined && (only !== undefined || minutes === 0)) return roundOf(saved, catalog, saved.tasks);
+  return planRound(saved, catalog, { firstSeed: randomInt(SEED_MIN, SEED_MAX), seeds });
+}
+
+async function work(round: Round, tasks: readonly Task[], { directory, jobs, minutes }: Options): Promise<void> {
+  mkdirSync(directory, { recursive: true });
+  const revision = currentRevision();
+  const simulations = new Simulations();
+  const untilMs = performance.now() + minutes * 60_000;
+  let finished = 0;
+  const run = async (task: Task): Promise<void> => {
+    const log = join(directory, `${idOf(task)}.${task.attempts.length + 1}.log`);
+    const startedMs = performance.now();
+    const result = await (isSimulation(task) ? simulations.run(task, log) : runVitest(task, log));
+    const seconds = Math.round((performance.now() - startedMs) / 1_000);
+    task.attempts.push({ ...result, seconds, revision });
+    saveRound(join(directory, PROGRESS_FILE), round);
+    finished += 1;
+    console.error(`[${finished}/${tasks.length}] ${result.status} ${idOf(task)} (${seconds} s) ${result.reason}`);
+  };
+  // Tasks that have not run go first. Otherwise, a slow failure could use up the time of every short soak.
+  const ordered = tasks.toSorted((left, right) => left.attempts.length - right.attempts.length);
+  await runTasks(ordered, { jobs, run, isOver: () => performance.now() >= untilMs });
+  simulations.close();
+}

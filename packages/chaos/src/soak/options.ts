@@ -1,0 +1,65 @@
+import { availableParallelism } from "node:os";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { ROOT } from "./checkout.ts";
+
+const SEEDS = 500;
+/** The progress file is rewritten after each task, so a round has to stay small. */
+const SEEDS_MAX = 10_000;
+const JOBS_MAX = 256;
+
+export const USAGE: string = `Usage: npm run soak -- [options]
+
+Runs one round of all long suites, all deliberate bugs, and fresh seeds for the simulator and the property tests.
+It continues the last round if that is unfinished, and repeats the tasks that have not passed.
+
+Options:
+  --minutes N       Start no task after N minutes (default: run until the round ends). 0 only prints the table.
+  --seeds N         The number of simulator seeds in a new round (default: ${SEEDS}).
+  --only REGEXP     Run only the matching tasks of the last round, such as suite-upgrade, ^seed or ^bug.
+  --jobs N          Run N suites and N simulations at a time (default: one per core).
+  --directory PATH  The directory for the progress and the logs (default: tmp/soak).
+  --help            Print this text.
+
+The exit code is 1 if a task has failed, is flaky or has skipped a test.`;
+
+export interface Options {
+  readonly help: boolean;
+  readonly minutes: number;
+  readonly seeds: number;
+  readonly only: RegExp | undefined;
+  readonly jobs: number;
+  readonly directory: string;
+}
+
+/** Throws an error with a message for the user if an option is invalid. */
+export function readOptions(args: string[]): Options {
+  const { values } = parseArgs({
+    args,
+    options: {
+      help: { type: "boolean", default: false },
+      minutes: { type: "string", default: "Infinity" },
+      seeds: { type: "string", default: String(SEEDS) },
+      only: { type: "string" },
+      jobs: { type: "string", default: String(Math.min(availableParallelism(), JOBS_MAX)) },
+      directory: { type: "string", default: join(ROOT, "tmp", "soak") },
+    },
+  });
+  const minutes = Number(values.minutes);
+  if (values.minutes === "" || !(minutes >= 0))
+    throw new RangeError("--minutes must be a number that is not negative.");
+  return {
+    help: values.help,
+    minutes,
+    seeds: countOf("seeds", values.seeds, SEEDS_MAX),
+    only: values.only === undefined ? undefined : new RegExp(values.only),
+    jobs: countOf("jobs", values.jobs, JOBS_MAX),
+    directory: resolve(values.directory),
+  };
+}
+
+function countOf(option: string, text: string, max: number): number {
+  const count = Number(text);
+  if (Number.isInteger(count) && count >= 1 && count <= max) return count;
+  throw new RangeError(`--${option} must be an integer from 1 to ${max}.`);
+}

@@ -1,0 +1,2 @@
+/** Runs a seed or a deliberate bug and says whether it passed, for the soak and the long suite `bugs`. */
+export { BUG_NAMES, checkBug, checkSeed, commandOfSeed, type Verdict } from "./verdicts.ts";

@@ -1,0 +1,68 @@
+import { BUG_SEEDS_MAX, bugByName, bugs, findBug, runWithoutBug, settingOf } from "../bugs/index.ts";
+import { commandOf, runJob, STEPS } from "../job.ts";
+import type { Job } from "../jobs.ts";
+import { profileOf } from "../profiles.ts";
+import { failureReport, lineOf } from "../report.ts";
+
+export interface Verdict {
+  /** The reason in one line, if the check failed. */
+  readonly failure: string | undefined;
+  readonly report: string;
+}
+
+export const BUG_NAMES: readonly string[] = bugs.map(({ name }) => name);
+const UNDECIDED = "a history is too complex to check";
+/** Seeds come in blocks, so that each profile meets each cluster size whatever the number of profiles is. */
+const BLOCK_SEEDS = 25;
+const BLOCKS_PER_LARGE_CLUSTER = 10;
+
+function jobOf(seed: number): Job {
+  const isLarge = Math.floor(seed / BLOCK_SEEDS) % BLOCKS_PER_LARGE_CLUSTER === 0;
+  return {
+    seed: String(seed),
+    ...(isLarge ? { nodes: 5, steps: STEPS / 3 } : { nodes: 3, steps: STEPS }),
+    shards: 2,
+    profile: profileOf(BigInt(seed)),
+    engine: undefined,
+    bug: undefined,
+    onlyFaults: undefined,
+  };
+}
+
+/** Returns the command line that repeats the run of `checkSeed`. */
+export const commandOfSeed = (seed: number): string => commandOf(jobOf(seed));
+
+/** Runs a seed with its profile. One seed in ten has five nodes. */
+export function checkSeed(seed: number): Verdict {
+  const outcome = runJob(jobOf(seed));
+  const { failure, undecided } = outcome;
+  if (failure !== undefined) return { failure: failure.invariant, report: failure.report };
+  return { failure: undecided > 0 ? UNDECIDED : undefined, report: lineOf(outcome) };
+}
+
+/** The runs that have already passed without a bug. They are cached because many bugs are found by the same run. */
+const passedControls = new Set<string>();
+
+/** Checks that the simulator finds a deliberate bug, and that the same run passes without the bug. */
+export function checkBug(name: string): Verdict {
+  const bug = bugByName(name);
+  if (bug === undefined) throw new RangeError(`Unknown bug "${name}".`);
+  const found = findBug(bug, bug.foundBySeed, BUG_SEEDS_MAX);
+  if (found === undefined) {
+    const failure = `not found by the ${BUG_SEEDS_MAX} seeds from ${bug.foundBySeed} on`;
+    return { failure, report: `${name}: ${failure}` };
+  }
+  const report = `${name}: seed ${found.seed}: ${found.violation?.invariant}`;
+  const run = `${JSON.stringify(settingOf(bug))} ${found.seed}`;
+  if (passedControls.has(run)) return { failure: undefined, report };
+  const control = runWithoutBug(bug, found.seed);
+  if (control.violation !== undefined) {
+    return {
+      failure: `seed ${found.seed} also fails without the bug`,
+      report: failureReport(control, `npm run sim -- --bug ${name} --seed ${found.seed}`),
+    };
+  }
+  if (control.undecided > 0) return { failure: `without the bug, ${UNDECIDED}`, report };
+  passedControls.add(run);
+  return { failure: undefined, report };
+}
