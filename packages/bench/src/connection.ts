@@ -7,7 +7,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LARGE_REQUEST_LIMITS, LEVEL_NEWEST, nodeId, REQUEST_LIMITS } from "sherd/core/base";
 import { ReplyMemory } from "sherd/core/execution/admission";
-import { type CommandContext, type Handler, OK, type Reply, runHandler } from "sherd/core/execution/commands";
+import { type CommandContext, type Handler, OK, RETHROW, type Reply, runHandler } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, Connections } from "sherd/core/service/connection";
@@ -68,6 +68,7 @@ class FakeNode {
     return {
       id,
       mapIsCurrent: true,
+      exceptions: RETHROW,
       keyChanges: { coversAll: false, covers: () => false, renew: () => {}, newWriter: () => "", listen: () => {} },
       requestLimits: REQUEST_LIMITS,
       largeRequests: LARGE_REQUEST_LIMITS,

@@ -251,6 +251,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     retryingClients: { share: 0.7, count: 1 },
     transactions: 0.6,
   },
+  "throwing-requests": {
+    what: "planted mistakes make reads, argument checks and requests on the coordinator throw, while nodes crash",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

@@ -21,6 +21,7 @@ import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
 import { Resharding } from "./resharding.ts";
+import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
@@ -109,6 +110,7 @@ const isFinal = ({ client }: Operation): boolean => client === FINAL;
 export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
+    if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
     if (options.profile === WRONG_CLOCKS) return runScripted(options, playWrongClocks);
     return options.profile === LOST_QUORUM ? runScripted(options, playLostQuorum) : new Run(options).result();

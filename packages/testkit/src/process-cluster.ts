@@ -196,9 +196,14 @@ export class ProcessCluster {
     await Promise.all([...this.#processes.values()].map((process) => process.signal("SIGKILL")));
   }
 
+  /** Rejects if a node has gone on after an exception that no `FaultyBuild` has planted, so that no test hides a bug. */
   async dispose(): Promise<void> {
     await this.killRunning();
+    const exception = this.names
+      .flatMap((name) => this.log(name).split("\n"))
+      .find((line) => line.includes('"code":"SHERD_INTERNAL_ERROR"') && !line.includes("planted mistake"));
     if (this.#options.directory === undefined) rmSync(this.directory, { recursive: true, force: true });
+    if (exception !== undefined) throw new Error(`a command threw an exception: ${exception}`);
   }
 
   #parentOf(name: string): string {

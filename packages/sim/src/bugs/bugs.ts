@@ -60,6 +60,7 @@ import {
   tableNotAwaited,
   unreadKeysAbsent,
 } from "./store-bugs.ts";
+import { throwingRequestBugs } from "./throwing-request-bugs.ts";
 import {
   transactionHalfDone,
   transactionLimitsReset,
@@ -483,6 +484,7 @@ export const bugs: readonly Bug[] = [
   ...readBugs,
   ...moveBugs,
   ...clockBugs,
+  ...throwingRequestBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

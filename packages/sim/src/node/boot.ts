@@ -34,7 +34,7 @@ import { LevelChecker } from "./level-checker.ts";
 import { observeCommands, observeLinks } from "./observe.ts";
 import { observeRaft } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
-import type { Sabotaged } from "./sabotage.ts";
+import { PlantedException, type Sabotaged } from "./sabotage.ts";
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
@@ -214,6 +214,7 @@ export class Boot {
           () => events.components,
         ),
         scripts: this.#options.scripts,
+        mayContain: (error) => error instanceof PlantedException,
         bootstrapped,
         shardLimits: {
           sessions: sizes.sessions,

@@ -10,6 +10,8 @@ export interface ConnectionHandler {
   onReply(reply: Reply): void;
   /** The node's process has exited. Replies in flight are lost. */
   onBroken(): void;
+  /** The node has dropped the connection. */
+  onDestroyed?(): void;
 }
 
 /**
@@ -97,7 +99,7 @@ export class ClientConnection {
       pause: () => {},
       resume: () => {},
       close: () => {},
-      destroy: () => {},
+      destroy: () => this.#handler.onDestroyed?.(),
       write: (bytes) => {
         const copy = bytes.slice();
         this.#toClientMs = Math.max(this.#toClientMs, this.#world.nowMs + this.#random.between(...LATENCY_MS));

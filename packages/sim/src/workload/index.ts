@@ -19,5 +19,6 @@ export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { MovingKeyClients } from "./moving-key-clients.ts";
 export { Recorder } from "./recorder.ts";
+export { type Outcome, Requester } from "./requester.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";
 export { TransactionClients } from "./transaction-clients.ts";

@@ -15,3 +15,12 @@ export function assert(condition: boolean, message: string): asserts condition {
 export function unreachable(value: never): never {
   throw new InvariantViolation(`unreachable: ${JSON.stringify(value)}`);
 }
+
+const fatalErrors: WeakSet<object> = new WeakSet();
+
+/** Marks an exception that has interrupted a change of the store, so that no caller turns it into an error reply. */
+export function markFatal(error: unknown): void {
+  if (error instanceof Error) fatalErrors.add(error);
+}
+
+export const isMarkedFatal = (error: unknown): boolean => error instanceof Error && fatalErrors.has(error);

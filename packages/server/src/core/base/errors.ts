@@ -49,6 +49,8 @@ export const errorCatalogue = {
     "The group's history has split, probably because another node was restored from an old copy. This node may have the only copy of acknowledged writes, and keeps its files. Stop it, save its data with `sherd export FILE --data DIRECTORY`, and then replace it (docs/run/operations.md, Volume snapshots).",
   SHERD_REPLICA_REMOVED: "The replica has moved to another node. No action is needed.",
   // --- Applying log entries
+  SHERD_INTERNAL_ERROR:
+    "A bug in sherd made a command throw an exception before it had changed anything. The node goes on. Please report the stack trace in the node's log.",
   SHERD_STACK_TOO_SMALL:
     "Scripts need Node's default stack size of 984 KB. Start the process without --stack-size. In a worker thread, set resourceLimits.stackSizeMb to 1 or more.",
   SHERD_ENTRY_UNREADABLE:

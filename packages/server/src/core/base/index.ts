@@ -20,7 +20,7 @@
  */
 
 export { appended } from "./append-buffer.ts";
-export { assert, InvariantViolation, unreachable } from "./assert.ts";
+export { assert, InvariantViolation, isMarkedFatal, markFatal, unreachable } from "./assert.ts";
 export { BatchSize } from "./batch-size.ts";
 export {
   ByteReader,

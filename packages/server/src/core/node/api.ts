@@ -1,7 +1,7 @@
 import { type GroupId, type LargeRequestLimits, type NodeId, type RequestLimits, type Slot } from "../base/index.ts";
 import { type NewEvent } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
-import type { Reply } from "../execution/commands/index.ts";
+import { type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
 import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
@@ -64,6 +64,7 @@ export interface NodeApi {
   readonly requestLimits: RequestLimits;
   /** The size above which a request is sent and logged in parts. */
   readonly largeRequests: LargeRequestLimits;
+  readonly exceptions: ExceptionHandler;
   /**
    * The caller adds long computations to this meter before it runs them. The node then tells its peers that it is busy,
    * so that they do not start elections while its event loop is blocked.

@@ -8,7 +8,7 @@ import {
 } from "../base/index.ts";
 import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
-import { noEffectError, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { type ExceptionHandler, noEffectError, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -221,6 +221,10 @@ export class Node implements NodeApi {
 
   status(): NodeStatus {
     return toNodeStatus(this.inspect());
+  }
+
+  get exceptions(): ExceptionHandler {
+    return this.components.exceptions;
   }
 
   get atomicReads(): AtomicReadCounts {

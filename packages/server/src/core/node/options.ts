@@ -29,6 +29,8 @@ export interface NodeOptions {
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   /** The Lua interpreters, which all shards on this node share. */
   readonly scripts: LuaRuntimes;
+  /** Restricts the exceptions that become error replies. The simulator allows only those that it has planted. */
+  readonly mayContain?: (error: unknown) => boolean;
   /** Called with each newer cluster map, before any other listener. Nodes may have joined, left or moved. */
   readonly onMap?: (map: ClusterMap) => void;
   /** Defaults to the production limits. */

@@ -11,7 +11,7 @@ import {
 } from "../base/index.ts";
 import { type Clock, type Env, type PeerLinks, recordEvent } from "../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
-import type { CommandSpec } from "../execution/commands/index.ts";
+import { type CommandSpec, type ExceptionHandler } from "../execution/commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
 import {
   KeyspaceStatistics,
@@ -52,6 +52,7 @@ const SCRIPT_LOG_BYTES_MAX = 1_024;
 interface HostDependencies {
   readonly clock: Clock;
   readonly links: PeerLinks;
+  readonly exceptions: ExceptionHandler;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly map: LocalMap;
@@ -196,6 +197,10 @@ export class ReplicaHost implements HostingNode {
     this.env.requestIteration();
   }
 
+  get exceptions(): ExceptionHandler {
+    return this.#deps.exceptions;
+  }
+
   get meter(): WorkMeter {
     return this.#deps.busyNodes.meter;
   }
@@ -222,6 +227,7 @@ export class ReplicaHost implements HostingNode {
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => routing.isTracing,
       meter: this.meter,
+      exceptions: this.exceptions,
       events: this.#deps.keyChanges.events,
     };
   }

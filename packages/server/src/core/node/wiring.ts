@@ -34,6 +34,7 @@ import { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import { LocalMap } from "./cluster-map/local-map.ts";
 import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
+import { ContainedExceptions } from "./contained-exceptions.ts";
 import { EventLoop } from "./event-loop.ts";
 import { HistoryGuard } from "./history-guard.ts";
 import { KeyChangeLinks } from "./key-changes/index.ts";
@@ -61,6 +62,7 @@ export interface NodeComponents {
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
+  readonly exceptions: ContainedExceptions;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly writeCosts: WriteCostEstimator;
@@ -122,6 +124,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     replicas,
     persistQueues,
     warnings,
+    exceptions: new ContainedExceptions(options),
     admission,
     numbers,
     broadcast,

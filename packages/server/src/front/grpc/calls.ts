@@ -156,7 +156,12 @@ export class Calls {
     const address = call.getPeer();
     const onDenied = (user: User): void => this.#events.onCommand(senderOf(user, address), spec, args, DENIED);
     const requester = { authorization, address, protocol: "gRPC", onDenied };
-    const refusal = userFor(this.#node, access, requester, spec, args);
+    let refusal: ReturnType<typeof userFor>;
+    try {
+      refusal = userFor(this.#node, access, requester, spec, args);
+    } catch (error) {
+      return { code: status.INTERNAL, details: this.#node.exceptions.contain(error, "arguments", spec.name).text };
+    }
     if (typeof refusal !== "string") return refusal;
     if (refusal === "unauthenticated" || refusal === "loading") return authFailureStatus(refusal, authorization);
     const what =

@@ -32,6 +32,14 @@ export const COMMANDS: readonly MetricDefinition[] = [
     ],
   },
   {
+    name: "sherd_internal_errors_total",
+    type: "counter",
+    heading: "Commands",
+    help: "Exceptions in reads, in argument checks and on the coordinator, after which the node went on. Each is a bug in sherd, and the node's log has its stack trace.",
+    labels: [],
+    collect: ({ node }) => one(node.internalErrors),
+  },
+  {
     name: "sherd_command_duration_seconds",
     type: "histogram",
     heading: "Commands",

@@ -54,6 +54,7 @@ export { EXPIRED_FIELDS } from "./events/collection-rules.ts";
 export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./events/recorder.ts";
 export { NO_EVENTS } from "./events/rules.ts";
 export type { EventSink, KeyEvent, Presence } from "./events/types.ts";
+export * from "./exceptions.ts";
 export { suspensionSteps } from "./expiry-suspension.ts";
 export { FAMILIES, type Family } from "./families.ts";
 export { functionDump, functionStats, functions, LIBRARY_NOT_FOUND, repetitionArgument } from "./functions.ts";

@@ -16,6 +16,7 @@ import {
   isExec,
   isKnownToAddData,
   isWrite,
+  RETHROW,
   type Reply,
   recorderFor,
   replyBytes,
@@ -112,6 +113,11 @@ export class CrossShardBatch {
   timeMs: number;
   /** The first `validCount` results are valid, provided that the shards confirm the rows that they are based on. */
   validCount = 0;
+  /**
+   * Set if a request has thrown an exception. The undo log may then be incomplete, so the caller must discard the batch
+   * and the cached rows.
+   */
+  thrown: { readonly index: number; readonly reply: ErrorReply } | undefined;
   readonly #deps: BatchDependencies;
   readonly #undo: UndoLog = new UndoLog();
   readonly #running: RunningRequest = new RunningRequest();
@@ -192,11 +198,23 @@ export class CrossShardBatch {
       }
       this.#running.mayGuess = (this.#wrongGuessCounts[index] ?? 0) < WRONG_GUESSES_MAX;
       this.#running.needsConfirmedRows = isOftenStale && index === first;
-      this.results.push(this.#runRequest(index));
+      try {
+        this.results.push(this.#runRequest(index));
+      } catch (error) {
+        return this.#fail(index, error);
+      }
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
       if (isFull || this.context.endsBatch) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
+  }
+
+  #fail(index: number, error: unknown): void {
+    const { spec, fixedReply } = this.requests[index] as BatchRequest;
+    // Such a request has not run, so the fault is the batch's own, and every later attempt would meet it again.
+    if (fixedReply !== undefined) throw error;
+    const { exceptions = RETHROW } = this.#deps.scripts;
+    this.thrown = { index, reply: exceptions.contain(error, "coordinator", spec.name) };
   }
 
   /** Drops the requests without a valid result. The batch's first request always stays. */

@@ -195,7 +195,8 @@ export class LuaInstance {
     } catch (cause) {
       if (cause instanceof WebAssembly.RuntimeError)
         return STOP_REASONS[this.#io[Io.stopReason] as number] as StopReason;
-      if (!(cause instanceof RangeError)) throw cause;
+      // A bug in a command that the script calls can throw a RangeError too.
+      if (!(cause instanceof RangeError && cause.message.includes("call stack"))) throw cause;
       throw new SherdError("SHERD_STACK_TOO_SMALL", "A script came to the end of the process' stack.", { cause });
     }
   }

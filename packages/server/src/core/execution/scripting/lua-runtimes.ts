@@ -25,6 +25,12 @@ export class LuaRuntimes {
     this.#level3 = new LuaRuntime(readModule, latin1, { ...LUA_OF_LEVEL_3, ...limits });
   }
 
+  /** Makes the next script run in a new instance. No script may be running. */
+  discardInstances(): void {
+    this.#level2.discardInstance();
+    this.#level3.discardInstance();
+  }
+
   at(level: Level): LuaRuntime {
     return rulesAt(level).usesSecondLuaBuild ? this.#level3 : this.#level2;
   }

@@ -194,6 +194,10 @@ export class LuaRuntime {
     }
   }
 
+  discardInstance(): void {
+    this.#instance = undefined;
+  }
+
   /** Dropping the instance returns its memory to the system. */
   #dropIfLarge(): void {
     if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;

@@ -16,6 +16,7 @@ import {
   bulk,
   type CommandContext,
   type EventSink,
+  type ExceptionHandler,
   err,
   errorReply,
   hasOtherShards,
@@ -81,6 +82,8 @@ export interface ScriptDependencies {
   readonly meter?: WorkMeter;
   /** Receives the keyspace events of scripts and commands. */
   readonly events?: EventSink;
+  /** Handles the exceptions of reads and of requests on the coordinator. Without it, they propagate. */
+  readonly exceptions?: ExceptionHandler;
 }
 
 /** A script that a command has run. `text` is set if the command supplied the source. */

@@ -1,3 +1,4 @@
+import { type ExceptionHandler } from "../commands/index.ts";
 import type { ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardState } from "./feature.ts";
@@ -15,6 +16,7 @@ export interface CommandState extends ShardState {
   readonly texts: ScriptTexts;
   readonly libraries: StoredLibraries;
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
+  readonly exceptions: ExceptionHandler;
   readonly statistics: KeyspaceStatistics;
   readonly prefetcher: Prefetcher;
   /** The largest reply that this node builds for a read. */

@@ -1,7 +1,7 @@
 import { META_GROUP, type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
-import type { CommandSpec } from "../commands/index.ts";
+import { type CommandSpec, RETHROW } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState } from "./applied.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
@@ -67,6 +67,7 @@ export function loadState(
     texts,
     libraries: new StoredLibraries(keyspace),
     onScriptEffect: dependencies?.onEffect,
+    exceptions: dependencies?.exceptions ?? RETHROW,
     statistics,
     newRestartTracker: () => new RestartTracker(env, limits.blockingReadsFromWorkBytes),
     prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= cpuPrefetchShardKeysMin),

@@ -1,6 +1,15 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
 import type { RowToFetch } from "../../storage/store/index.ts";
-import { ABORTED, type CommandSpec, keysOf, type Reply, runCommand, slotFor, transactions } from "../commands/index.ts";
+import {
+  ABORTED,
+  type CommandSpec,
+  keysOf,
+  type Reply,
+  replyBytes,
+  runCommand,
+  slotFor,
+  transactions,
+} from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
@@ -48,17 +57,33 @@ export class ShardReader implements StateReader {
     isLinearizable = false,
   ): Reply | typeof ABORTED {
     this.isBlockedByLock = false;
-    // FETCH is the read by which the cross-shard coordinator gets rows.
-    if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
-    if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     const { keyspace, context } = this.#state;
-    if (slices?.progress === undefined) restarts.beginRun();
-    keyspace.allowBlockingReads?.(restarts.policyFor(context));
     try {
-      return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
+      // FETCH is the read by which the cross-shard coordinator gets rows.
+      if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
+      if (restarts !== undefined) {
+        if (slices?.progress === undefined) restarts.beginRun();
+        keyspace.allowBlockingReads?.(restarts.policyFor(context));
+      }
+      const reply = this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
+      // Measuring visits every part of the reply, so a missing part throws here and not in the code that sends it.
+      if (reply !== ABORTED) replyBytes(reply);
+      return reply;
+    } catch (error) {
+      return this.#fail(spec, error);
     } finally {
-      keyspace.allowBlockingReads?.(undefined);
+      if (restarts !== undefined) keyspace.allowBlockingReads?.(undefined);
     }
+  }
+
+  /** Discards what a read has recorded before it threw, such as its missing rows and the messages of its scripts. */
+  #fail(spec: CommandSpec, error: unknown): Reply {
+    const { exceptions, keyspace, context, limits, scripts } = this.#state;
+    const reply = exceptions.contain(error, "read", spec.name, keyspace.group);
+    context.begin(limits);
+    scripts.begin(true);
+    this.wasPreempted = false;
+    return reply;
   }
 
   recordCacheMiss(restarts: RestartTracker = this.#state.newRestartTracker()): RestartTracker {

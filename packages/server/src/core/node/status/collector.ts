@@ -50,6 +50,7 @@ import { findProblems } from "./problems.ts";
 export type LatencySource = readonly [event: string, durations: DurationHistogram];
 
 interface CollectorDependencies {
+  readonly exceptions: { readonly count: number };
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;
@@ -155,6 +156,7 @@ export class StatusCollector {
       lastBackupAgeMs: lastBackupAtMs === undefined ? undefined : Math.max(0, this.#deps.env.wallMs() - lastBackupAtMs),
       expirySuspended: this.#expirySuspended(),
       atomicReads: this.atomicReads,
+      internalErrors: this.#deps.exceptions.count,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,
       store: store.stats,

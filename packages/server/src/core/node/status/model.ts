@@ -72,6 +72,8 @@ export interface NodeObservations {
   /** The databases in which expiry is suspended, according to this node's replicas. */
   readonly expirySuspended: DatabaseSet;
   readonly atomicReads: Readonly<AtomicReadCounts>;
+  /** The exceptions after which the node has gone on. */
+  readonly internalErrors: number;
   readonly wal: LogStats;
   readonly walRetainedBytes: number;
   readonly store: StoreStats;

@@ -45,6 +45,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     lastBackupAtMs: undefined,
     lastBackupAgeMs: undefined,
     expirySuspended: 0,
+    internalErrors: 0,
     atomicReads: { reads: 0, conflicts: 0 },
     wal: { writes: 0, writtenBytes: 0, entries: 0, segments: 0, rewrites: 0, syncs: new DurationHistogram() },
     walRetainedBytes: 0,

@@ -53,8 +53,9 @@ const LARGE_ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
  * - `tooLarge`: the rows that the batch reads exceed its memory.
  * - `tooSlow`: the batch's first request has needed too many rounds.
  * - `rejected`: a message of the batch can never succeed, for example because it is too large (see `rejection`).
+ * - `threw`: a request has thrown an exception (see `CrossShardBatch.thrown`).
  */
-export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow" | "rejected";
+export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow" | "rejected" | "threw";
 
 export interface AttemptOptions {
   readonly id: BatchId;
@@ -127,6 +128,7 @@ export class BatchAttempt {
     do {
       const bytesBefore = cache.bytes;
       yield* this.#runPass();
+      if (batch.thrown !== undefined) return "threw";
       this.rounds += 1;
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";

@@ -241,6 +241,13 @@ export class BatchLoop {
     coverageProbe("coordinator: attempt aborted");
     this.#counts.retries += 1;
     this.#shards.finish(shardsToFinish, id);
+    const { thrown } = attempt.batch;
+    if (thrown !== undefined) {
+      (requests[thrown.index] as QueuedRequest).fixedReply = thrown.reply;
+      this.#batchDeps.cache.shrink(0);
+      // The next attempt takes no new requests, so that a stream of requests that throw cannot starve these.
+      this.#requestsMax = requests.length;
+    }
     const first = requests[0] as QueuedRequest;
     if (this.#lastOutcome === "tooSlow") first.fixedReply = TOO_SLOW;
     if (this.#lastOutcome === "tooLarge" && attempt.batch.rows.keyBytesOfFirstRequest() > this.#deps.batchBytesMax) {

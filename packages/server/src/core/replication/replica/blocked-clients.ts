@@ -7,6 +7,7 @@ import {
   dependsOnTime,
   entriesReady,
   integer,
+  isInternalError,
   needsCoordinator,
   type Reply,
   servesAllWaiters,
@@ -279,8 +280,8 @@ export class BlockedClients implements ReadyKeyTracker {
     const clockMs = condition !== undefined && dependsOnTime(condition) ? this.#clockMs : 0;
     const reply = this.#stateMachine().reads.run(spec, slot, args, clockMs, Number.POSITIVE_INFINITY, 0);
     const isExclusive = condition === undefined || !servesAllWaiters(condition);
-    // A value that is not in memory may have elements. The woken client finds out.
-    if (reply === ABORTED) return isExclusive ? 1 : FOR_ALL;
+    // A value that is not in memory or cannot be counted may have elements. The woken client finds out.
+    if (reply === ABORTED || isInternalError(reply)) return isExclusive ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
     // The key has moved. Its clients try their commands again, and then wait at the new owner.
     if (needsCoordinator(reply)) return FOR_ALL;

@@ -187,7 +187,13 @@ export class KeyReads {
       // gone.
       if (scanned === undefined || slotsVersion !== this.#slotsVersion)
         return this.#scanStep(database, slot, args, now, done);
-      const { keys, examined, next, ...waits } = this.#selectKeys(database, scanned, after, request, now);
+      let result: ScanResult;
+      try {
+        result = this.#selectKeys(database, scanned, after, request, now);
+      } catch (error) {
+        return done(this.#node.exceptions.contain(error, "read", "scan", this.#replica.keyspace.group), false);
+      }
+      const { keys, examined, next, ...waits } = result;
       const cursorId = next?.key === undefined ? 0 : this.#cursors.add(next, request.cursorId);
       done(
         encodeKeyScanReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),

@@ -10,7 +10,7 @@ import {
 } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
-import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, type ExceptionHandler, type Reply } from "../../execution/commands/index.ts";
 import type { SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
@@ -108,6 +108,7 @@ export interface NodeServices {
   readonly meter: WorkMeter;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
+  readonly exceptions: ExceptionHandler;
   /** Defaults to the production limits. */
   readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */

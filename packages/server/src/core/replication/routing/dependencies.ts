@@ -1,6 +1,7 @@
 import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
+import { type ExceptionHandler } from "../../execution/commands/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward } from "../messages/index.ts";
@@ -14,6 +15,7 @@ export interface RoutingDependencies {
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
   readonly clock: Pick<ClusterClock, "isKnown" | "isSettling" | "noteLowerings" | "mayStepAhead" | "isFarAhead">;
   readonly links: PeerLinks;
+  readonly exceptions: ExceptionHandler;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader">;

@@ -20,6 +20,7 @@ import {
   type CommandSpec,
   databaseChangesOf,
   type ErrorReply,
+  type ExceptionHandler,
   err,
   isUnloggedError,
   keysOf,
@@ -54,6 +55,7 @@ import {
 } from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request, TermConfirmation } from "../replica/index.ts";
+import { type RoutingDependencies } from "./dependencies.ts";
 
 const WRONG_SLOT: ErrorReply = err(
   "the shard's leader finds the keys in another slot or shard; the nodes run incompatible versions",
@@ -281,9 +283,10 @@ export class ForwardReceiver {
   readonly #respond: ReplyTarget;
   readonly #shardOf: ShardOf;
   readonly #map: CurrentMap;
+  readonly #exceptions: ExceptionHandler;
 
   constructor(
-    { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: CurrentMap & { readonly shardOf: ShardOf } },
+    { env, map, exceptions }: Pick<RoutingDependencies, "env" | "map" | "exceptions">,
     commandOf: (opcode: number) => CommandSpec | undefined,
     warnings: Pick<RateLimitedLog, "log">,
     respond: ReplyTarget,
@@ -293,6 +296,7 @@ export class ForwardReceiver {
     this.#warnings = warnings;
     this.#respond = respond;
     this.#map = map;
+    this.#exceptions = exceptions;
     this.#shardOf = (slot) => map.shardOf(slot);
   }
 
@@ -302,7 +306,12 @@ export class ForwardReceiver {
     // validation then assumes that every slot is in the shard that the sender has named. The shard's state machine
     // rejects the keys that it does not own.
     const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
-    const validated = validateForward(forward, this.#commandOf, shardOf);
+    let validated: CommandSpec | ErrorReply;
+    try {
+      validated = validateForward(forward, this.#commandOf, shardOf);
+    } catch (error) {
+      validated = this.#exceptions.contain(error, "arguments", this.#commandOf(forward.opcode)?.name ?? "internal");
+    }
     const request = new ForwardedRequest(validated, forward, from, this.#respond);
     if (request.refusal !== undefined) {
       const fields = { from, opcode: forward.opcode, error: request.refusal.text };

@@ -362,7 +362,13 @@ export class Connection extends Client implements ScheduledWork {
   #writeOutput(): void {
     const { replies } = this;
     const wasStreaming = !replies.streamed.isEmpty;
-    this.#shared.outputBytes += replies.writeToSocket();
+    try {
+      this.#shared.outputBytes += replies.writeToSocket();
+    } catch (error) {
+      // A part of the reply may have been sent, so no error can follow it.
+      this.#shared.node.exceptions.contain(error, "reply", this.lastCommand?.name ?? "unknown");
+      return this.kill();
+    }
     if (!wasStreaming) return;
     this.activeMs = this.#shared.nowMs;
     // If a piece is left but the socket is full, `onDrain` continues instead.

@@ -168,8 +168,17 @@ export class Dispatcher {
     database: number,
     shardOf: ShardOf | undefined,
   ): Slot | Reply {
-    const slotOrError = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
-    return typeof slotOrError === "number" && database !== 0 ? withDatabaseNumber(database, slotOrError) : slotOrError;
+    try {
+      const slotOrError = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
+      if (typeof slotOrError !== "number") return slotOrError;
+      // Later steps call these pure functions where an exception would end the node, so they are tried here first.
+      spec.blocks?.(args);
+      spec.levelWith?.(args);
+      spec.cost.growth?.(args);
+      return database === 0 ? slotOrError : withDatabaseNumber(database, slotOrError);
+    } catch (error) {
+      return this.#node.exceptions.contain(error, "arguments", spec.name);
+    }
   }
 
   /** Whether a script may use keys outside the shard that it is sent to, judging by the script's recent runs. */

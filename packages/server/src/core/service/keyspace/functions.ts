@@ -53,8 +53,12 @@ const handlerOf =
   (spec: CommandSpec, node: NodeApi): NodeHandler<KeyspaceClient> =>
   (given, client) => {
     const args = functionArguments(spec, given, client.redirect);
-    const error = spec.check?.(args, NEWEST_RULES);
-    if (error !== undefined) return error;
+    try {
+      const invalid = spec.check?.(args, NEWEST_RULES);
+      if (invalid !== undefined) return invalid;
+    } catch (error) {
+      return node.exceptions.contain(error, "arguments", spec.name);
+    }
     if (!mayCoordinate(ALL_SHARDS, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
     const asyncReply = new AsyncReply();
     const complete = (reply: Reply): void => asyncReply.complete(reply);

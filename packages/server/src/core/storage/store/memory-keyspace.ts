@@ -6,6 +6,7 @@ import {
   hashSlotOf,
   type Index,
   KEY_BYTES_MAX,
+  markFatal,
   type PrefixId,
   type ReplicaId,
   type SherdError,
@@ -130,7 +131,13 @@ export class MemoryKeyspace implements Keyspace {
   #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
     const policy = this.#blockingReads;
     if (policy === undefined || this.lifecycle.state !== "live") return false;
-    return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, policy);
+    try {
+      return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, policy);
+    } catch (error) {
+      // Unlike any other lookup, this one adds a row to the cache, which may now be inconsistent.
+      markFatal(error);
+      throw error;
+    }
   }
 
   get lastAddress(): number {

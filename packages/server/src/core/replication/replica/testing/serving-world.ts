@@ -12,7 +12,13 @@ import {
 } from "../../../base/index.ts";
 import type { Env } from "../../../env/index.ts";
 import { AdmissionControl, WorkMeter } from "../../../execution/admission/index.ts";
-import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  commandByOpcode,
+  RETHROW,
+  type Reply,
+} from "../../../execution/commands/index.ts";
 import {
   decodeKeyScanReply,
   EntryEncoder,
@@ -118,6 +124,7 @@ export class ServingWorld {
       this.statistics,
     );
     const dependencies = {
+      exceptions: RETHROW,
       meter: new WorkMeter(),
       slotLoad: new SlotLoad(),
       env: {

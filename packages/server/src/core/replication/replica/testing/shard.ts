@@ -10,7 +10,13 @@ import {
   utf8Bytes,
 } from "../../../base/index.ts";
 import { WorkMeter } from "../../../execution/admission/index.ts";
-import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  commandByOpcode,
+  RETHROW,
+  type Reply,
+} from "../../../execution/commands/index.ts";
 import {
   decodeKeyScanReply,
   EntryEncoder,
@@ -94,7 +100,10 @@ export class ShardReplica {
 
   #makeReads(): KeyReads {
     const env = { ...this.world.env, random32: () => this.#random.u32() };
-    return new KeyReads({ env, store: this.world.store, meter: new WorkMeter() } as unknown as NodeServices, this);
+    return new KeyReads(
+      { env, store: this.world.store, exceptions: RETHROW, meter: new WorkMeter() } as unknown as NodeServices,
+      this,
+    );
   }
 
   /** Applies up to `entriesMax` further entries, and fetches rows as a replica does. */

@@ -61,7 +61,12 @@ export function checkPermission(
   const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
   // An unknown command gets its own error later.
   if (named === undefined) return undefined;
-  const denial = denialOf(user, named, args);
+  let denial: ReturnType<typeof denialOf>;
+  try {
+    denial = denialOf(user, named, args);
+  } catch (error) {
+    return shared.node.exceptions.contain(error, "arguments", named.name);
+  }
   if (denial === undefined) return undefined;
   const context = client.transaction?.isInMulti === true ? "multi" : "toplevel";
   logDenial(client, shared, { ...denial, context, userName: user.name });

@@ -21,6 +21,9 @@ import { migrate } from "./migrate.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 import { syncHandlers } from "./sync.ts";
 
+/** The local commands that only report, so that an exception in them leaves nothing half changed. */
+const REPORTS = /^(info|role|command|pubsub)\b|\|(get|getuser|list|info|dryrun|slots|shards|nodes|stats)$/;
+
 /**
  * Executes and times the commands that run in a handler on this node. Those are the commands without an opcode, and
  * also blocking commands and multi-key commands that are split by shard.
@@ -59,13 +62,22 @@ export class LocalCommands {
     return this.#shared.countRejected(named, error);
   }
 
+  #run(spec: CommandSpec, args: readonly Uint8Array[], client: Client): ReturnType<NodeHandler<Client>> {
+    try {
+      return (this.#handlers.get(spec) as NodeHandler<Client>)(args, client);
+    } catch (error) {
+      if (!REPORTS.test(spec.name) || spec.repliesAsync === true) throw error;
+      return this.#shared.node.exceptions.contain(error, "read", spec.name);
+    }
+  }
+
   /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
   #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
     const { timer } = this.#shared;
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
-    const result = (this.#handlers.get(spec) as NodeHandler<Client>)(args, client);
+    const result = this.#run(spec, args, client);
     this.#shared.commandEvents.onCommand(client, spec, args, result);
     const command = { spec, args, owner: client };
     if ("type" in result) {

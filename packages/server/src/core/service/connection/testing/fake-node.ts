@@ -38,6 +38,7 @@ import {
   type Handler,
   movedReply,
   OK,
+  RETHROW,
   type Reply,
   runHandler,
 } from "../../../execution/commands/index.ts";
@@ -89,6 +90,7 @@ export const hexId = (n: number): NodeId => nodeId(n.toString(16).padStart(40, "
  */
 export class FakeNode implements NodeApi {
   requestLimits: RequestLimits = REQUEST_LIMITS;
+  readonly exceptions: NodeApi["exceptions"] = RETHROW;
   readonly meter: NodeApi["meter"] = { add: () => {} };
   largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;

@@ -239,8 +239,13 @@ export class Transactions implements TransactionState {
   }
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
+    let invalid: Reply | undefined;
+    try {
+      invalid = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
+    } catch (error) {
+      return this.#shared.node.exceptions.contain(error, "arguments", spec.name);
+    }
     // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
-    const invalid = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
     if (invalid !== undefined) return this.#queueInvalid(multi, spec, args, invalid);
     const { node, dispatcher } = this.#shared;
     const { redirect, allowStale, user } = this.#client;
