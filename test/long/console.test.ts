@@ -282,7 +282,7 @@ describe("on one cluster", () => {
   test("the events of all nodes are shown as text, newest first, and by kind", async () => {
     for (let at = 0; at < 60; at += 1) await call("CONFIG", "SET", "slowlog-max-len", `${200 + at}`);
     await call("FUNCTION", "DELETE", MARKUP);
-    await call("ACL", "SETUSER", "<b>ann</b>", ">hidden", "~app:*", "+@read");
+    await call("ACL", "SETUSER", "a<b>nn</b>", ">hidden", "~app:*", "+@read");
     for (let at = 0; at < 3; at += 1) await call("SWAPDB", "8", "9");
     const page = await open(cluster, "commands");
     await enter(page, "Command", "swapdb 10 11");
@@ -291,7 +291,7 @@ describe("on one cluster", () => {
     const rows = card(page, "Events").locator("tbody tr");
     await expectText(rows.nth(0), /SWAPDB 10 11\s+done\s+default\s+127\.0\.0\.1:\d+\s+node-1/);
     await expectText(rows.nth(1), /SWAPDB 8 9\s+3 times since.*node-2/s);
-    await expectText(rows.nth(2), "ACL SETUSER <b>ann</b> >(redacted) ~app:* +@read");
+    await expectText(rows.nth(2), "ACL SETUSER a<b>nn</b> >(redacted) ~app:* +@read");
     await expectText(rows.nth(3), /<script>alert.*Library not found\s+refused/s);
     expect(await page.locator(".event :is(b, img, script)").count()).toBe(0);
     await checkLayout(page, "events");

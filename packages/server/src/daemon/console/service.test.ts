@@ -169,7 +169,7 @@ test("with a password set, every request needs it, and a wrong one is logged", a
 test("the current ACL rules apply to each route and each command", async () => {
   const { statuses, tunnel, admin, json } = await start(["alice on >pw ~app:* +info +get"]);
   const alice = as("alice:pw");
-  expect(await statuses(ROUTES, alice)).toEqual([200, 200, 200, 403, 403, 403, 403, 200, 403]);
+  expect(await statuses(ROUTES, alice)).toEqual([200, 200, 200, 403, 403, 403, 403, 403, 200, 403]);
   expect((await json<Session>("session", alice)).refusals.hotKeys).toBe("This needs permission to run MONITOR.");
   const { call, socket } = await tunnel({}, "alice:pw");
   expect(await call("GET app:1")).toBe("$-1");

@@ -7,6 +7,7 @@ import {
   findSubcommand,
   INDETERMINATE,
   OK,
+  Outcome,
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
@@ -84,7 +85,10 @@ export class CommandEvents {
     const { kind, text, textIfRefused } = command;
     const event = { kind, text, user: user && utf8(latin1Bytes(user.name)), address: socket.remoteAddress };
     if (reply.type !== "error") return this.#node.recordEvent({ ...event, outcome: "done" });
-    const outcome = reply.kind === INDETERMINATE.kind ? "unknown" : "refused";
+    const attempt = new Outcome("write");
+    attempt.onSent();
+    attempt.onReply(reply);
+    const outcome = attempt.mayHaveTakenEffect ? "unknown" : "refused";
     this.#node.recordEvent(
       outcome === "refused" && textIfRefused !== undefined
         ? { ...event, outcome, text: textIfRefused, error: reply.kind }
