@@ -8,6 +8,7 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { registerMembers, sendClusterCommand } from "./members.ts";
 import { registerRecover } from "./recover.ts";
 import { registerReshard } from "./reshard.ts";
+import { registerResume } from "./resume.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
 
@@ -39,6 +40,7 @@ export function register(program: Command): void {
   registerMembers(cluster);
   registerReshard(cluster);
   registerRecover(cluster);
+  registerResume(cluster);
 }
 
 async function upgrade(options: UpgradeOptions): Promise<ExitCode> {

@@ -1,11 +1,11 @@
 import { randomBytes } from "node:crypto";
-import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { clusterId, SherdError } from "../core/base/index.ts";
 import type { RecoveryOutcome, RecoveryStep } from "../core/replication/recovery/index.ts";
 import type { NodeSummary } from "../daemon/status-summary.ts";
+import { confirm } from "./confirm.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { sendClusterCommand } from "./members.ts";
 import { describeOutcome, describePlan } from "./recover-text.ts";
@@ -44,7 +44,7 @@ function parseNames(text: string, earlier: readonly string[] = []): string[] {
   return [...earlier, ...names];
 }
 
-function parseSeconds(text: string): number {
+export function parseSeconds(text: string): number {
   if (!/^[1-9]\d{0,6}$/.test(text)) throw new InvalidArgumentError("Expected a positive number of seconds.");
   return Number(text);
 }
@@ -94,7 +94,7 @@ class Operator {
       step.result = await Promise.all(nodes.map((node) => this.#send(node, step.args)));
     } else if (step.kind === "confirm") {
       process.stdout.write(describePlan(step.plan));
-      step.result = this.#options.yes === true || (await ask());
+      step.result = this.#options.yes === true || (await confirm("recover"));
       this.#sinceMs = performance.now();
       this.#noticedMs = this.#sinceMs;
     } else step.result = await this.#wait(step.reason);
@@ -122,19 +122,5 @@ class Operator {
     }
     await sleep(POLL_MS);
     return nowMs - this.#sinceMs < this.#options.timeout * 1_000;
-  }
-}
-
-/** The end of the input counts as a no. */
-async function ask(): Promise<boolean> {
-  process.stdout.write('Type "recover" to carry out this plan, or pass --yes: ');
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  try {
-    for await (const line of lines) return line.trim() === "recover";
-    return false;
-  } finally {
-    // Only a terminal echoes the end of the line.
-    if (!process.stdin.isTTY) process.stdout.write("\n");
-    lines.close();
   }
 }

@@ -164,6 +164,7 @@ function describeUsage({ slots, bytes, commandsPerSecond = 0 }: GroupSummary): s
 
 function describeReplica(replica: ReplicaSummary): string {
   if (replica.stopped !== undefined) return `${replica.node} STOPPED: ${replica.stopped}`;
+  if (replica.failedCommand !== undefined) return `${replica.node} STOPPED before ${replica.failedCommand.command}`;
   if (replica.damaged !== undefined) return `${replica.node} DAMAGED: ${replica.damaged}`;
   return `${replica.node} (${replica.lag ?? "?"})`;
 }

@@ -21,7 +21,7 @@ import { EventLog } from "../core/service/event-log/index.ts";
 import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
-import { openPlatformDisk } from "../platform/disk/index.ts";
+import { FileApplyMarker, openPlatformDisk } from "../platform/disk/index.ts";
 import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
 import { openLevelEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
@@ -230,6 +230,8 @@ async function openNodeOn(
   const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels };
   const peers = openPeers(envOf("peer", env), parts.network, parts.disk, options, events);
   parts.cleanup.add("the peer connections", () => peers.close());
+  const applyMarker = new FileApplyMarker(config.dataDirectory, env);
+  parts.cleanup.add("the apply marker", () => applyMarker.close());
   const node = await new Promise<Node>((resolve, reject) =>
     openNode(
       {
@@ -240,6 +242,7 @@ async function openNodeOn(
         store: parts.store,
         links: peers,
         disk: parts.disk,
+        applyMarker,
         restart: config.restart,
         levels: config.levels,
         map: parts.map,

@@ -241,6 +241,7 @@ function exitCodeOf(error: unknown): number {
   if (!(error instanceof SherdError)) return EXIT_FAILED;
   const mayPass = [
     "SHERD_ADDRESS_IN_USE",
+    "SHERD_APPLY_FAILED",
     "SHERD_DATA_IN_USE",
     "SHERD_DISK_FULL",
     "SHERD_DISK_HANGS",

@@ -96,6 +96,11 @@ export interface ReplicaSummary {
   readonly stopped: string | undefined;
   /** The corruption that was found in the replica's rows, if any. Such a replica votes but serves no requests. */
   readonly damaged: string | undefined;
+  /** The applied index and the last index of the log. Undefined if the node did not reply. */
+  readonly applied?: number | undefined;
+  readonly lastIndex?: number | undefined;
+  /** The command before which the replica has stopped, if any. */
+  readonly failedCommand?: GroupStatus["failedCommand"];
 }
 
 /** A node of another release may report kinds of problems that this release does not know. */
@@ -129,7 +134,10 @@ export function summarize(
     // A deposed leader may still claim to lead, so the claim with the highest term wins.
     const leader = replicas
       .map(({ node }) => ({ node, status: replicaAt(node, group) }))
-      .filter((at): at is { node: NodeId; status: ReplicaReport } => at.status?.role === Role.leader)
+      .filter(
+        (at): at is { node: NodeId; status: ReplicaReport } =>
+          at.status?.role === Role.leader && at.status.failedCommand === undefined,
+      )
       .sort((a, b) => b.status.term - a.status.term)[0];
     if (leader !== undefined) leads.set(leader.node, (leads.get(leader.node) ?? 0) + 1);
     return {
@@ -143,7 +151,15 @@ export function summarize(
         const status = replicaAt(node, group);
         const known = leader !== undefined && status !== undefined;
         const lag = known ? Math.max(0, leader.status.commit - status.applied) : undefined;
-        return { node: nameOf(node), lag, stopped: status?.stopped, damaged: status?.damaged };
+        return {
+          node: nameOf(node),
+          lag,
+          stopped: status?.stopped,
+          damaged: status?.damaged,
+          applied: status?.applied,
+          lastIndex: status?.lastIndex,
+          failedCommand: status?.failedCommand,
+        };
       }),
     };
   };

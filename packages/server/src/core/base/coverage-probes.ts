@@ -155,6 +155,10 @@ export const COVERAGE_PROBES = [
   "tracking: keys evicted",
   "tracking: own write failed",
   "tracking: too many changes",
+  "failed command: replica stopped",
+  "failed command: rows discarded",
+  "failed command: skip refused after fencing",
+  "failed command: skipped",
   "upgrade: format level raised",
 ] as const;
 export type CoverageProbe = (typeof COVERAGE_PROBES)[number];

@@ -53,6 +53,12 @@ export const errorCatalogue = {
     "A bug in sherd made a command throw an exception before it had changed anything. The node goes on. Please report the stack trace in the node's log.",
   SHERD_STACK_TOO_SMALL:
     "Scripts need Node's default stack size of 984 KB. Start the process without --stack-size. In a worker thread, set resourceLimits.stackSizeMb to 1 or more.",
+  SHERD_APPLY_FAILED:
+    "This is a bug in sherd; please report it with the node's diagnostic log. Restart the node. If the command fails again, the next start stops only that replica, and `sherd cluster resume` brings it back (docs/run/failed-commands.md).",
+  SHERD_REPLICA_DISCARDED:
+    "The replica has discarded its rows because of a failed command, and is rebuilt from the other replicas. No action is needed.",
+  SHERD_COMMAND_SKIPPED:
+    "The command made the replicas of its shard fail, and an operator has skipped it. Do not send it again before a fixed release is installed.",
   SHERD_ENTRY_UNREADABLE:
     "A log entry cannot be decoded, so this replica has stopped. Check whether the nodes run different versions of sherd.",
   // --- Commands. These two texts are part of the replies of applied log entries, which must be the same in every release.

@@ -142,6 +142,12 @@ const FIRST_LEVELS = {
   /** A leader whose disk is nearly full logs scripts with a flag, which makes them fail only if they add data. */
   runsScriptsOnFullDisk: 4,
 
+  // Level 4: commands that fail while they are applied
+  /** A node that supports this level exchanges reports on replicas that have stopped at a command. */
+  reportsFailedCommands: 4,
+  /** The cluster map can tell a shard to skip a command. */
+  skipsFailedCommands: 4,
+
   // Level 4: commands
   /** An expiry time after EXPIRES_AT_MS_MAX is lowered to it, instead of being refused or taken for no TTL. */
   clampsExpiryTimes: 4,

@@ -10,6 +10,8 @@
  *
  * This folder has no implementations. `platform/` has those for real nodes, and `packages/sim` the simulated ones.
  */
+
+export type { ApplyMarker, ApplyPosition } from "./apply-marker.ts";
 export type { Clock } from "./clock.ts";
 export type { Disk, DiskFile } from "./disk.ts";
 export type {

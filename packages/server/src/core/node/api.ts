@@ -8,6 +8,7 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
+import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
@@ -128,6 +129,10 @@ export interface NodeApi {
    * never return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.
    */
   finishUpgrade(without: readonly string[]): string | undefined;
+  /** Makes this node's stopped replica try its command again. Returns the reason if it cannot. */
+  retryCommand(order: SkipOrder): string | undefined;
+  /** Asks the cluster to skip a command. After OK, `map.skips` has the request, and later its outcome. */
+  skipCommand(order: SkipOrder, complete: (reply: Reply) => void): void;
   /** The steps of `sherd cluster recover`. */
   readonly recovery: RecoveryControl;
   /** The time by which keys expire, in milliseconds since 1970, or undefined while the node does not know it. */

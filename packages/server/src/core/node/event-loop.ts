@@ -22,6 +22,7 @@ import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
@@ -53,6 +54,8 @@ interface EventLoopDependencies {
   readonly scheduler: ReplicaScheduler;
   readonly host: ReplicaHost;
   readonly history: HistoryGuard;
+  readonly stoppedReplicas: StoppedReplicas;
+  readonly skipDecider: SkipDecider;
   readonly reconciler: ReplicaReconciler;
   readonly routing: Routing;
   readonly coordinator: Coordinator;
@@ -229,6 +232,8 @@ export class EventLoop {
     this.#ticks.notifyListeners(nowMs);
     if (ticksSinceStart % HINT_TICKS === 0) {
       hints.send();
+      this.#deps.stoppedReplicas.tick();
+      this.#deps.skipDecider.tick();
       this.#deps.membership.tick();
       if (eligibility.diskFull) leadership.transferAll();
       if (!eligibility.shuttingDown) mapChanges.retry();

@@ -38,6 +38,7 @@ export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
+export { SkipDecider, type SkipOrder, StoppedReplicas, skippedFileOf } from "./failed-commands/index.ts";
 export { HistoryGuard } from "./history-guard.ts";
 export {
   type ChangeListener,

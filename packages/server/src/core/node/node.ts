@@ -1,9 +1,11 @@
 import {
   type GroupId,
   type LargeRequestLimits,
+  META_GROUP,
   type NodeId,
   type RequestLimits,
   requestLimitsAt,
+  rulesAt,
   type Slot,
 } from "../base/index.ts";
 import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
@@ -20,6 +22,7 @@ import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
+import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
@@ -194,6 +197,17 @@ export class Node implements NodeApi {
 
   cancelReshard(complete: (reply: Reply) => void): void {
     this.components.mapChanges.cancelReshard(complete);
+  }
+
+  retryCommand(order: SkipOrder): string | undefined {
+    return this.components.stoppedReplicas.retry(order);
+  }
+
+  skipCommand(order: SkipOrder, complete: (reply: Reply) => void): void {
+    const { mapChanges, stopReports, hints } = this.components;
+    const level = Math.max(this.replicaOf(META_GROUP)?.stateMachine.level ?? 0, hints.reportedLevelOf(META_GROUP));
+    const isUpgraded = rulesAt(level).skipsFailedCommands;
+    mapChanges.edit((map) => planSkip(map, order, stopReports.reachableMembersOf(order.group), isUpgraded), complete);
   }
 
   finishUpgrade(without: readonly string[]): string | undefined {

@@ -1,5 +1,5 @@
 import type { LargeRequestLimits } from "../base/index.ts";
-import type { Disk, Env, PeerLinks } from "../env/index.ts";
+import { type ApplyMarker, type Disk, type Env, type PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import type { LuaRuntimes } from "../execution/scripting/index.ts";
@@ -22,6 +22,8 @@ export interface NodeOptions {
   /** The format levels that are recorded in the data directory. */
   readonly levels: DirectoryLevels;
   readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile">;
+  /** Without it, the node counts only exceptions as failures of a command, and not deaths of the process. */
+  readonly applyMarker?: ApplyMarker | undefined;
   /** Closes the node in a later event, and opens a new one on the same data directory. */
   readonly restart: () => void;
   /** The map that the node uses until its meta replica or a peer provides a newer one. */

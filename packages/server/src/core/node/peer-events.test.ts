@@ -30,6 +30,7 @@ beforeEach(() => {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
     raft: { step: take },
+    stoppedReplicas: { ignores: () => false },
     recovery: { intercepts: () => false },
     routing: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },

@@ -12,6 +12,7 @@ import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import { type StoppedReplicas, type StopReports } from "./failed-commands/index.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { PeerQueries } from "./peer-queries.ts";
@@ -33,6 +34,8 @@ export interface PeerEventsDependencies {
   readonly keyChanges: KeyChangeLinks;
   readonly membership: MembershipController;
   readonly queries: PeerQueries;
+  readonly stopReports: StopReports;
+  readonly stoppedReplicas: StoppedReplicas;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
 }
@@ -107,13 +110,14 @@ export class PeerEvents implements PeerLinksHandler {
     switch (message.tag) {
       case MessageTag.raft: {
         const replica = deps.replicas.get(message.group);
-        if (replica === undefined || replica.stopped !== undefined) return;
+        if (replica === undefined || replica.stopped !== undefined || deps.stoppedReplicas.ignores(replica, from))
+          return;
         return deps.raft.step(replica.group, message.message);
       }
       case MessageTag.transfer: {
         const replica = deps.replicas.get(message.group);
         // Drop a chunk that was meant for an earlier replica of the group on this node.
-        if (replica === undefined || replica.id !== message.to) return;
+        if (replica === undefined || replica.id !== message.to || deps.stoppedReplicas.ignores(replica, from)) return;
         return replica.transfers.receive(message.from, message.part);
       }
       case MessageTag.forward:
@@ -128,6 +132,8 @@ export class PeerEvents implements PeerLinksHandler {
         deps.map.fetchIfNewer(from, message.hints.mapVersion);
         deps.upgrade.onReport(from, message.hints.levels, message.hints.hashSeeds);
         return deps.hints.receive(from, message.hints);
+      case MessageTag.stopReports:
+        return deps.stopReports.receive(from, message.reports);
       case MessageTag.busy:
         return deps.busyNodes.receive(from, message.notice);
       case MessageTag.query:

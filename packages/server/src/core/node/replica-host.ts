@@ -2,6 +2,7 @@ import {
   assert,
   type GroupId,
   type Index,
+  index,
   type LargeRequestLimits,
   META_GROUP,
   type NodeId,
@@ -29,7 +30,13 @@ import {
 } from "../replication/cluster/index.ts";
 import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
-import { type HostingNode, type PendingRequest, Replica, SlotLoad } from "../replication/replica/index.ts";
+import {
+  FailureTracker,
+  type HostingNode,
+  type PendingRequest,
+  Replica,
+  SlotLoad,
+} from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -107,10 +114,14 @@ export class ReplicaHost implements HostingNode {
     this.#deps = deps;
   }
 
-  /** Starts a replica. `start` is the Raft state that was recovered from the log and the store. */
-  open(keyspace: Keyspace, start: GroupStart): void {
+  /** Starts a replica. `recovered` is the Raft state that was recovered from the log and the store. */
+  open(keyspace: Keyspace, recovered: GroupStart): void {
     const { replicas, persistQueues, raftEvents } = this.#deps;
-    const replica = new Replica(this, keyspace);
+    const failures = new FailureTracker({ ...this.#options, map: this.#deps.map }, recovered);
+    // The stored commit index can lag. A replica must reach its failed command even if its group cannot elect a leader.
+    const commit = index(Math.max(recovered.hardState.commit, failures.committed));
+    const start = { ...recovered, hardState: { ...recovered.hardState, commit } };
+    const replica = new Replica(this, keyspace, failures);
     // The Raft core reports the term only when it changes, so the initial term is set here.
     replica.term = start.hardState.term;
     const persistQueue = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {

@@ -9,7 +9,7 @@ import {
   type Slot,
 } from "../base/index.ts";
 import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
-import type { CommandSpec } from "../execution/commands/index.ts";
+import { type CommandSpec, type ErrorReply } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { membersOf } from "../replication/cluster/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
@@ -36,6 +36,7 @@ import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
 import { EventLoop } from "./event-loop.ts";
+import { type StoppedReplicas, type StopReports, wireFailedCommands } from "./failed-commands/index.ts";
 import { HistoryGuard } from "./history-guard.ts";
 import { KeyChangeLinks } from "./key-changes/index.ts";
 import { LogEvents } from "./log-events.ts";
@@ -82,6 +83,8 @@ export interface NodeComponents {
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
   readonly queries: PeerQueries;
+  readonly stopReports: StopReports;
+  readonly stoppedReplicas: StoppedReplicas;
   readonly host: ReplicaHost;
   readonly loop: EventLoop;
   readonly logEvents: LogEvents;
@@ -123,6 +126,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     map,
     replicas,
     persistQueues,
+    stoppedShards: new Map<GroupId, ErrorReply>(),
     warnings,
     exceptions: new ContainedExceptions(options),
     admission,
@@ -202,6 +206,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
     membership,
+    ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     queries: new PeerQueries({ ...base, upgrade }),
   };
   map.onChange((newer) => {

@@ -19,6 +19,11 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   recovering: ["critical", "If this lasts, run `sherd cluster recover` again."],
   "no-coordinator": ["notice", "This ends by itself once all nodes are running."],
   "replica-diverged": ["critical", "Keep this node's directory. Stop the node, export its data, and then replace it."],
+  "command-failed": ["warning", "Report the bug with the node's diagnostic log."],
+  "shard-stopped": [
+    "critical",
+    "Install a fixed release and run `sherd cluster resume`, or skip the command with `--skip`.",
+  ],
   "replica-stopped": ["critical", "Read the node's diagnostic log, remove the cause, and restart the node."],
   "replica-damaged": [
     "warning",

@@ -86,6 +86,12 @@ export const SHARDS: readonly MetricDefinition[] = [
   ),
   perReplica(
     "gauge",
+    "sherd_replica_failed_command",
+    "1 if the replica has stopped before a command that keeps failing. It keeps its data and votes, but serves no requests.",
+    ({ failedCommand }) => Number(failedCommand !== undefined),
+  ),
+  perReplica(
+    "gauge",
     "sherd_replica_damaged",
     "1 if the replica's rows are corrupt. Until it is rebuilt, it votes but serves no requests.",
     ({ damaged }) => Number(damaged !== undefined),

@@ -9,6 +9,8 @@
  *
  * This module does not know the contents of the files.
  */
+
+export { FileApplyMarker } from "./apply-marker.ts";
 export { openPlatformDisk } from "./disk.ts";
 export {
   type DirectoryLock,

@@ -265,7 +265,10 @@ export class CrossShardBatch {
       // The shard cannot store a reply in the client's session, so another copy of the write may still run. Only
       // CLUSTERDOWN tells the sender that the error concerns just this attempt.
       const fixedReply = request.clientSessionHeader === undefined ? request.fixedReply : undefined;
-      return this.#undoAndReply(fixedReply ?? shardDown(running.homeShard), false);
+      return this.#undoAndReply(
+        fixedReply ?? shards.stopErrorOf?.(running.homeShard) ?? shardDown(running.homeShard),
+        false,
+      );
     }
     if (request.fixedReply !== undefined) return this.#undoAndReply(request.fixedReply, true);
 
@@ -273,7 +276,7 @@ export class CrossShardBatch {
     if (running.downShard !== undefined) {
       coverageProbe("coordinator: request needs a shard that is down");
       this.rows.forgetUsesFrom(index);
-      return this.#undoAndReply(shardDown(running.downShard), false);
+      return this.#undoAndReply(shards.stopErrorOf?.(running.downShard) ?? shardDown(running.downShard), false);
     }
     if (running.hasMissed) {
       running.isPassSpeculative = true;

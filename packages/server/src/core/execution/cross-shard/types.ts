@@ -46,6 +46,8 @@ export interface Shards {
   shardOf(slot: Slot): GroupId;
   /** Whether the shard has stopped answering. Requests that need it fail, so that the other requests can run. */
   isDown(group: GroupId): boolean;
+  /** Returns the error for a shard that is down because it has stopped at a failed command. */
+  stopErrorOf?(group: GroupId): ErrorReply | undefined;
   /** Returns the shard's error if it has recently reported a nearly full disk. */
   diskFullError(group: GroupId): ErrorReply | undefined;
   /** Returns the seeds with which the slot's collections hash their elements. */

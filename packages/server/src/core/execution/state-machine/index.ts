@@ -33,7 +33,7 @@
  * nothing of Raft roles, and does not talk to clients.
  */
 
-export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
+export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows, LSNS_PER_ENTRY } from "./applied.ts";
 export { type ApplyResult, type CacheMiss, ENTRY_APPLIED } from "./apply-result.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 export {
@@ -44,6 +44,7 @@ export {
   SEQUENCE_AHEAD_MAX,
 } from "./client-sessions.ts";
 export * from "./cluster-snapshot-format.ts";
+export type { CommandGate, LoggedCommand } from "./command-gate.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export { Databases } from "./databases.ts";

@@ -8,6 +8,7 @@ import { type AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
+import { COMMAND_SKIPPED, type CommandGate, type LoggedCommand } from "./command-gate.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
@@ -24,6 +25,7 @@ import type { ReadyKeyTracker } from "./ready-keys.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
 import { ShardReader } from "./shard-reader.ts";
 import type { LockingBatch } from "./two-phase/locking-batch.ts";
+import { type BatchId } from "./two-phase/wire.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
 
 const NO_ENTRY = 0 as Index;
@@ -61,6 +63,8 @@ export class ShardStateMachine implements StateMachine {
   /** The index of the entry that is being applied, or NO_ENTRY between entries. */
   #openIndex: Index = NO_ENTRY;
   #hasNextCommand = false;
+  /** The current command passes through the guards, but does not run. */
+  #isSkipped = false;
   /** Exists from a command's first cache miss until the command completes. */
   #restarts: RestartTracker | undefined;
 
@@ -94,6 +98,11 @@ export class ShardStateMachine implements StateMachine {
 
   get lockingBatch(): LockingBatch | undefined {
     return this.#state.participant.lockingBatch;
+  }
+
+  get lastBatch(): BatchId {
+    const { lockingBatch, finished } = this.#state.participant;
+    return lockingBatch?.prepared === undefined ? finished : lockingBatch.id;
   }
 
   get allowsLeases(): boolean {
@@ -147,11 +156,23 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.prefetcher.rowsOf(entry.data, this.#locationOf(entry));
   }
 
+  commandAt(entry: Entry, position: number): LoggedCommand | undefined {
+    const decoder = new EntryDecoder();
+    decoder.open(entry.data, this.#locationOf(entry));
+    for (let at = 0; at <= position; at += 1) if (!decoder.next()) return undefined;
+    const { command } = decoder;
+    const staged = command.opcode === Opcode.runStaged ? this.#features.staging.stagedCommandOf(command) : undefined;
+    const { opcode, args } = staged ?? command;
+    const operation = Object.entries(Opcode).find(([, code]) => code === opcode)?.[0];
+    const name = operation ?? this.#commandOf(opcode)?.name.toUpperCase() ?? `opcode ${opcode}`;
+    return { opcode, name, slot: command.slot, args };
+  }
+
   provideKeyList(database: number, keys: readonly ScannedKey[]): void {
     this.#state.context.keyLists.set(database, keys);
   }
 
-  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): ApplyResult {
+  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean, gate?: CommandGate): ApplyResult {
     const { applied, context } = this.#state;
     if (this.#openIndex !== entry.index) this.#openEntry(entry);
     // `replies` is defined only on the replica that has proposed the entry. Only that replica sends the entry's
@@ -169,7 +190,7 @@ export class ShardStateMachine implements StateMachine {
         return { kind: "cacheMiss", rows: context.missingRows, databaseToList: undefined };
     }
     for (const feature of this.#entryFeatures) feature.beginEntry?.(nowMs);
-    const result = this.#applyCommands(entry, nowMs, replies, shouldYield);
+    const result = this.#applyCommands(entry, nowMs, replies, shouldYield, gate);
     this.#countExpired(replies);
     if (result !== ENTRY_APPLIED) return result;
     this.#openIndex = NO_ENTRY;
@@ -197,12 +218,16 @@ export class ShardStateMachine implements StateMachine {
     nowMs: number,
     replies: ReplySink | undefined,
     shouldYield?: () => boolean,
+    gate?: CommandGate,
   ): ApplyResult {
     const { applied, context, prefetcher } = this.#state;
     const decoder = this.#decoder;
     const runner = this.#runner;
     const { staging } = this.#features;
     for (let prefetchedLeft = 0; this.#hasNextCommand; prefetchedLeft -= 1) {
+      const verdict = gate === undefined ? "run" : gate(applied.lsn);
+      if (verdict === "stop") return YIELDED;
+      this.#isSkipped = verdict === "skip";
       // The keys of the next few commands are loaded into the CPU cache together, so that the memory accesses overlap.
       // `prefetchedLeft` is the number of those commands that have not run yet.
       if (prefetchedLeft <= 0) prefetchedLeft = prefetcher.warmCpuCacheForEntry(decoder);
@@ -289,7 +314,7 @@ export class ShardStateMachine implements StateMachine {
       reply = (guards[passed] as CommandGuard).before(command);
       if (reply !== undefined) break;
     }
-    reply ??= this.#dispatch(command, entry);
+    reply ??= this.#isSkipped ? COMMAND_SKIPPED : this.#dispatch(command, entry);
     if (reply === ABORTED) return reply;
     for (passed -= 1; passed >= 0; passed -= 1) (guards[passed] as CommandGuard).after(command, reply);
     return reply;

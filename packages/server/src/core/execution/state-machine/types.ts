@@ -8,6 +8,7 @@ import type { ApplyResult } from "./apply-result.ts";
 import type { ChangeObserver, WriterId } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
 import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
+import { type CommandGate, type LoggedCommand } from "./command-gate.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import { type Decisions } from "./features/decisions.ts";
@@ -17,6 +18,7 @@ import type { ReadyKeyTracker } from "./ready-keys.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 import { type LockingBatch } from "./two-phase/locking-batch.ts";
+import { type BatchId } from "./two-phase/wire.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
@@ -141,6 +143,8 @@ export interface StateMachine {
   readonly reads: StateReader;
   /** The cross-shard batch that holds locks in this shard. */
   readonly lockingBatch?: LockingBatch | undefined;
+  /** The latest cross-shard batch that this shard has prepared or finished. */
+  readonly lastBatch?: BatchId;
   /** The commit records. Only the coordinator's group stores them. */
   readonly decisions?: Decisions;
   /** What the leader needs to move slots to another shard. */
@@ -157,7 +161,9 @@ export interface StateMachine {
    * `applied` tells how far an incomplete entry has got. Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded,
    * and the caller must then stop the replica.
    */
-  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean): ApplyResult;
+  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean, gate?: CommandGate): ApplyResult;
+  /** Decodes the command at this position of the entry that is applied next. Only shards have this. */
+  commandAt?(entry: Entry, position: number): LoggedCommand | undefined;
   /**
    * The keys must be those of the current state. They are dropped when the command is done. The caller may stop reading
    * once `longKeyBytesOf(keys)` exceeds LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.

@@ -4,6 +4,7 @@ import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../../execution/state-machine/index.ts";
 import {
   admitNode,
+  type ClusterMap,
   type ClusterSettings,
   EDIT_MAP,
   encodeMapEdit,
@@ -82,6 +83,10 @@ export class MapChanges {
 
   reshard(request: ReshardRequest, complete: ReshardCompletion): void {
     this.#operatorChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
+  }
+
+  edit(make: (map: ClusterMap) => MapEdit | string | undefined, complete: (reply: Reply) => void): void {
+    this.#operatorChanges.edit(make, complete);
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {

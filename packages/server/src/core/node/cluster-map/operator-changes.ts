@@ -162,6 +162,16 @@ export class OperatorChanges {
     this.#start(plan, true, (reply) => complete(reply, moves));
   }
 
+  /** Completes like `changeSettings`. `make` returns the edit, the reason why it is refused, or undefined if it is made. */
+  edit(make: (map: ClusterMap) => MapEdit | string | undefined, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const edit = make(map);
+      if (typeof edit === "string") return err(edit);
+      return edit === undefined ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
+    };
+    this.#start(plan, true, complete);
+  }
+
   cancelReshard(complete: (reply: Reply) => void): void {
     const plan: Plan = ({ reshard, version }) =>
       reshard === undefined ? OK : (on) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, on);

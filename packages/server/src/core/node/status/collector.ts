@@ -64,6 +64,7 @@ interface CollectorDependencies {
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
   readonly routing: Routing;
+  readonly stoppedShards: NonNullable<NodeObservations["stoppedShards"]>;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
@@ -141,6 +142,7 @@ export class StatusCollector {
       })),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
       leaderlessGroups: this.#leaderlessGroups(),
+      stoppedShards: this.#deps.stoppedShards,
       awaitsCoordinator:
         coordinatorOf(map.current) === undefined &&
         upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
@@ -189,6 +191,8 @@ export class StatusCollector {
       keys: stateMachine.keyspace.keys,
       behind: catchUp.entriesBehind(replica),
       stopped: replica.stopped?.message,
+      failedCommand: replica.commandStop?.failed,
+      holdsWal: replica.commandStop !== undefined && log.exceedsRetention(group),
       hasDiverged: replica.hasDiverged,
       damaged: replica.corruption?.message,
       isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),

@@ -14,6 +14,7 @@ import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
 import type { ClockState } from "../../replication/leadership/index.ts";
+import { type FailedCommand } from "../../replication/replica/index.ts";
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
@@ -52,6 +53,8 @@ export interface NodeObservations {
   readonly replicas: readonly ReplicaState[];
   /** The groups whose leader is unknown or unreachable. Includes the meta group only if it has a replica here. */
   readonly leaderlessGroups: readonly GroupId[];
+  /** The groups that no reachable replica can serve because of a failed command, each with the error for clients. */
+  readonly stoppedShards?: ReadonlyMap<GroupId, { readonly text: string }>;
   /** True in a new cluster until the map has the coordinator's shard, which is added without an operator. */
   readonly awaitsCoordinator: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
@@ -153,11 +156,15 @@ export interface GroupStatus {
   readonly stopped: string | undefined;
   /** The corruption that was found in the replica's rows, if any. Such a replica votes but serves no requests. */
   readonly damaged: string | undefined;
+  /** The command before which the replica has stopped, if any. The replica keeps its data and votes, but does not serve. */
+  readonly failedCommand?: FailedCommand | undefined;
 }
 
 export interface ReplicaState extends GroupStatus {
   /** See `Replica.hasDiverged`. */
   readonly hasDiverged?: boolean;
+  /** The replica has stopped at a command, and has so many later entries that the WAL cannot be truncated. */
+  readonly holdsWal?: boolean;
   readonly isCoordinator: boolean;
   /** True if the replica is still a learner, or has not caught up with its leader. */
   readonly isCatchingUp: boolean;
@@ -197,6 +204,8 @@ export interface Problem {
     | "no-coordinator"
     | "replica-stopped"
     | "replica-diverged"
+    | "command-failed"
+    | "shard-stopped"
     | "replica-damaged"
     | "catching-up"
     | "behind"

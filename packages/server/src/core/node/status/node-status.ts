@@ -58,7 +58,22 @@ function toLevelsStatus(levels: NodeLevels): LevelsStatus {
 function toGroupStatus(state: ReplicaState): GroupStatus {
   const { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged } =
     state;
-  return { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged };
+  return {
+    group,
+    replica,
+    role,
+    term,
+    level,
+    leader,
+    applied,
+    commit,
+    lastIndex,
+    keys,
+    behind,
+    stopped,
+    damaged,
+    ...(state.failedCommand && { failedCommand: state.failedCommand }),
+  };
 }
 
 /** Returns the statistics that both `NodeStatus` and `INFO sherd` show. */

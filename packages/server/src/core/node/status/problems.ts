@@ -42,9 +42,11 @@ export function findProblems(node: NodeObservations): Problem[] {
       "the current cluster map is not known yet: a majority of the nodes that replicate it must be reachable",
     );
   }
-  if (node.leaderlessGroups.length > 0) {
-    const unready = node.leaderlessGroups.some((group) => affectsReadiness(node.map, group));
-    add("no-leader", unready, `no leader can be reached for ${describeGroups(node.map, node.leaderlessGroups)}`);
+  problems.push(...failedCommandProblems(node));
+  const leaderless = node.leaderlessGroups.filter((group) => node.stoppedShards?.has(group) !== true);
+  if (leaderless.length > 0) {
+    const unready = leaderless.some((group) => affectsReadiness(node.map, group));
+    add("no-leader", unready, `no leader can be reached for ${describeGroups(node.map, leaderless)}`);
   }
   if (node.awaitsCoordinator && !problems.some(({ unready }) => unready)) {
     add("no-coordinator", true, "the new cluster is still creating its coordinator");
@@ -74,9 +76,30 @@ function affectsReadiness(map: ClusterMap, group: GroupId): boolean {
   return group === coordinatorOf(map) || map.slotlessShards?.some((shard) => shard.group === group) !== true;
 }
 
+/**
+ * A stopped shard makes no node unready. It affects all nodes alike, so a load balancer would drop them all, and a rolling
+ * restart could not install the fix.
+ */
+function failedCommandProblems({ map, replicas, stoppedShards }: NodeObservations): Problem[] {
+  const errors = [...(stoppedShards?.values() ?? [])];
+  const problems = errors.map(({ text }): Problem => ({ kind: "shard-stopped", unready: false, text }));
+  for (const { group, failedCommand, holdsWal } of replicas) {
+    if (failedCommand === undefined) continue;
+    const { command, lsn, error } = failedCommand;
+    const isShardStopped = stoppedShards?.has(group) === true;
+    const outlook = isShardStopped ? "keeps its data" : "is rebuilt once a leader has applied the command";
+    const growth =
+      holdsWal === true ? "; its entries keep the write-ahead log from being truncated, so the disk fills up" : "";
+    const text = `the replica of ${describeGroups(map, [group])} has stopped before ${command} at LSN ${lsn} (${error}), and ${outlook}${growth}`;
+    // A rolling restart must wait for the rebuild, or it could stop the only replica that serves.
+    problems.push({ kind: "command-failed", unready: !isShardStopped, text });
+  }
+  return problems;
+}
+
 /** Replicas that are stopped or have no leader are left out, because they are reported as such. */
 function lagProblems(node: NodeObservations): Problem[] {
-  const leaderless = new Set(node.leaderlessGroups);
+  const leaderless = new Set([...node.leaderlessGroups, ...(node.stoppedShards?.keys() ?? [])]);
   const running = node.replicas.filter(({ group, stopped }) => stopped === undefined && !leaderless.has(group));
   const entries = running.reduce((sum, { behind }) => sum + behind, 0);
   const lag = entries === 0 ? "" : `: ${entries} ${entries === 1 ? "entry" : "entries"} behind`;

@@ -37,7 +37,7 @@ export {
   mayTakePlannedId,
   wipedNodesMax,
 } from "./join.ts";
-export { fromJson } from "./json.ts";
+export { fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
@@ -75,6 +75,8 @@ export { OUTDATED } from "./outdated.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, hasOrderedPipelines, NEW_CLUSTER_SETTINGS } from "./settings.ts";
+export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";
+export type { CommandSkip } from "./types.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

@@ -1,31 +1,12 @@
 /** Validates a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
 
 import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
-import { isCount } from "./json.ts";
+import { type Check, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
 import { areSettings } from "./settings.ts";
 import type { ClusterMap, ShardInfo } from "./types.ts";
 import { isUserList } from "./users.ts";
-
-type Check = (value: unknown) => boolean;
-
-const isText: Check = (value) => typeof value === "string";
-const optional =
-  (check: Check): Check =>
-  (value) =>
-    value === undefined || check(value);
-const listOf =
-  (check: Check): Check =>
-  (value) =>
-    Array.isArray(value) && value.every((one) => check(one));
-/** Further fields are allowed. */
-const objectWith =
-  (fields: Readonly<Record<string, Check>>): Check =>
-  (value) =>
-    typeof value === "object" &&
-    value !== null &&
-    Object.entries(fields).every(([name, check]) => check((value as Record<string, unknown>)[name]));
 
 const hasBounds = objectWith({ from: isCount, to: isCount });
 const isRange: Check = (value) =>
@@ -38,6 +19,18 @@ const areShards = listOf(
     replicas: areReplicas,
     epoch: isCount,
     creation: optional(objectWith({ version: isCount, voters: listOf(isCount), level: isCount })),
+  }),
+);
+
+export const areSkips: Check = listOf(
+  objectWith({
+    id: isCount,
+    group: isCount,
+    lsn: isCount,
+    state: (state) => state === "fencing" || state === "decided" || state === "refused",
+    kept: listOf(objectWith({ replica: isCount, lastIndex: isCount })),
+    fenced: listOf(isCount),
+    reason: optional(isText),
   }),
 );
 
@@ -62,6 +55,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   users: objectWith({ users: optional(objectWith({ version: Number.isSafeInteger, list: isUserList })) }),
   members: objectWith({ membership: optional(isMembership) }),
   settings: objectWith({ settings: optional(areSettings) }),
+  "skipped commands": objectWith({ skips: optional(areSkips) }),
   "a recovery": objectWith({
     recovery: optional(
       objectWith({

@@ -5,17 +5,26 @@ import {
   type Level,
   type NodeId,
   replicaId,
+  rulesAt,
   utf8Bytes,
 } from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
+import { areSkips } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { zonePeersOf } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
-import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo, type SlotAssignment } from "./types.ts";
+import {
+  type ClusterMap,
+  type CommandSkip,
+  type OwnedSlots,
+  type ReshardPlan,
+  type ShardInfo,
+  type SlotAssignment,
+} from "./types.ts";
 
 /** The log operation of the meta group whose argument is a `MapEdit`. */
 export const EDIT_MAP: CommandSpec = defineInternalCommand({
@@ -48,6 +57,8 @@ export interface MapEdit {
   readonly removeShard?: GroupId;
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
+  /** Replaces the list of skipped commands. */
+  readonly skips?: readonly CommandSkip[];
   /** Records a backup. */
   readonly lastBackupAtMs?: number;
 }
@@ -130,6 +141,7 @@ export function editMap(
   return {
     ...grown,
     version,
+    ...(edit.skips !== undefined && rulesAt(level).skipsFailedCommands && { skips: edit.skips }),
     ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
@@ -193,6 +205,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
+  if ("skips" in plain && !areSkips(plain.skips)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs)) return undefined;
   if (reshard !== undefined && reshard !== null && !isReshardPlan(reshard)) return undefined;
   if (!Number.isSafeInteger(expected) || (newShard !== undefined && !isNewShard(newShard))) return undefined;

@@ -36,6 +36,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       reshard: map.reshard,
       lastRemoval: map.lastRemoval,
       recovery: map.recovery,
+      skips: map.skips,
       coordinator: map.coordinator,
       settings: map.settings,
       lastBackupAtMs: map.lastBackupAtMs,
@@ -84,6 +85,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       lastRemoval: plain.lastRemoval,
       lastBackupAtMs: plain.lastBackupAtMs,
       recovery: plain.recovery,
+      skips: plain.skips,
     }),
   };
 }

@@ -172,6 +172,25 @@ export interface Recovery {
   readonly emptied: readonly SlotRange[];
 }
 
+/** An operator's request to skip a command at which a shard has stopped (docs/inside/failed-commands.md). */
+export interface CommandSkip {
+  /** The version of the map on which the request was based. It identifies the request. */
+  readonly id: number;
+  readonly group: GroupId;
+  readonly lsn: number;
+  /**
+   * - `fencing`: the kept replicas ignore all Raft messages, so that the group cannot have a leader.
+   * - `decided`: every replica skips the command. This is final.
+   * - `refused`: the request has had no effect, for the given `reason`.
+   */
+  readonly state: "fencing" | "decided" | "refused";
+  /** The quorum that has stopped at the command, and where each log ended at the time of the request. */
+  readonly kept: readonly { readonly replica: ReplicaId; readonly lastIndex: number }[];
+  /** The other replicas at the time of the decision. They may have applied the command, and are rebuilt. */
+  readonly fenced: readonly ReplicaId[];
+  readonly reason?: string | undefined;
+}
+
 /** The cluster map. It is immutable: a change produces a new map with a higher version. */
 export interface ClusterMap {
   readonly clusterId: ClusterId;
@@ -199,6 +218,8 @@ export interface ClusterMap {
   /** Undefined until a shard has been removed. */
   readonly lastRemoval?: ShardRemoval | undefined;
   readonly recovery?: Recovery | undefined;
+  /** Oldest first. Undefined until an operator asks to skip a command, which needs format level 4. */
+  readonly skips?: readonly CommandSkip[] | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */

@@ -13,6 +13,7 @@ import type { PendingRequest, Replica } from "../replica/index.ts";
 import { type AttemptOutcome, BatchAttempt } from "./batch-attempt.ts";
 import type { BatchLoopServices } from "./batch-loop-services.ts";
 import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
+import { CommitBarrier } from "./commit-barrier.ts";
 import { CommitProposal } from "./commit-proposal.ts";
 import { MapUpdater } from "./map-updater.ts";
 import { Participants } from "./participants.ts";
@@ -41,12 +42,13 @@ const commitFailed = ({ text }: ErrorReply): ErrorReply =>
 
 /**
  * The coordinator's work during one Raft term: it takes the waiting requests as a batch, runs and commits the batch,
- * and repeats. Two more tasks run beside that loop, one to move slots and one to take cluster snapshots.
+ * and repeats. Other tasks run beside that loop, such as moving slots and taking cluster snapshots.
  */
 export class BatchLoop {
   readonly replica: Replica;
   readonly term: number;
   readonly mover: SlotMover;
+  readonly barrier: CommitBarrier;
   readonly #deps: CoordinatorDependencies;
   readonly #counts: CoordinatorCounts;
   readonly #queue: RequestQueue;
@@ -108,7 +110,8 @@ export class BatchLoop {
     this.#mapUpdater = new MapUpdater(services);
     this.mover = new SlotMover(services, this.#mapUpdater);
     this.#clusterSnapshots = new ClusterSnapshotTaker(services);
-    this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run()].map(
+    this.barrier = new CommitBarrier(services);
+    this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run(), this.barrier.run()].map(
       (task) => new TaskRunner(env, task),
     );
   }

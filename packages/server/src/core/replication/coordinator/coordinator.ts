@@ -1,5 +1,5 @@
 import { assert, type GroupId } from "../../base/index.ts";
-import { isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
+import { type BatchId, isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
@@ -54,6 +54,15 @@ export class Coordinator {
   submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     assert(this.#loop !== undefined, "requests are submitted only to a running coordinator");
     this.#loop.submit({ request, args, arrivedMs });
+  }
+
+  /**
+   * Returns the shard's last committed batch, once all batches have ended that began before the first call with this
+   * `id`. Returns undefined until then, and on a node that is not the coordinator.
+   */
+  settledCommitOf(group: GroupId, id: number): BatchId | undefined {
+    const loop = this.#loop;
+    return loop?.barrier.hasPassed(id) === true ? loop.replica.stateMachine.decisions?.lastCommitOf(group) : undefined;
   }
 
   /** Must be called when a replica's role or term has changed, before its waiting requests are routed again. */

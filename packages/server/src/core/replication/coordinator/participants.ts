@@ -203,6 +203,12 @@ export class Participants implements Shards {
     return this.#byGroup.get(group)?.isDown ?? true;
   }
 
+  stopErrorOf(group: GroupId): ErrorReply | undefined {
+    const { stoppedShards } = this.#deps;
+    // The meta group stands for the unknown owner of a slot, and a stopped shard cannot report its slots.
+    return group === META_GROUP ? stoppedShards?.values().next().value : stoppedShards?.get(group);
+  }
+
   /** A request fails if it needs a slot without a known owner, so the seeds do not matter then. */
   seedsOf(slot: Slot): readonly [number, number] {
     return this.table.claimOf(slot)?.seeds ?? [0, 0];

@@ -1,6 +1,6 @@
 import type { GroupId, RateLimitedLog, Slot } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
-import { type Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
@@ -8,6 +8,8 @@ import type { MoveLimits, PendingRequest, Replica, Request } from "../replica/in
 
 /** What the coordinator needs of its node. */
 export interface CoordinatorDependencies {
+  /** The replies for the shards that have stopped at a failed command. */
+  readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
   readonly env: Env;
   readonly clock: Clock;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };

@@ -27,6 +27,7 @@ import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts"
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
+import { decodeStopReports, type StopReport } from "./stop-reports.ts";
 import { MessageTag } from "./tags.ts";
 
 /**
@@ -108,6 +109,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
   | { readonly tag: typeof MessageTag.mapRequest }
+  | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
   | { readonly tag: typeof MessageTag.busy; readonly notice: BusyNotice }
@@ -128,6 +130,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       const group = groupId(input.u32());
       return { tag, group, from: replicaId(input.u64()), to: replicaId(input.u64()), part: input.block() };
     }
+    case MessageTag.stopReports:
+      return { tag, reports: decodeStopReports(input.take(input.remaining)) };
     case MessageTag.forward:
       return { tag, forward: decodeForward(input) };
     case MessageTag.forwardReply:

@@ -16,6 +16,7 @@ export const MessageTag = {
   replyPull: 40,
   replyPiece: 41,
   busy: 50,
+  stopReports: 70,
   query: 90,
   queryReply: 91,
   feedPoll: 60,

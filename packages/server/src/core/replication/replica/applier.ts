@@ -1,8 +1,9 @@
-import { assert, coverageProbe, type Index, index as toIndex } from "../../base/index.ts";
+import { assert, coverageProbe, type Index, SherdError, index as toIndex } from "../../base/index.ts";
 import type { CacheMiss, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
+import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import type { Proposal } from "./proposal-builder.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
@@ -10,13 +11,19 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 /** Fetching this many rows from the engine takes longer than one tick. */
 const LONG_FETCH_ROWS = 4_096;
 
+export interface ApplyingReplica extends ReplicaView {
+  readonly failures: FailureTracker;
+}
+
 /**
  * Applies committed entries to one state machine, command by command. The work is done in time slices, so that it does
  * not block the event loop.
  */
 export class Applier {
+  /** Set when the next command has failed too often. Nothing is applied until the owner clears it. */
+  stop: CommandStop | undefined;
   readonly #node: NodeServices;
-  readonly #replica: ReplicaView;
+  readonly #replica: ApplyingReplica;
   readonly #keyspace: Keyspace;
   readonly #stateMachine: StateMachine;
   readonly #proposals: Proposals;
@@ -35,7 +42,7 @@ export class Applier {
 
   constructor(
     node: NodeServices,
-    replica: ReplicaView,
+    replica: ApplyingReplica,
     keyspace: Keyspace,
     stateMachine: StateMachine,
     proposals: Proposals,
@@ -65,7 +72,7 @@ export class Applier {
 
   /** Starts to fetch the rows of an entry that is not committed yet. It does so only after recent cache misses. */
   prefetch(entry: Entry): void {
-    this.#queue.prefetch(entry);
+    if (this.stop === undefined) this.#queue.prefetch(entry);
   }
 
   push(entries: readonly Entry[]): void {
@@ -106,7 +113,7 @@ export class Applier {
    * cannot be decoded.
    */
   run(): boolean {
-    if (this.#queue.length === 0) return false;
+    if (this.#queue.length === 0 || this.stop !== undefined) return false;
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
     this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
@@ -132,6 +139,8 @@ export class Applier {
       if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
+      this.stop = this.#replica.failures.stopIn(entry, this.#stateMachine);
+      if (this.stop !== undefined) return false;
       // After an election, the previous leader may still serve reads under its lease. Those reads would miss a write
       // that this replica applies and acknowledges now.
       if (this.#replica.lease.delaysApplying) {
@@ -179,8 +188,10 @@ export class Applier {
   #applyCommands(entry: Entry): boolean {
     const { applied } = this.#stateMachine;
     const { commandsApplied } = applied;
+    const { failures } = this.#replica;
+    const gate = failures.beginApply(entry, this.#stateMachine);
     try {
-      const result = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver);
+      const result = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver, gate);
       this.#isInLongCommand = false;
       if (result.kind === "applied") return true;
       const hasFinishedCommands = applied.commandsApplied > commandsApplied;
@@ -191,7 +202,11 @@ export class Applier {
       // A suspended command counts as long once it has had a whole time slice to itself.
       if (result.kind === "suspended" && !hasFinishedCommands) this.#isInLongCommand = true;
       return false;
+    } catch (error) {
+      if (error instanceof SherdError) throw error;
+      return failures.fail(entry, this.#stateMachine, error);
     } finally {
+      failures.endApply(entry);
       // This call tells the store that no command is half done, so that a flush may begin. It is in `finally` because
       // `apply` can throw at an undecodable command after it has applied earlier ones.
       if (applied.commandsApplied > commandsApplied) this.#keyspace.setAppliedIndex(applied.index);

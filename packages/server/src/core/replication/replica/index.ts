@@ -23,6 +23,7 @@
  * - An expensive read waits for admission control after its ReadIndex round. After the wait, the read can only see
  *   newer data, so the read stays linearizable.
  * - Entries are applied in order, command by command. A command runs when the rows that it needs are in memory.
+ * - An exception while a command is applied ends the process before any reply or flush. `FailureTracker` records it.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
  * - When the leader builds an entry, it limits how much memory and work applying that entry will take.
  *
@@ -31,7 +32,17 @@
  */
 
 export { readAllKeys } from "./all-keys.ts";
+export {
+  type ApplyFailure,
+  applyFailuresFileOf,
+  entryIndexOf,
+  FAILURES_BEFORE_STOP,
+  type FailedCommand,
+  readApplyFailures,
+  stopsReplica,
+} from "./apply-failures.ts";
 export { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
+export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { PendingRead } from "./pending-read.ts";

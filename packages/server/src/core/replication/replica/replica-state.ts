@@ -7,10 +7,10 @@ import {
   walKeptAfter,
 } from "../../execution/state-machine/index.ts";
 import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
-import { Applier } from "./applier.ts";
+import { Applier, type ApplyingReplica } from "./applier.ts";
 import { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
-import type { NodeServices, ReplicaView } from "./types.ts";
+import type { NodeServices } from "./types.ts";
 
 /** What the state reports to its replica. */
 export interface StateEvents {
@@ -38,11 +38,16 @@ export class ReplicaState implements KeyspaceOwner {
   #frozenLogTimeMs = 0;
   #jobs: readonly LeaderJob[];
   readonly #node: NodeServices;
-  readonly #replica: ReplicaView & StateEvents;
+  readonly #replica: ApplyingReplica & StateEvents;
   readonly #requests: ReplicaRequests;
 
   /** The caller must call `attach` as soon as `replica` refers to this state. */
-  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, keyspace: Keyspace) {
+  constructor(
+    node: NodeServices,
+    replica: ApplyingReplica & StateEvents,
+    requests: ReplicaRequests,
+    keyspace: Keyspace,
+  ) {
     this.#node = node;
     this.#replica = replica;
     this.#requests = requests;

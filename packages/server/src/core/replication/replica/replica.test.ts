@@ -25,6 +25,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../../raft/index.ts";
 import { type Keyspace, type KeyspaceOwner } from "../../storage/store/index.ts";
+import { FailureTracker } from "./failure-tracker.ts";
 import { ENTRY_BYTES_TARGET } from "./proposal-builder.ts";
 import { type HostingNode, Replica } from "./replica.ts";
 import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
@@ -70,7 +71,9 @@ class World {
       setOwner: (owner: KeyspaceOwner) => (this.owner = owner),
       setAppliedIndex: () => {},
     };
-    this.replica = new Replica(this.#dependencies(), keyspace as unknown as Keyspace);
+    const services = { disk: { readFile: () => undefined }, map: { current: {} } };
+    const failures = new FailureTracker(services as never, { ...keyspace, last: index(0), entries: [] });
+    this.replica = new Replica(this.#dependencies(), keyspace as unknown as Keyspace, failures);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
   }
 

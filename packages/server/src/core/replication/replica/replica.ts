@@ -13,6 +13,7 @@ import type { AppliedState, StateMachine } from "../../execution/state-machine/i
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
+import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -39,6 +40,9 @@ export class Replica implements ReplicaView, StateEvents {
   readonly requests: ReplicaRequests;
   readonly transfers: SnapshotTransfers;
   readonly lease: ReadLease;
+  readonly failures: FailureTracker;
+  /** The size of the committed entries that have arrived since the replica stopped at a command. They stay in memory. */
+  backlogBytes = 0;
   role: Role = Role.follower;
   leader: ReplicaId = NO_REPLICA;
   term: Term = toTerm(0);
@@ -67,8 +71,9 @@ export class Replica implements ReplicaView, StateEvents {
   /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
   #changeProposalId: number | undefined;
 
-  constructor(node: HostingNode, keyspace: Keyspace) {
+  constructor(node: HostingNode, keyspace: Keyspace, failures: FailureTracker) {
     this.#node = node;
+    this.failures = failures;
     this.group = keyspace.group;
     this.id = keyspace.replica;
     this.lease = new ReadLease(node, this);
@@ -99,6 +104,11 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.durable;
   }
 
+  /** The applied index up to which the rows are in SSTables, so that no restart applies those entries again. */
+  get releasable(): Index {
+    return this.#state.releasable;
+  }
+
   get keys(): number {
     return this.stateMachine.keyspace.keys;
   }
@@ -111,9 +121,14 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.keyspace.corruption;
   }
 
+  /** The command before which the replica waits, because it has failed too often. The replica keeps its data and votes. */
+  get commandStop(): CommandStop | undefined {
+    return this.stopped === undefined ? this.#state.applier.stop : undefined;
+  }
+
   /** The replica is neither stopped nor corrupt, so it may serve requests. */
   get serves(): boolean {
-    return this.stopped === undefined && this.corruption === undefined;
+    return this.stopped === undefined && this.corruption === undefined && this.#state.applier.stop === undefined;
   }
 
   /** The replica has stopped because it has committed entries that its leader lacks. Its data must be kept. */
@@ -166,7 +181,7 @@ export class Replica implements ReplicaView, StateEvents {
    * messages have been sent. Returns true if the time slice ended before all entries were applied.
    */
   applyAndServe(): boolean {
-    if (this.stopped !== undefined) return false;
+    if (this.stopped !== undefined || this.commandStop !== undefined) return false;
     const before = this.applied;
     const wasInDoubt = !this.leads && this.requests.hasWritesInDoubt;
     let isOutOfTime = false;
@@ -181,6 +196,7 @@ export class Replica implements ReplicaView, StateEvents {
       this.#node.admission.foregroundLoad.entries += this.applied - before;
       this.#node.raft.applied(this.group, this.applied);
     }
+    if (this.#state.applier.stop !== undefined) this.#stopAtCommand();
     if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.onWritesResolved(this);
     this.requests.serveReads(this.applied);
     return isOutOfTime;
@@ -190,6 +206,7 @@ export class Replica implements ReplicaView, StateEvents {
   tick(nowMs: number, timeoutExtensionMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
+    this.failures.forgetThrough(this.applied);
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
@@ -254,11 +271,15 @@ export class Replica implements ReplicaView, StateEvents {
     const { applier } = this.#state;
     if (ready.hardState !== undefined) this.committed = ready.hardState.commit;
     if (ready.snapshot !== undefined) applier.discardForSnapshot();
-    for (const entry of ready.entries) applier.prefetch(entry);
+    for (const entry of ready.entries) {
+      this.failures.onAppended(entry);
+      applier.prefetch(entry);
+    }
   }
 
   onCommitted(entries: readonly Entry[]): void {
     this.#state.applier.push(entries);
+    if (this.commandStop !== undefined) for (const { data } of entries) this.backlogBytes += data.length;
     this.wake();
   }
 
@@ -294,7 +315,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
   replaceKeyspace(keyspace: Keyspace): void {
-    const wasVoteOnly = this.corruption !== undefined;
+    const wasVoteOnly = this.corruption !== undefined || this.commandStop !== undefined;
     const { proposals } = this.requests;
     this.#state.close();
     if (proposals.inLogCount > 0) coverageProbe("replica: snapshot hides the outcome of a proposal");
@@ -328,7 +349,26 @@ export class Replica implements ReplicaView, StateEvents {
   #becomeVoteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
     this.#node.env.log("error", "a replica is corrupt: it votes, but does not serve", { group, code, detail, advice });
+    this.failures.forgetThrough(Number.POSITIVE_INFINITY);
     this.#node.raft.setVoteOnly(group, true);
+  }
+
+  #stopAtCommand(): void {
+    coverageProbe("failed command: replica stopped");
+    this.backlogBytes = 0;
+    this.#node.raft.setVoteOnly(this.group, true);
+    this.transfers.stopSending();
+    this.#state.stopJobs();
+    this.#rerouteAll();
+  }
+
+  /** Makes one more attempt at the command of `commandStop`, or skips it if the cluster map says so. */
+  resume({ record }: CommandStop): void {
+    this.failures.allowRetry(record);
+    this.#state.applier.stop = undefined;
+    this.#node.raft.setVoteOnly(this.group, false);
+    this.#node.roleChanged(this);
+    this.wake();
   }
 
   /**
@@ -352,6 +392,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The replica has been removed from its group for good. */
   leave(): void {
+    this.failures.forgetThrough(Number.POSITIVE_INFINITY);
     this.#node.env.log("info", "replica removed", { group: this.group, replica: this.id });
     if (this.stopped === undefined) this.#close(new SherdError("SHERD_REPLICA_REMOVED", `Group ${this.group}.`));
   }

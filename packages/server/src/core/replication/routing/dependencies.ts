@@ -1,7 +1,7 @@
 import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
-import { type ExceptionHandler } from "../../execution/commands/index.ts";
+import { type ErrorReply, type ExceptionHandler } from "../../execution/commands/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward } from "../messages/index.ts";
@@ -19,6 +19,8 @@ export interface RoutingDependencies {
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader">;
+  /** The replies for the shards that have stopped at a failed command. */
+  readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
   readonly eligibility: Pick<LeaderEligibility, "diskFull">;
   readonly log: { hasRoomFor(bytes: number): boolean };
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;

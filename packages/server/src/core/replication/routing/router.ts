@@ -221,6 +221,11 @@ export class Router {
   #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const replica = this.#dependencies.replicas.get(group);
     const role = this.#roleOf(replica);
+    const stopError = role === "leader" ? undefined : this.#dependencies.stoppedShards?.get(group);
+    if (stopError !== undefined) {
+      refuse(request, stopError);
+      return true;
+    }
     const route = ROUTES[this.#kindOf(group, request)][role];
     switch (route) {
       case "local":
@@ -348,7 +353,10 @@ export class Router {
 }
 
 const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
-  noEffectError("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? ""}`);
+  noEffectError(
+    "CLUSTERDOWN",
+    `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? "A command keeps failing (SHERD_APPLY_FAILED)."}`,
+  );
 
 /**
  * Whether the request is a write that needs a higher format level than the shard has. A replica that runs an older

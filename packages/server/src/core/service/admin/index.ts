@@ -24,6 +24,7 @@ import { memoryHandlers } from "./memory.ts";
 import { operationsHandlers } from "./operations.ts";
 import { recoverHandlers } from "./recover.ts";
 import { reshardHandlers } from "./reshard.ts";
+import { resumeHandlers } from "./resume.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
@@ -46,6 +47,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...operationsHandlers(sources),
   ...recoverHandlers(sources),
   ...reshardHandlers(sources.node),
+  ...resumeHandlers(sources),
   ...sentinelHandlers(sources),
 });
 export type { RdbJob, RemoteResult, RemoteServer, Transfers } from "./transfers.ts";

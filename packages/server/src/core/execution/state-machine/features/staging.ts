@@ -83,6 +83,13 @@ export class StagingFeature implements ShardFeature<Operation> {
     this.#running = command;
   }
 
+  /** Returns the command that a `runStaged` operation would run, without changing anything. */
+  stagedCommandOf({ args }: DecodedCommand): Pick<DecodedCommand, "opcode" | "args"> | undefined {
+    const staged = this.#stagedWithId(args[0] as Uint8Array);
+    const isComplete = staged !== undefined && staged.receivedBytes >= staged.bytes.length;
+    return isComplete ? decodeAssembledCommand(staged.bytes) : undefined;
+  }
+
   /** The apply loop calls this after every command. The parts stay until then, because the command may restart. */
   commandDone(): void {
     if (this.#running === undefined) return;

@@ -394,6 +394,8 @@ export class FakeNode implements NodeApi {
   }
 
   readonly recovery = undefined as never;
+  readonly retryCommand = undefined as never;
+  readonly skipCommand = undefined as never;
 
   finishUpgrade(without: readonly string[]): string | undefined {
     this.finished.push(without);
