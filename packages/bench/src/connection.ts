@@ -115,6 +115,8 @@ class FakeNode {
       reshard: () => undefined,
       cancelReshard: () => undefined,
       finishUpgrade: () => undefined,
+      retryCommand: () => undefined,
+      skipCommand: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),
     };
   }

@@ -258,6 +258,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  "failed-commands": {
+    what: "a command throws or kills its process on some or all replicas, and the operator retries or skips it",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.3,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

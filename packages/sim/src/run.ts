@@ -12,6 +12,7 @@ import {
 } from "./checkers/index.ts";
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
+import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
@@ -112,6 +113,7 @@ export function runSeed(options: RunOptions): RunResult {
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
+    if (options.profile === FAILED_COMMANDS) return runScripted(options, playFailedCommands);
     if (options.profile === WRONG_CLOCKS) return runScripted(options, playWrongClocks);
     return options.profile === LOST_QUORUM ? runScripted(options, playLostQuorum) : new Run(options).result();
   } finally {

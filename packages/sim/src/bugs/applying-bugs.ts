@@ -41,13 +41,13 @@ export const versionOfEntry: Sabotage = {
 
 /** A command is rejected after a cache miss, but succeeds on replicas that had its rows in memory. */
 export const rejectedOnCacheMiss: Sabotage = {
-  commands: (commandOf, wallMs) => {
+  commands: (commandOf, wallMs, at) => {
     let missed = 0;
     return changed((run) => (context, slot, args) => {
       if (missed === context.version) return errorReply("ERR", "too many rows");
       const reply = runHandler(run, context, slot, args);
       missed = reply === ABORTED ? context.version : 0;
       return reply === ABORTED ? abortCommand() : reply;
-    })(commandOf, wallMs);
+    })(commandOf, wallMs, at);
   },
 };

@@ -6,6 +6,7 @@ import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
+import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
@@ -485,6 +486,7 @@ export const bugs: readonly Bug[] = [
   ...moveBugs,
   ...clockBugs,
   ...throwingRequestBugs,
+  ...failedCommandBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

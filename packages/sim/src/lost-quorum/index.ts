@@ -9,5 +9,8 @@
  * - The recovery ends although the command is interrupted and survivors crash. Afterwards the lost nodes are refused, every
  *   slot has one owner, and the replicas are restored.
  */
+
+export { Appenders, slotOfTag } from "./appenders.ts";
+export { Commits } from "./commits.ts";
 export { LOST_QUORUM, playLostQuorum } from "./run.ts";
 export type { ScenarioName } from "./scenarios.ts";

@@ -11,7 +11,7 @@ import {
   utf8,
   utf8Bytes,
 } from "sherd/core/base";
-import type { Disk, Network } from "sherd/core/env";
+import { type ApplyMarker, type Disk, type Network } from "sherd/core/env";
 import { commandByOpcode } from "sherd/core/execution/commands";
 import { type Node, openNode, TickClock } from "sherd/core/node";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
@@ -50,6 +50,7 @@ export interface BootOptions extends SimHostOptions {
   readonly clocks: Clocks;
   readonly disk: Disk;
   readonly engine: ObservedEngine;
+  readonly applyMarker: ApplyMarker;
   /** The highest format level that this release supports. */
   readonly releaseLevel: Level;
   /** The node with its current addresses. */
@@ -209,12 +210,13 @@ export class Boot {
           peers.update(newer);
         },
         commandOf: observeCommands(
-          sabotage?.commands?.(commandByOpcode, () => env.wallMs()) ?? commandByOpcode,
+          sabotage?.commands?.(commandByOpcode, () => env.wallMs(), this.#at) ?? commandByOpcode,
           watcher,
           () => events.components,
         ),
         scripts: this.#options.scripts,
         mayContain: (error) => error instanceof PlantedException,
+        applyMarker: this.#options.applyMarker,
         bootstrapped,
         shardLimits: {
           sessions: sizes.sessions,

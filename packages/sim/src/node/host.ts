@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
+import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
 import type { LuaRuntimes } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
@@ -135,6 +136,8 @@ export class SimHost {
   readonly #hosts: Set<string> = new Set();
   #moves = 0;
   #starts = 0;
+  /** The content of the `ApplyMarker`, which a power failure erases. */
+  #applying: ApplyPosition | undefined;
   #process: SimProcess | undefined;
   #node: Node | undefined;
   #store: Store | undefined;
@@ -322,6 +325,7 @@ export class SimHost {
     this.#errors.clear();
     this.#options.network.unbind(this.info.id, kind === "process");
     this.disk.crash(kind);
+    if (kind === "power") this.#applying = undefined;
     this.#storage.crash(kind, kind === "power" && this.#engineRandom.chance(CORRUPT_ENGINE_LOG_PROBABILITY));
     const { image } = this.#options.sabotage ?? {};
     if (image !== undefined && this.#storage instanceof MemoryStorage) {
@@ -355,6 +359,7 @@ export class SimHost {
       clocks: this.clocks,
       disk: sabotage?.disk?.(mounted, { world: this.#world, process }) ?? mounted,
       engine: this.#makeEngine(process),
+      applyMarker: this.#openMarker(process),
       releaseLevel: this.releaseLevel,
       self: this.info,
       seeds: this.seeds,
@@ -367,6 +372,15 @@ export class SimHost {
       },
     });
     boot.start();
+  }
+
+  #openMarker(process: SimProcess): ApplyMarker {
+    const previous = this.#applying;
+    const set = (position?: ApplyPosition): void => {
+      if (process.alive) this.#applying = position;
+    };
+    set();
+    return { previous, set, clear: set };
   }
 
   #makeEngine(process: SimProcess): ObservedEngine {

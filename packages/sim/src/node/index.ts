@@ -10,7 +10,7 @@
  */
 export { SimHost, type Sizes } from "./host.ts";
 export { replaceMethods } from "./observed-raft.ts";
-export type { CrashKind, SimProcess } from "./process.ts";
+export { type CrashKind, PlantedMistake, type SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
 export { PlantedException } from "./sabotage.ts";
 export {

@@ -30,7 +30,7 @@ export interface Sabotage {
   raft?(raft: RaftCore, at: Sabotaged): RaftCore;
   links?(links: PeerLinks, at: Sabotaged): PeerLinks;
   /** Wraps the commands that apply entries and serve reads. `wallMs` is the host's wall clock. */
-  commands?(commandOf: CommandOf, wallMs: () => number): CommandOf;
+  commands?(commandOf: CommandOf, wallMs: () => number, at: Sabotaged): CommandOf;
   /** Wraps the node that client connections use. */
   node?(node: Node, at: Sabotaged): Node;
   /** Replaces a method of a production class for the duration of the run. Returns the function that restores it. */
