@@ -1,4 +1,5 @@
-import { Aborted, errorFromReply, Indeterminate, rejectedLoginOf, Unsupported } from "./call-errors.ts";
+import { Attempts, isOutcomeUnknown, RETRYABLE_ERRORS } from "./attempts.ts";
+import { Aborted, Indeterminate, rejectedLoginOf, Unsupported } from "./call-errors.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
@@ -7,11 +8,6 @@ import { RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import { type Args, closedError, FORWARD } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
-
-const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
-
-const isOutcomeUnknown = (failure: ClientError | RespError): boolean =>
-  failure instanceof ClientError ? failure.mayHaveHappened : failure.kind === "INDETERMINATE";
 
 export interface KeylessRequest {
   readonly args: Args;
@@ -30,20 +26,22 @@ export async function sendToAnyNode(
   const { signal, timeoutMs = requests.timeoutMs } = options;
   if (signal?.aborted) throw new Aborted("not-done", "The call was aborted.", { cause: signal.reason });
   const deadline = new Deadline(timeoutMs, signal, request.retrySafe ? "not-done" : "unknown");
+  const attempts = new Attempts(!request.retrySafe);
   try {
     for (let delayMs = RETRY_DELAY_MS_MIN; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
       const connection = requests.router.routes.viaOtherNode(undefined);
       if (connection === undefined) throw closedError();
+      attempts.onSent();
       // This attempt of a write may take effect, so a timeout must no longer be reported as `Unavailable`.
-      if (!request.retrySafe) deadline.reason = undefined;
+      if (attempts.inDoubt) deadline.reason = undefined;
       const result = await deadline.race(sendOnce(connection, request));
+      attempts.onResult(result);
       if (!(result instanceof ClientError || result instanceof RespError)) return result;
       const context = { node: addressName(connection) };
-      if (isOutcomeUnknown(result) && !request.retrySafe)
-        throw new Indeterminate(result.message, { ...context, cause: result });
+      if (attempts.inDoubt) throw new Indeterminate(result.message, { ...context, cause: result });
       const reply = result instanceof ClientError ? rejectedLoginOf(result) : result;
-      if (reply !== undefined && !TRANSIENT_ERRORS.has(reply.kind) && !isOutcomeUnknown(reply))
-        throw errorFromReply(reply, context);
+      if (reply !== undefined && !RETRYABLE_ERRORS.has(reply.kind) && !isOutcomeUnknown(reply))
+        throw attempts.finalError(reply, context);
       deadline.reason = result.message;
       await deadline.race(new Promise((resolve) => setTimeout(resolve, delayMs)));
     }
@@ -56,7 +54,7 @@ async function sendOnce(connection: RespConnection, { args, wholeCluster }: Keyl
   const send = (command: Args): Promise<CommandResult> => new Promise((resolve) => connection.send(command, resolve));
   if (!wholeCluster) return send(args);
   const forwards = await send(FORWARD);
-  if (forwards instanceof RespError && !TRANSIENT_ERRORS.has(forwards.kind)) {
+  if (forwards instanceof RespError && !RETRYABLE_ERRORS.has(forwards.kind)) {
     throw new Unsupported(`${addressName(connection)} cannot forward commands to other shards: ${forwards.message}`);
   }
   return forwards instanceof ClientError || forwards instanceof RespError ? forwards : send(args);

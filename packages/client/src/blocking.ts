@@ -1,4 +1,5 @@
 import { type Key, slotOf } from "./arguments.ts";
+import { isOutcomeUnknown, RETRYABLE_ERRORS } from "./attempts.ts";
 import { Busy, errorFromReply, Indeterminate, Unavailable } from "./call-errors.ts";
 import type { CommandResult } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
@@ -9,7 +10,7 @@ import type { CallOptions } from "./requests.ts";
 import type { Args, Router } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
 
-const NOT_LEADER_ERRORS: ReadonlySet<string> = new Set(["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
+const NOT_LEADER_ERRORS: ReadonlySet<string> = new Set(["MOVED", ...RETRYABLE_ERRORS]);
 
 /**
  * Runs blocking commands such as BLPOP. Each gets a dedicated connection, because it would stall every command
@@ -49,7 +50,7 @@ function valueOf(result: CommandResult, node: string): RespValue {
     throw new Kind(result.message, { node, cause: result });
   }
   if (!(result instanceof RespError)) return result;
-  if (result.kind === "INDETERMINATE") throw new Indeterminate(result.message, { node });
+  if (isOutcomeUnknown(result)) throw new Indeterminate(result.message, { node });
   throw NOT_LEADER_ERRORS.has(result.kind)
     ? new Unavailable(result.message, { node })
     : errorFromReply(result, { node });

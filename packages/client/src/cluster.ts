@@ -1,3 +1,4 @@
+import { RETRYABLE_ERRORS } from "./attempts.ts";
 import type { CommandResult, RespConnectionOptions, ResultHandler } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { COMMANDS_MAX, REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, RETRY_MS_MAX } from "./limits.ts";
@@ -36,8 +37,6 @@ interface Command {
 
 const ASKING = encodeCommand(["ASKING"]);
 
-/** Error replies with which the server guarantees that the command had no effect and will have none. */
-const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
 const REDIRECTIONS: ReadonlySet<string> = new Set(["MOVED", "ASK"]);
 
 /** Combines the results of a command group. If one command is lost, redirected or retryable, so is the whole group. */
@@ -45,7 +44,7 @@ function groupResult(results: readonly CommandResult[]): CommandResult {
   const decisive = results.find(
     (result) =>
       result instanceof ClientError ||
-      (result instanceof RespError && (REDIRECTIONS.has(result.kind) || TRANSIENT_ERRORS.has(result.kind))),
+      (result instanceof RespError && (REDIRECTIONS.has(result.kind) || RETRYABLE_ERRORS.has(result.kind))),
   );
   return decisive ?? (results as readonly RespValue[]);
 }
@@ -241,7 +240,7 @@ export class ClusterConnections {
         this.#redirect(command, from, result);
         return;
       }
-      if (TRANSIENT_ERRORS.has(kind) && !this.#closed) {
+      if (RETRYABLE_ERRORS.has(kind) && !this.#closed) {
         this.#retryLater(command, result);
         return;
       }

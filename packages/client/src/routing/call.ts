@@ -1,4 +1,5 @@
 import { type Key, slotOf } from "../arguments.ts";
+import { Attempts } from "../attempts.ts";
 import type { CommandResult, RespConnection, ResultHandler } from "../connection.ts";
 import type { ClientError, ErrorContext, Outcome } from "../errors.ts";
 import { CommandWriter } from "../protocol/index.ts";
@@ -56,10 +57,9 @@ export interface CallOwner {
 }
 
 /** The state of one command or transaction across all of its attempts. */
-export class Call {
+export class Call extends Attempts {
   readonly key: Key;
   readonly slot: number;
-  readonly writes: boolean;
   readonly spansSlots: boolean;
   readonly done: ResultHandler;
   args: Args;
@@ -74,8 +74,6 @@ export class Call {
   attempt = 0;
   redirects = 0;
   finished = false;
-  /** True if an earlier attempt may have taken effect, or still may. */
-  inDoubt = false;
   session: Session | undefined = undefined;
   sequence = 0;
   /** The shard that is currently responsible for the call. */
@@ -97,9 +95,9 @@ export class Call {
     timeoutMs: number,
     done: ResultHandler,
   ) {
+    super(writes);
     this.key = key;
     this.slot = slotOf(key);
-    this.writes = writes;
     this.spansSlots = spansSlots === true;
     this.done = done;
     this.args = args;
@@ -132,6 +130,7 @@ export class Call {
   /** Starts a new attempt and returns its RESP encoding. For a transaction, returns the encoding of each command. */
   encode(): Uint8Array | Uint8Array[] {
     this.attempt += 1;
+    this.onSent();
     this.#sentAtMs = 0;
     if (this.rebuildArgs !== undefined) this.args = this.rebuildArgs();
     const { transaction, session } = this;

@@ -1,13 +1,5 @@
-import {
-  Denied,
-  errorFromReply,
-  Indeterminate,
-  Refused,
-  rejectedLoginOf,
-  Timeout,
-  TooLarge,
-  Unavailable,
-} from "../call-errors.ts";
+import { isOutcomeUnknown, RETRYABLE_ERRORS } from "../attempts.ts";
+import { errorFromReply, Indeterminate, rejectedLoginOf, Timeout, Unavailable } from "../call-errors.ts";
 import type { CommandResult, RespConnection } from "../connection.ts";
 import { ClientError, type Outcome } from "../errors.ts";
 import { REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, SHARD_INFLIGHT_MAX, SLOW_CALL_MS } from "../limits.ts";
@@ -35,14 +27,7 @@ const ASKING = encodeCommand(["ASKING"]);
  * Transient errors: the command had no effect, and is retried with the same sequence number. Redis sends READONLY and
  * MASTERDOWN during a failover.
  */
-const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
-  "TRYAGAIN",
-  "CLUSTERDOWN",
-  "LOADING",
-  "SESSIONFULL",
-  "READONLY",
-  "MASTERDOWN",
-]);
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([...RETRYABLE_ERRORS, "SESSIONFULL", "READONLY", "MASTERDOWN"]);
 /** During an upgrade, a write in a session can reach an older node that does not know sessions. This is its reply. */
 const SESSIONS_UNSUPPORTED = /unknown command.*SHERD\.ONCE/i;
 /** The reply to an EXEC whose MULTI reached a node that had just started. The transaction had no effect. */
@@ -64,17 +49,6 @@ const groupResult = (results: readonly CommandResult[]): CommandResult =>
  */
 const errorOfIgnoredMulti = ([multi, ...others]: readonly CommandResult[]): RespError | undefined =>
   multi instanceof RespError && others.some((result) => !(result instanceof RespError)) ? multi : undefined;
-
-/**
- * Converts the error reply to a write whose earlier attempt may have taken effect. The reply may be the one that the
- * shard has stored, but it may also come from a node that rejected the retry without asking the shard.
- */
-function errorInDoubt(reply: RespError, { context }: Call): ClientError {
-  const error = errorFromReply(reply);
-  // These two classes promise that the call had no effect.
-  if (error instanceof Denied || error instanceof TooLarge) return new Indeterminate(reply.message, context);
-  return new Refused(reply.message, context, "SHERD_CLIENT_REFUSED", "unknown");
-}
 
 /**
  * Sends and retries the calls to one shard. Normally a call is sent as soon as it is submitted. After a failure, the
@@ -164,11 +138,7 @@ export class Shard implements CallOwner {
     }
     this.#connection = route;
     for (const call of this.#inflight) {
-      if (call !== redirected) {
-        if (!call.retrySafe || call.watched !== undefined) continue;
-        call.inDoubt = call.writes;
-      }
-      this.#send(call);
+      if (call === redirected || (call.retrySafe && call.watched === undefined)) this.#send(call);
     }
   }
 
@@ -189,9 +159,9 @@ export class Shard implements CallOwner {
 
   handleResult(call: Call, attempt: number, result: CommandResult): void {
     if (call.finished) return;
+    call.onResult(result);
     const isLatestAttempt = attempt === call.attempt;
     if (result instanceof ClientError) {
-      if (call.writes && result.outcome === "unknown") call.inDoubt = true;
       if (isLatestAttempt) this.#handleConnectionError(call, result);
       return;
     }
@@ -200,12 +170,11 @@ export class Shard implements CallOwner {
     if (result instanceof RespError && this.#handleErrorReply(call, isLatestAttempt, result)) return;
     if (!isLatestAttempt && call.rebuildArgs !== undefined) return;
     this.#delayMs = 0;
-    this.#finish(call, call.inDoubt && result instanceof RespError ? errorInDoubt(result, call) : result);
+    this.#finish(call, result);
   }
 
   abandon(call: Call, errorOf: (outcome: Outcome) => ClientError): void {
-    const mayTakeEffect = call.writes && (call.inDoubt || this.#inflight.has(call));
-    this.#finish(call, errorOf(mayTakeEffect ? "unknown" : "not-done"));
+    this.#finish(call, errorOf(call.outcome));
   }
 
   /** Fails the queued calls when the client closes. The calls in flight fail when their connections close. */
@@ -274,8 +243,12 @@ export class Shard implements CallOwner {
     connection.sendEncodedTogether(together, (result) => {
       results.push(result);
       if (results.length < together.length) return;
-      const multiError = call.writes && call.transaction && errorOfIgnoredMulti(results.slice(asking ? 1 : 0));
-      if (!multiError) return call.owner?.handleResult(call, attempt, groupResult(results));
+      // The commands can run although ASKING has failed. Its error explains only why they were redirected.
+      const own = results.slice(asking ? 1 : 0);
+      const last = own.at(-1) as CommandResult;
+      const wasRejected = last instanceof RespError && !isOutcomeUnknown(last);
+      const multiError = call.writes && call.transaction && errorOfIgnoredMulti(own);
+      if (!multiError) return call.owner?.handleResult(call, attempt, groupResult(wasRejected ? results : own));
       const detail = `MULTI was rejected, so the transaction's commands were not atomic: ${multiError.message}`;
       call.owner?.abandon(call, () => new Indeterminate(detail, call.context));
     });
@@ -295,7 +268,6 @@ export class Shard implements CallOwner {
   #handleErrorReply(call: Call, isLatestAttempt: boolean, reply: RespError): boolean {
     const { kind } = reply;
     if (kind === "INDETERMINATE") {
-      call.inDoubt = call.writes;
       if (!call.retrySafe) this.#finish(call, new Indeterminate(reply.message, call.context));
       else if (isLatestAttempt) this.#retry(call, reply.message);
       return true;
@@ -391,8 +363,8 @@ export class Shard implements CallOwner {
     if (this.#probe === call) this.#probe = undefined;
     call.session?.complete(call.sequence);
     this.#router.finished(call);
-    // An error may know only that the latest attempt had no effect, but an earlier one may have had.
-    call.done(call.inDoubt && result instanceof ClientError ? result.withOutcome("unknown") : result);
+    const isFailure = result instanceof ClientError || result instanceof RespError;
+    call.done(isFailure && call.inDoubt ? call.finalError(result, call.context) : result);
     if (this.#queue.length > 0) this.#sendQueued();
   }
 }
