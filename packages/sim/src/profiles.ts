@@ -265,6 +265,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.3,
   },
+  refusals: {
+    what: "leaders that step down while they refuse a write in a client's session",
+    // A crash, or a client that hangs up after a timeout, would hide a missing reply.
+    faults: ["slow link", "transfer leader"],
+    share: 0.5,
+    network: "good",
+    leveldb: 0,
+    targeted: { "deposed while refusing": 1 },
+    transactions: 1,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

@@ -132,9 +132,9 @@ export const retryBugs: readonly Bug[] = [
     name: "unlogged-refusal-dropped",
     what: "a write in a client's session gets no reply if the leader refuses it and steps down",
     make: () => unloggedRefusalDropped,
-    profile: "transactions",
+    profile: "refusals",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 42n,
   },
 ];

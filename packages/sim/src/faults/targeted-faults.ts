@@ -1,4 +1,6 @@
 import { type GroupId, META_GROUP } from "sherd/core/base";
+import { isKnownToAddData } from "sherd/core/execution/commands";
+import type { Node } from "sherd/core/node";
 import type { ConfState } from "sherd/core/raft";
 import type { SimHost } from "../node/index.ts";
 import { NEARLY_FULL_BYTES } from "./disk-faults.ts";
@@ -51,6 +53,23 @@ export const targetedFaults: Readonly<Record<string, Fault>> = {
       for (const { disk } of context.hosts) disk.capacityBytes = disk.usedBytes() + NEARLY_FULL_BYTES;
       context.after(forMs, () => {
         for (const { disk } of context.hosts) disk.capacityBytes = Number.POSITIVE_INFINITY;
+      });
+      return true;
+    },
+  }),
+
+  /**
+   * A leader finds its disk nearly full, and begins to transfer its leaderships, whenever one of its own clients sends a
+   * write in a session. It must refuse the write, but cannot log the refusal.
+   */
+  "deposed while refusing": fault({
+    draw: () => ({}),
+    inject(context) {
+      const { world, hosts } = context;
+      // The time is extended in small steps, so that it ends with the other faults.
+      repeatUntil(context, () => {
+        for (const { node } of hosts) if (node !== undefined) refuseUntil(context, node, world.nowMs + POLL_MS);
+        return false;
       });
       return true;
     },
@@ -130,6 +149,29 @@ export const targetedFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 };
+
+const refusesUntilMs = new WeakMap<Node, number>();
+
+/** The first call wraps the node's router. */
+function refuseUntil({ world }: FaultContext, node: Node, untilMs: number): void {
+  const isWrapped = refusesUntilMs.has(node);
+  refusesUntilMs.set(node, untilMs);
+  if (isWrapped) return;
+  const { routing, leadership } = node.components;
+  const route = routing.route.bind(routing);
+  routing.route = (group, request, args) => {
+    const isDue = world.nowMs <= (refusesUntilMs.get(node) ?? 0) && node.replicaOf(group)?.leads === true;
+    const isOwn = request.sessionHeader !== undefined && request.returnToSender === undefined;
+    if (!isDue || !isOwn || !isKnownToAddData(request.spec, args)) return route(group, request, args);
+    world.trace.event(`the leader of group ${group} refuses a write and steps down`);
+    const wasFull = node.diskFull;
+    node.diskFull = true;
+    leadership.transferAll();
+    route(group, request, args);
+    // With a full disk, the node could not take over from the next leader that steps down.
+    node.diskFull = wasFull;
+  };
+}
 
 function repeatUntil(context: FaultContext, isDone: () => boolean, leftMs = WAIT_MS_MAX): void {
   if (!isDone() && leftMs > 0) context.after(POLL_MS, () => repeatUntil(context, isDone, leftMs - POLL_MS));
