@@ -292,3 +292,11 @@ test("a completed command can be garbage-collected while later ones are pending"
   connection.destroy();
   await expect(waiting).rejects.toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
 });
+
+test("no command runs in database 0 because SELECT has failed", async () => {
+  const server = await serve((args) => (args.join(" ") === "SELECT 3" ? "-BUSY a script is running\r\n" : OK));
+  const failed = dial(server.port, { database: 3 }).call(["FLUSHDB"]);
+  await expect(failed).rejects.toMatchObject({ code: "SHERD_CLIENT_HANDSHAKE", outcome: "not-done" });
+  expect(await dial(server.port, { database: 4 }).call(["PING"])).toBe("OK");
+  expect(server.commands).toEqual(["SELECT 3", "SELECT 4", "PING"]);
+});

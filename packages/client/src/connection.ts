@@ -287,7 +287,15 @@ export class RespConnection {
   #connected(): void {
     this.#state = "open";
     if (this.#handshakeCommands === 0) this.#opened();
-    this.#writeBuffered();
+    if (!this.#isSelecting) return this.#writeBuffered();
+    const handshake = Buffer.concat(this.#unwritten.splice(0, this.#handshakeCommands));
+    this.#unwrittenBytes -= handshake.length;
+    this.#socket.write(handshake);
+  }
+
+  /** Commands wait for the reply to SELECT. If it failed, Redis would run them in database 0. */
+  get #isSelecting(): boolean {
+    return this.#handshakeCommands > 0 && (this.#options.database ?? 0) !== 0;
   }
 
   #handleHandshakeReply(result: CommandResult): void {
@@ -297,7 +305,9 @@ export class RespConnection {
       return;
     }
     this.#handshakeCommands -= 1;
-    if (this.#handshakeCommands === 0) this.#opened();
+    if (this.#handshakeCommands > 0) return;
+    this.#opened();
+    this.#scheduleWrite();
   }
 
   #opened(): void {
@@ -314,7 +324,7 @@ export class RespConnection {
   #writeBuffered(): void {
     this.#isWriteScheduled = false;
     const parts = this.#unwritten;
-    if (parts.length === 0 || this.#state !== "open") return;
+    if (parts.length === 0 || this.#state !== "open" || this.#isSelecting) return;
     const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, this.#unwrittenBytes);
     this.#unwritten = [];
     this.#unwrittenBytes = 0;
