@@ -50,15 +50,17 @@ const print = (text: string): void => void process.stdout.write(text);
 
 async function withDirectory(directory: string, body: () => Promise<ExitCode>): Promise<ExitCode> {
   const { backups, namingFile } = await import("./data/index.ts");
-  await namingFile(directory, async () => ensureDirectory(directory, { mode: 0o700 }));
-  return backups.withLock(directory, print, body);
+  return namingFile(directory, () => {
+    ensureDirectory(directory, { mode: 0o700 });
+    return backups.withLock(directory, print, body);
+  });
 }
 
 async function backUp(store: Store, directory: string, options: BackupOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const { backups } = data;
   const startedMs = performance.now();
-  await data.namingFile(directory, async () => backups.removeLeftovers(directory));
+  backups.removeLeftovers(directory);
   const open = (): Promise<ExportSource> =>
     data.openSource(store, { users: options.users, requiresSnapshot: "if-possible" });
   const { path, timeMs, sha256, keys, leftOut, note, isPartlyDenied } = await withSource(open, true, async (source) => {
@@ -115,7 +117,8 @@ async function record(store: Store, timeMs: number): Promise<void> {
 
 async function verifyAll(directory: string): Promise<ExitCode> {
   const data = await import("./data/index.ts");
-  const paths = await data.namingFile(directory, async () => data.backups.backupsIn(directory));
+  const list = (): Promise<string[]> => data.namingFile(directory, async () => data.backups.backupsIn(directory));
+  const paths = await list();
   if (paths.length === 0) print(`${directory} has no backups.\n`);
   let isOk = paths.length > 0;
   for (const path of paths) {
@@ -124,7 +127,7 @@ async function verifyAll(directory: string): Promise<ExitCode> {
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
       // A backup that runs at the same time may have removed the file.
-      if (!data.backups.backupsIn(directory).includes(path)) continue;
+      if (!(await list()).includes(path)) continue;
       print(`FAILED ${error.detail}\n`);
       isOk = false;
     }

@@ -69,13 +69,15 @@ async function copyStore(source: Store, target: Store, existing: Existing): Prom
   const progress = startProgress("copy", data.totalKeys(selected));
   try {
     const sink = withProgress(intoDatabase(writer, target.address.database, [...selected.keys()]), progress);
-    await (only === undefined ? data.readStore(source, sink) : data.readDatabase(source, sink));
+    if (only === undefined) data.mustCover(await data.readStore(source, sink));
+    else data.mustCover(await data.readDatabase(source, sink), [only]);
     await writer.end();
   } finally {
     progress.stop();
   }
   const scripts = await data.storeScripts(target, await data.readScripts(source));
-  const functions = await data.storeFunctions(target, await data.readFunctions(source), existing === "replace");
+  const libraries = await data.readFunctions(source);
+  const functions = await data.storeFunctions(target, libraries, existing === "replace");
   const { written } = writer;
   let report = `copied ${data.countOfKeys(written.stored)} ${data.pace(written.stored + written.existing, startedMs)}\n`;
   report += data.describeScripts(scripts) + data.describeFunctions(functions) + data.describeWritten(written);
@@ -84,7 +86,8 @@ async function copyStore(source: Store, target: Store, existing: Existing): Prom
     report += `--from names database ${only}; other databases with keys were not copied: ${others.join(", ")}\n`;
   process.stdout.write(report);
   const differs = existing === "compare" && (functions.differing?.length ?? 0) > 0;
-  return data.isComplete(written) && !differs ? EXIT.ok : EXIT.no;
+  const isRefused = libraries.texts.length > 0 && functions.refusal !== undefined;
+  return data.isComplete(written) && !differs && !isRefused ? EXIT.ok : EXIT.no;
 }
 
 /**

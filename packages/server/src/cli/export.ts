@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../core/rdb/index.ts";
@@ -107,11 +108,15 @@ async function exportSource(
   const startedMs = performance.now();
   const format = await formatOf(file, options);
   const mayRepeat = await data.namingFile(file, async () => data.isReplaceable(file));
-  const { keys, leftOut, divertedTo, note } = await withSource(open, mayRepeat, async (source) => ({
-    ...(await writeSource(source, file, { compression: options.compress, format })),
+  const { keys, leftOut, divertedTo, earlierKeptAs, note } = await withSource(open, mayRepeat, async (source) => ({
+    ...(await writeSource(source, file, { compression: options.compress, format, mayHaveKeys })),
     note: source.note,
   }));
 
+  if (earlierKeptAs !== undefined)
+    process.stderr.write(
+      `warning: the export has no keys, so the file that it replaces is kept as ${earlierKeptAs}.\n`,
+    );
   let report = `exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n`;
   report += note + data.describeLeftOut(leftOut);
   if (divertedTo !== undefined)
@@ -119,4 +124,28 @@ async function exportSource(
   else if (!leftOut.isEmpty) report += "The export is incomplete.\n";
   (file === data.STANDARD ? process.stderr : process.stdout).write(report);
   return leftOut.isEmpty ? EXIT.ok : EXIT.no;
+}
+
+/** Returns false only for an empty file, and for an export or RDB file without keys. It stops at the first keys. */
+async function mayHaveKeys(path: string): Promise<boolean> {
+  if (statSync(path).size === 0) return false;
+  const [data, rdb] = [await import("./data/index.ts"), await import("./rdb/index.ts")];
+  const found = new Error("the file has keys");
+  const take = (): Promise<void> => Promise.reject(found);
+  try {
+    const input = await data.openInput(path);
+    if (!rdb.isRedisFile(input)) {
+      await data.readInput({ ...input, isRepeatable: false }, { take, onChecked() {}, async takeExtras() {} });
+      return false;
+    }
+    const stream = new rdb.ByteStream(input.open());
+    try {
+      return !(await rdb.readRdb(stream, path, { take })).unsupported.isEmpty || (await stream.next()) !== undefined;
+    } finally {
+      await stream.close();
+    }
+  } catch (error) {
+    if (error === found || error instanceof SherdError) return true;
+    throw error;
+  }
 }

@@ -1,6 +1,6 @@
 import { Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import type { Compression, ExportFileOptions, ExportSource, Store, WrittenExport } from "./data/index.ts";
+import type { Compression, ExportFileOptions, ExportSource, Sink, Store, WrittenExport } from "./data/index.ts";
 import { stoppable } from "./interrupt.ts";
 import { type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
@@ -53,7 +53,7 @@ export async function withSource<T>(
   mayRepeat: boolean,
   body: (source: ExportSource) => Promise<T>,
 ): Promise<T> {
-  const { SNAPSHOT_ATTEMPTS_MAX } = await import("./data/index.ts");
+  const { namingFile, SNAPSHOT_ATTEMPTS_MAX } = await import("./data/index.ts");
   for (let attempt = 1; ; attempt += 1) {
     const source = await open();
     try {
@@ -63,7 +63,7 @@ export async function withSource<T>(
       if (!isLost || !mayRepeat || attempt === SNAPSHOT_ATTEMPTS_MAX) throw error;
       process.stderr.write(`${error.detail} The export starts again.\n`);
     } finally {
-      await source.close();
+      await namingFile("the temporary files of the export", () => source.close());
     }
   }
 }
@@ -80,8 +80,13 @@ export async function writeSource(
     source.keepAlive?.();
     options.onBytes?.(bytes);
   };
+  const fill = async (sink: Sink): Promise<void> => {
+    const coverage = await source.read(withProgress(sink, progress));
+    // The source of stopped nodes returns none. It names its missing slots as left out.
+    if (coverage !== undefined) data.mustCover(coverage);
+  };
   return data
-    .writeExport(file, (sink) => source.read(withProgress(sink, progress)), {
+    .writeExport(file, fill, {
       ...options,
       onBytes,
       extras: source.extras,

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { createReadStream, existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { createReadStream, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { renameDurably, syncDirectory, writeFileDurably } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { COMPRESSIONS, type Compression } from "./compression.ts";
-import { namingFile } from "./file-errors.ts";
+import { exists, namingFile } from "./file-errors.ts";
 import { checkExport, clusterOfExport, type ExportSummary } from "./read-file.ts";
 import { INCOMPLETE } from "./write-file.ts";
 
@@ -59,7 +59,7 @@ async function mustHaveChecksum(path: string, expected: string): Promise<void> {
 /** Compares a backup with its checksum file. Returns false if the path is not that of a backup with such a file. */
 export function checkChecksum(path: string): Promise<boolean> {
   return namingFile(path, async () => {
-    if (!BACKUP.test(basename(path)) || !existsSync(path + CHECKSUM)) return false;
+    if (!BACKUP.test(basename(path)) || !exists(path + CHECKSUM)) return false;
     await mustHaveChecksum(path, readFileSync(path + CHECKSUM, "latin1").slice(0, 64));
     return true;
   });
@@ -159,7 +159,8 @@ async function evidenceOfCollapse(old: string, backup: NewBackup): Promise<strin
   try {
     return compare("keys", (await checkExport(old)).keys, backup.keys);
   } catch (error) {
-    if (!(error instanceof SherdError)) throw error;
+    // A backup that cannot be read now may be intact, so the rotation fails before it has removed anything.
+    if (!(error instanceof SherdError) || (error.code === "SHERD_EXPORT_FILE" && exists(old))) throw error;
     // The keys of a corrupt backup cannot be counted, but most of them may still be readable.
     return compare("bytes", statSync(old, { throwIfNoEntry: false })?.size ?? 0, statSync(backup.path).size);
   }
@@ -172,7 +173,7 @@ async function whyNotCounted(
   isToStay: boolean,
 ): Promise<string | undefined> {
   try {
-    if (!path.endsWith(INCOMPLETE) && !existsSync(path + CHECKSUM)) return lacksChecksum(path).detail;
+    if (!path.endsWith(INCOMPLETE) && !exists(path + CHECKSUM)) return lacksChecksum(path).detail;
     if ((await clusterOfExport(path)) !== cluster) return `${path}: it is a backup of another cluster.`;
     if (isToStay && !(await checkChecksum(path))) return lacksChecksum(path).detail;
     return undefined;

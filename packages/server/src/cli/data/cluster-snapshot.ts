@@ -9,6 +9,7 @@ import {
 } from "../../core/execution/state-machine/index.ts";
 import type { KeyedRows } from "../../core/storage/store/index.ts";
 import { sentence } from "../target/types.ts";
+import { type Coverage, covering } from "./coverage.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "./limits.ts";
 import { PageLoader, type PageRef } from "./page-loader.ts";
 import { readRows } from "./read-rows.ts";
@@ -80,14 +81,16 @@ export class ClusterSnapshot {
    * Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its
    * part.
    */
-  async read(sink: Sink): Promise<void> {
+  async read(sink: Sink): Promise<Coverage> {
+    const completed: Coverage[] = [];
     for (let database = 0; database < DATABASES; database += 1) {
-      const shards = this.#shards.filter(({ keyCounts }) => keyCounts[database] !== 0);
-      await runWorkers(shards, SHARDS_AT_ONCE_MAX, async (shard) => {
+      await runWorkers(this.#shards, SHARDS_AT_ONCE_MAX, async (shard) => {
         const reader = new ShardReader(this.#store, this.#id, shard, database, () => this.keepAlive());
-        await reader.read(this.suspended.includes(database) ? 0 : this.timeMs, sink).finally(() => reader.disconnect());
+        const timeMs = this.suspended.includes(database) ? 0 : this.timeMs;
+        completed.push(await reader.read(timeMs, sink).finally(() => reader.disconnect()));
       });
     }
+    return completed.flat();
   }
 
   /**
@@ -154,8 +157,10 @@ class ShardReader {
     this.#subject = [id, String(shard.group), String(database)];
   }
 
-  async read(timeMs: number, sink: Sink): Promise<void> {
+  async read(timeMs: number, sink: Sink): Promise<Coverage> {
     const database = this.#database;
+    const expected = this.#shard.keyCounts[database];
+    if (expected === 0) return covering(database, this.#shard.slots);
     const pages = new PageLoader((refs) => this.#readPages(refs));
     let count = 0;
     for (const { from, to } of this.#shard.slots) {
@@ -176,9 +181,9 @@ class ShardReader {
         await readRows({ database, timeMs, rows, pages }, sink);
       }
     }
-    const expected = this.#shard.keyCounts[database];
     if (count !== expected)
       throw this.#failure(`It counts ${expected} keys in database ${database}, but has ${count}.`);
+    return covering(database, this.#shard.slots);
   }
 
   disconnect(): void {

@@ -1,14 +1,16 @@
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { DATABASES, SherdError } from "../../core/base/index.ts";
+import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
+import { type Coverage, covering, EVERY_DATABASE, EVERY_SLOT } from "./coverage.ts";
 import { SCAN_COUNT } from "./limits.ts";
 import { firstError, textOf } from "./replies.ts";
-import { outageOf } from "./retrier.ts";
 import { parseScanReply } from "./scan.ts";
 import { keyInSlot, keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
 const INFO = ["INFO", "keyspace"] as const;
+/** The second reply is that of sherd 0.1.0, which has one database. */
+const SELECT_REFUSED = /^NOPERM|^ERR SELECT is not allowed/;
 
 /**
  * Returns the key count of each non-empty database, and throws if the store rejects INFO. A cluster's counts can be
@@ -20,19 +22,22 @@ export async function databasesOf(store: Store): Promise<Map<number, number>> {
 
 /** The numbers of all databases that may have keys, in order. */
 export async function databasesToRead(store: Store): Promise<number[]> {
-  const found = new Set(
-    (await (store.topology.kind === "sherd" && store.isRouting ? countsOfEachShard(store) : databasesOf(store))).keys(),
-  );
-  // sherd's counts may be incomplete: slots can move to a shard that is not asked, and a forwarding node reports what
-  // it has last heard from the leaders. SCAN has neither gap.
-  if (store.topology.kind === "sherd") {
-    const uncounted = Array.from({ length: DATABASES }, (_, database) => database).filter((one) => !found.has(one));
-    const check = async (database: number): Promise<void> => {
-      if (await mayHaveKeys(store, database)) found.add(database);
-    };
-    await Promise.all(uncounted.map(check));
-  }
-  return [...found].sort((one, other) => one - other);
+  return (await surveyDatabases(store)).toRead;
+}
+
+/** Like `databasesToRead`, but it also returns the databases that have been shown to be empty. */
+export async function surveyDatabases(store: Store): Promise<{ readonly toRead: number[]; readonly empty: Coverage }> {
+  const isSherd = store.topology.kind === "sherd";
+  const counts = await (isSherd && store.isRouting ? countsOfEachShard(store) : databasesOf(store));
+  const [toRead, empty]: [number[], Coverage[]] = [[...counts.keys()], []];
+  const check = async (database: number): Promise<void> => {
+    // sherd's counts may be incomplete: slots can move to a shard that is not asked, and a forwarding node reports what
+    // it has last heard from the leaders. SCAN has neither gap.
+    if (isSherd && (await mayHaveKeys(store, database))) toRead.push(database);
+    else empty.push(covering(database, [EVERY_SLOT]));
+  };
+  await Promise.all(EVERY_DATABASE.filter((database) => !counts.has(database)).map(check));
+  return { toRead: toRead.sort((one, other) => one - other), empty: empty.flat() };
 }
 
 /** Returns false if the database is empty, if the user may not select it, or if the release does not have it. */
@@ -43,9 +48,9 @@ async function mayHaveKeys(store: Store, database: number): Promise<boolean> {
     await store.callOnce(key, ["EXISTS", key]);
     return store.withConnection(store.serverOf(key), async (node) => {
       const selected = await node.call(["SELECT", String(database)]);
-      // An outage, such as LOADING from a node that has just restarted, is no refusal. It is returned to be retried.
-      if (outageOf(selected) !== undefined) return selected;
-      return selected === "OK" && scanFindsKey(node, store.name);
+      if (!(selected instanceof RespError)) return scanFindsKey(node, store.name);
+      // Any other error is returned, so that an outage is retried.
+      return SELECT_REFUSED.test(selected.message) ? false : selected;
     });
   });
   // An error that is no outage, such as that of an older release for SHARDS ALL, leaves the question open.

@@ -1,5 +1,6 @@
 import { SherdError } from "../../core/base/index.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
+import type { Coverage } from "./coverage.ts";
 import { databasesOf, totalKeys } from "./databases.ts";
 import { describeSuspension, type Extras } from "./extras.ts";
 import { describeFunctions, readFunctions } from "./functions.ts";
@@ -23,7 +24,7 @@ export interface ExportSource {
   /** The caller calls this whenever it has written some bytes. */
   keepAlive?(): void;
   /** Rejects with SHERD_SNAPSHOT_LOST if the export has to start again with a new source. */
-  read(sink: Sink): Promise<void>;
+  read(sink: Sink): Promise<Coverage> | Promise<void>;
   close(): Promise<void>;
 }
 

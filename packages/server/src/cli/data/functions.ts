@@ -2,7 +2,7 @@ import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { encodeFunctions } from "../../core/rdb/index.ts";
 import { sentence } from "../target/types.ts";
-import { bufferOf, fieldsOf, isUnknownCommand, listOf } from "./replies.ts";
+import { bufferOf, confirmingRefusal, fieldsOf, isUnknownCommand, listOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
@@ -21,10 +21,11 @@ const HEADER_BYTES_MAX = 1_024;
 
 /** Reads the function libraries. A server from before Redis 7 has none. */
 export async function readFunctions(store: Store): Promise<StoredFunctions> {
-  const reply = await store.call(ANY_KEY, ["FUNCTION", "LIST", "WITHCODE"]);
+  const reply = await confirmingRefusal(() => store.call(ANY_KEY, ["FUNCTION", "LIST", "WITHCODE"]));
   if (isUnknownCommand(reply)) return { texts: [] };
   // Proxies and hosted servers reject the command in their own words.
-  if (reply instanceof RespError && reply.kind === "ERR") return { texts: [], refusal: sentence(reply.message) };
+  if (reply instanceof RespError && reply.kind === "ERR" && store.topology.kind !== "sherd")
+    return { texts: [], refusal: sentence(reply.message) };
   if (reply instanceof RespError) return refused(store, "reading", reply);
   return { texts: listOf(reply).map((library) => fieldsOf(library).get("library_code") as Uint8Array) };
 }

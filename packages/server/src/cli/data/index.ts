@@ -14,6 +14,8 @@
  * Invariants
  * - A key that exists throughout a transfer is either delivered or reported as left out, even if its shard's leader
  *   changes.
+ * - A source returns the databases and slots that it has completed, and a transfer fails if any are missing
+ *   (`coverage.ts`). A file proves the same with its footers.
  * - The value and the expiry time of a record are read atomically. Different records are from the same moment only if
  *   they come from a cluster snapshot.
  * - A sink receives only complete values, and a key of the target never holds a partial value (`staging.ts`).
@@ -26,6 +28,7 @@
 export * as backups from "./backups.ts";
 export { EXPIRY_TOLERANCE_MS } from "./compare.ts";
 export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
+export { type Coverage, covering, EVERY_SLOT, mustCover } from "./coverage.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
 export { digestOf } from "./digest.ts";
 export { type ExportSource, openSource, type SourceOptions } from "./export-source.ts";

@@ -1,7 +1,7 @@
 import { createReadStream, statSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
 import { type Compression, compressionOfContent, decompress } from "./compression.ts";
-import { fileError, STANDARD } from "./file-errors.ts";
+import { fileError, namingFile, STANDARD } from "./file-errors.ts";
 
 /** This many leading bytes suffice to identify every format and compression method. */
 const MAGIC_BYTES_MIN = 16;
@@ -22,6 +22,7 @@ export interface Input {
 /** The caller must open the input at least once, and read it to its end or leave the loop. */
 export async function openInput(path: string): Promise<Input> {
   const name = path === STANDARD ? "standard input" : path;
+  const isRepeatable = path !== STANDARD && (await namingFile(name, async () => statSync(path).isFile()));
   const start = async (): Promise<Peeked> => {
     const source = path === STANDARD ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES });
     const raw = await peek(naming(source, (cause) => fileError(name, cause)));
@@ -37,7 +38,7 @@ export async function openInput(path: string): Promise<Input> {
   }
   return {
     name,
-    isRepeatable: path !== STANDARD && statSync(path).isFile(),
+    isRepeatable,
     firstBytes: first.firstBytes,
     async *open() {
       const { bytes } = first ?? (await start());

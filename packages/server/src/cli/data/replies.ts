@@ -47,3 +47,13 @@ export function clockMs(reply: RespValue | undefined): number {
   const [seconds = 0, microseconds = 0] = listOf(reply).map((part) => Number(textOf(part)));
   return seconds * 1000 + Math.floor(microseconds / 1000);
 }
+
+/**
+ * Sends a command that the server may lack. Proxies and hosted servers say so in their own words, so only its repetition
+ * tells such a refusal from a passing failure, which must not make the transfer skip anything.
+ */
+export async function confirmingRefusal(send: () => Promise<RespValue>): Promise<RespValue> {
+  const reply = await send();
+  const isUnclear = reply instanceof RespError && reply.kind === "ERR" && !isUnknownCommand(reply);
+  return isUnclear && !reply.message.includes("cluster support disabled") ? send() : reply;
+}

@@ -28,7 +28,10 @@ export function outageOf(outcome: unknown): string | undefined {
   if (Array.isArray(outcome)) {
     return outcome.map((one) => (Array.isArray(one) ? undefined : outageOf(one))).find((cause) => cause !== undefined);
   }
-  if (outcome instanceof RespError) return TRANSIENT_KINDS.has(outcome.kind) ? outcome.message : undefined;
+  if (outcome instanceof RespError) {
+    const isTransient = TRANSIENT_KINDS.has(outcome.kind) || outcome.message.startsWith("ERR max number of clients");
+    return isTransient ? outcome.message : undefined;
+  }
   if (!(outcome instanceof ClientError) || outcome.code === "SHERD_CLIENT_CLOSED") return undefined;
   // The catalogue's advice is meant for programs that use the client library.
   return outcome.message.replace(clientErrorCatalogue[outcome.code], "").trim();

@@ -9,6 +9,7 @@ import {
   slotsReply,
 } from "../../../../client/src/testing/fake-server.ts";
 import { databasesToRead } from "./databases.ts";
+import { readFunctions } from "./functions.ts";
 import { scanAllKeys } from "./scan.ts";
 import { Store } from "./store.ts";
 
@@ -86,4 +87,22 @@ test("a Redis Cluster that refuses CLUSTER NODES is scanned with a warning", asy
   const answer: FakeHandler = ([name]) => (name === "SCAN" ? array(bulk("0"), array()) : "-NOPERM no\r\n");
   await scanAllKeys(await openCluster(["mode", "cluster"], answer, notices), async () => {});
   expect(notices).toEqual([expect.stringContaining("+cluster|nodes")]);
+});
+
+test("a database is read if SELECT fails for an unknown reason", async () => {
+  const store = await openCluster(["sherd_version", "0"], ([name, argument]) => {
+    if (name === "INFO") return bulk("db0:keys=1");
+    if (name !== "SELECT") return OK;
+    return argument === "3" ? "-ERR failure\r\n" : "-ERR SELECT is not allowed in cluster mode\r\n";
+  });
+  expect(await databasesToRead(store)).toEqual([0, 3]);
+});
+
+test("a server at its limit of clients does not count as one without functions", async () => {
+  let refusals = 2;
+  const store = await openCluster(["mode", "cluster"], ([name]) => {
+    if (name !== "FUNCTION") return OK;
+    return refusals-- > 0 ? "-ERR max number of clients reached\r\n" : array(array(bulk("library_code"), bulk("code")));
+  });
+  expect((await readFunctions(store)).texts).toHaveLength(1);
 });

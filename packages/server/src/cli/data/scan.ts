@@ -10,19 +10,21 @@ import {
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
+import { type Coverage, covering, EVERY_SLOT, mustCover } from "./coverage.ts";
 import { CONCURRENT_SCANS_MAX, SCAN_COUNT, SCAN_RANGE_SLOTS_MAX } from "./limits.ts";
 import { textOf } from "./replies.ts";
 import { keyInSlot } from "./slot-keys.ts";
 import { leadersOf, type Store } from "./store.ts";
 
 type TakeKeys = (keys: readonly Uint8Array[]) => Promise<void>;
-type ScanTask = () => Promise<void>;
+/** Resolves with the slots that it has scanned to their end. */
+type ScanTask = () => Promise<readonly Range[]>;
 
 /**
  * Calls `take` with every key that exists from the start to the end of the scan, with several SCAN commands in flight.
  * Each key comes once, unless a Redis shrinks its hash table meanwhile.
  */
-export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
+export async function scanAllKeys(store: Store, take: TakeKeys): Promise<Coverage> {
   const isRedisCluster = store.topology.kind === "cluster";
   const refusal = isRedisCluster ? await mustNotMoveSlots(store) : undefined;
   if (refusal !== undefined) {
@@ -32,11 +34,15 @@ export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
     );
   }
   const tasks = scanTasksOf(store, take);
+  const scanned: Range[] = [];
   const work = async (): Promise<void> => {
-    for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) await task();
+    for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) scanned.push(...(await task()));
   };
   await Promise.all(Array.from({ length: CONCURRENT_SCANS_MAX }, work));
   if (isRedisCluster) await mustNotMoveSlots(store);
+  const coverage = covering(store.database, scanned);
+  mustCover(coverage, [store.database]);
+  return coverage;
 }
 
 /**
@@ -103,7 +109,7 @@ function splitRanges(ranges: readonly Range[]): Range[] {
  * reads of the shard. If both succeed, the node is the leader and the reply to SCAN is complete. If the leader has
  * moved, the whole pipeline is redirected.
  */
-async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
+async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<Range[]> {
   const witness = keyInSlot(from);
   let last: Uint8Array | undefined;
   let scope = ["SHARDS", "ALL"];
@@ -127,13 +133,13 @@ async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Pro
       last = key;
     }
     await take(keys);
-    if (step.cursor === "0" || Number(BigInt(step.cursor) % BigInt(SLOT_COUNT)) > to) return;
+    if (step.cursor === "0" || Number(BigInt(step.cursor) % BigInt(SLOT_COUNT)) > to) return [{ from, to }];
     cursor = step.cursor;
   }
 }
 
 /** Scans one Redis. Its cursors mean nothing to another process, so a lost connection fails the scan. */
-function scanServer(store: Store, server: Address, take: TakeKeys): Promise<void> {
+function scanServer(store: Store, server: Address, take: TakeKeys): Promise<Range[]> {
   return store.withConnection(server, async (connection) => {
     let cursor = "0";
     do {
@@ -141,6 +147,8 @@ function scanServer(store: Store, server: Address, take: TakeKeys): Promise<void
       await take(step.keys);
       cursor = step.cursor;
     } while (cursor !== "0");
+    const { kind, slots } = store.topology;
+    return kind === "single" ? [EVERY_SLOT] : slots.filter(({ leader }) => addressName(leader) === addressName(server));
   });
 }
 

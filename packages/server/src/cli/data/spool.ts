@@ -51,8 +51,10 @@ export class Spool {
   }
 
   close(): void {
-    if (this.#file !== undefined) closeSync(this.#file);
+    const file = this.#file;
+    // A failed close also frees the descriptor, which may then belong to another file.
     this.#file = undefined;
+    if (file !== undefined) withAdvice(() => closeSync(file));
   }
 }
 

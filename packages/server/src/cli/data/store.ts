@@ -17,7 +17,7 @@ import type { RespAddress } from "../options.ts";
 import { openConnection } from "../target/resp.ts";
 import { describeBytes, sentence } from "../target/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
-import { type Command, fieldsOf, textOf } from "./replies.ts";
+import { type Command, confirmingRefusal, fieldsOf, textOf } from "./replies.ts";
 import { outageOf, Retrier, type RetryOptions } from "./retrier.ts";
 
 /**
@@ -243,7 +243,8 @@ async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topol
     first = undefined;
     latest = connection;
     try {
-      return withCoverage(await connection.call(["HELLO"]), await connection.call(["CLUSTER", "SLOTS"]));
+      const call = (...command: Command): Promise<RespValue> => confirmingRefusal(() => connection.call(command));
+      return withCoverage(await call("HELLO"), await call("CLUSTER", "SLOTS"));
     } finally {
       connection.destroy();
     }

@@ -1,12 +1,13 @@
 import { randomBytes } from "node:crypto";
-import { createWriteStream, existsSync, realpathSync, rmSync, statSync } from "node:fs";
+import { createWriteStream, linkSync, realpathSync, renameSync, rmSync, statSync } from "node:fs";
+import { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { SherdError } from "../../core/base/index.ts";
 import { renameDurably, TEMP_SUFFIX } from "../../daemon/durable-file.ts";
 import { type Compression, compressionOfName, compressor } from "./compression.ts";
 import { type Extras, NO_EXTRAS } from "./extras.ts";
-import { fileError, namingFile, STANDARD } from "./file-errors.ts";
+import { exists, fileError, namingFile, STANDARD } from "./file-errors.ts";
 import { checkExport } from "./read-file.ts";
 import type { LeftOut, Sink } from "./record.ts";
 import { writeLines } from "./write-lines.ts";
@@ -22,6 +23,8 @@ export interface WrittenExport {
   readonly leftOut: LeftOut;
   /** The path to which an incomplete export was written instead, so that it did not replace the requested file. */
   readonly divertedTo?: string;
+  /** The new name of the file that an empty export has replaced. */
+  readonly earlierKeptAs?: string;
 }
 
 /** Writes the bytes of a whole export, with the keys that `fill` gives to its sink. */
@@ -37,6 +40,8 @@ export interface ExportFileOptions {
    * Only the owner may read the file. That always holds for one with users, which has the hashes of their passwords.
    */
   readonly isPrivate?: boolean;
+  /** Tells whether a file that an empty export replaces must be kept under another name. */
+  readonly mayHaveKeys?: (path: string) => Promise<boolean>;
   /** Sees the bytes that go into the file. */
   readonly onBytes?: (bytes: string | Uint8Array) => void;
 }
@@ -50,11 +55,11 @@ export const isReplaceable = (path: string): boolean =>
  * finished and synced. An export that lacks keys replaces only another export that lacks keys.
  */
 export function writeExport(path: string, fill: Fill, options: ExportFileOptions = {}): Promise<WrittenExport> {
-  if (path === STANDARD) return writeTo(process.stdout, "standard output", fill, options);
+  if (path === STANDARD) return writeTo(standardOutput(), "standard output", fill, options);
   return namingFile(path, async () => {
     // A device or a pipe cannot be replaced. If the path is a symbolic link, its target is replaced.
     const isFile = isReplaceable(path);
-    const target = isFile && existsSync(path) ? realpathSync(path) : path;
+    const target = isFile && exists(path) ? realpathSync(path) : path;
     // A process id would not make the name unique, because containers that share a volume have the same ids.
     const temporary = isFile ? `${target}.${randomBytes(4).readUInt32LE()}${TEMP_SUFFIX}` : target;
     const output = createWriteStream(temporary, { flush: isFile, mode: modeFor(target, options) });
@@ -64,9 +69,12 @@ export function writeExport(path: string, fill: Fill, options: ExportFileOptions
       output.end();
       await finished(output);
       if (!isFile) return written;
-      const isDiverted = !written.leftOut.isEmpty && existsSync(target) && !(await isIncomplete(target));
-      renameDurably(temporary, isDiverted ? target + INCOMPLETE : target);
-      return isDiverted ? { ...written, divertedTo: target + INCOMPLETE } : written;
+      const isDiverted = !written.leftOut.isEmpty && exists(target) && !(await isIncomplete(target));
+      const final = isDiverted ? target + INCOMPLETE : target;
+      const losesKeys = written.keys === 0 && exists(final) && (await options.mayHaveKeys?.(final)) === true;
+      const kept = losesKeys && { earlierKeptAs: keepEarlier(final) };
+      renameDurably(temporary, final);
+      return { ...written, ...kept, ...(isDiverted && { divertedTo: final }) };
     } catch (error) {
       output.destroy();
       if (!isFile) throw error;
@@ -76,6 +84,24 @@ export function writeExport(path: string, fill: Fill, options: ExportFileOptions
       throw error;
     }
   });
+}
+
+/** If standard output is a file, Node's own stream ignores a short write, such as the last one that fills a disk. */
+function standardOutput(): Writable {
+  const { fd } = process.stdout;
+  return process.stdout instanceof Socket ? process.stdout : createWriteStream("", { fd, autoClose: false });
+}
+
+/** Gives the file a second name, which has the time so that no later export replaces it. Returns that name. */
+function keepEarlier(path: string): string {
+  const kept = `${path}.before-${new Date().toISOString().replaceAll(":", "-")}`;
+  try {
+    linkSync(path, kept);
+  } catch {
+    // Some file systems have no hard links. There the first name is missing for a moment.
+    renameSync(path, kept);
+  }
+  return kept;
 }
 
 /** The new file gets no permission bit that the file which it replaces lacks. */

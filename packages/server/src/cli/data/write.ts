@@ -92,13 +92,13 @@ export class Writer implements Sink {
         throw this.#failure;
       }
       void this.#writeBatch(batch)
+        .finally(() => {
+          for (const { value } of batch) disposeValue(value);
+        })
         .catch((error: unknown) => {
           this.#failure ??= error;
         })
-        .finally(() => {
-          for (const { value } of batch) disposeValue(value);
-          this.#budget.release(cost);
-        });
+        .finally(() => this.#budget.release(cost));
     }
   }
 

@@ -174,8 +174,10 @@ export class StreamSpool {
   }
 
   close(): void {
-    if (this.#file !== undefined) closeSync(this.#file);
+    const file = this.#file;
+    // A failed close also frees the descriptor, which may then belong to another file.
     this.#file = undefined;
+    if (file !== undefined) closeSync(file);
   }
 }
 

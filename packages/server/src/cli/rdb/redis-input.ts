@@ -17,6 +17,8 @@ const CANDIDATES_MAX = 5;
 /** An RDB file, commands, or an RDB file followed by commands. It can be read several times. */
 export interface RedisInput {
   readonly name: string;
+  /** If several files are joined, this is the offset at which the last one begins. */
+  readonly lastFileOffset?: number;
   open(): AsyncIterable<Uint8Array>;
   close(): Promise<void>;
 }
@@ -34,19 +36,27 @@ export async function openRedisFile(input: Input): Promise<RedisInput> {
   const { name } = input;
   if (input.isRepeatable) return { name, open: () => input.open(), close: () => Promise.resolve() };
   const path = join(tmpdir(), `sherd-import-${randomUUID()}`);
-  return namingFile(`the copy of ${name} in TMPDIR`, async () => {
+  const copy = `the copy of ${name} in TMPDIR`;
+  return namingFile(copy, async () => {
     const file = await open(path, "wx+", 0o600);
-    await unlink(path);
-    for await (const chunk of input.open()) await file.writeFile(chunk);
+    try {
+      await unlink(path);
+      for await (const chunk of input.open()) await file.writeFile(chunk);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
     async function* read(): AsyncGenerator<Uint8Array> {
       for (let position = 0; ; ) {
-        const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(READ_BYTES), 0, READ_BYTES, position);
+        const { buffer, bytesRead } = await namingFile(copy, () =>
+          file.read(Buffer.allocUnsafe(READ_BYTES), 0, READ_BYTES, position),
+        );
         if (bytesRead === 0) return;
         position += bytesRead;
         yield buffer.subarray(0, bytesRead);
       }
     }
-    return { name, open: read, close: () => file.close() };
+    return { name, open: read, close: () => namingFile(copy, () => file.close()) };
   });
 }
 
@@ -64,7 +74,8 @@ export function openAppendOnlyDirectory(path: string): Promise<RedisInput> {
         }
       }
     }
-    return { name: path, open: read, close: () => Promise.resolve() };
+    const lastFileOffset = files.slice(0, -1).reduce((sum, file) => sum + statSync(file).size, 0);
+    return { name: path, lastFileOffset, open: read, close: () => Promise.resolve() };
   });
 }
 

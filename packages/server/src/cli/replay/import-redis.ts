@@ -42,9 +42,11 @@ export interface Survey {
 /** Reads the whole input. Throws if it is corrupt, or has something that is unsupported and is not to be skipped. */
 export async function survey(input: RedisInput, options: ReplayOptions): Promise<Survey> {
   const digest = createHash("sha256");
+  let bytes = 0;
   async function* hashed(): AsyncGenerator<Uint8Array> {
     for await (const chunk of input.open()) {
       digest.update(chunk);
+      bytes += chunk.length;
       yield chunk;
     }
   }
@@ -52,13 +54,16 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
   try {
     const snapshot = isRdb(await stream.peek(MAGIC_BYTES)) ? await readRdb(stream, input.name, {}) : undefined;
     if (MARKER.test((await stream.peek(41)).toString("latin1"))) await stream.skip(40);
-    const { unsupported, ...commands } = await surveyCommands(stream, options);
+    const { unsupported, unfinishedBytes, ...commands } = await surveyCommands(stream, options);
+    // As in Redis, only the last file may end early. An unfinished command of another one would hide all later files.
+    if (bytes - unfinishedBytes < (input.lastFileOffset ?? 0))
+      throw new InvalidCommand("a file other than the last one is truncated");
     const problems = describeLeftOut(unsupported, "not supported").replace(
       /^(not supported: [\d,]+) key/gm,
       "$1 command",
     );
     mustBeSupported(describeUnsupported(snapshot ?? noContents()) + problems, options);
-    return { snapshot, ...commands, digest: digest.digest("hex") };
+    return { snapshot, ...commands, isTruncated: unfinishedBytes > 0, digest: digest.digest("hex") };
   } catch (error) {
     throw error instanceof InvalidCommand
       ? new SherdError("SHERD_RDB_INVALID", `${input.name}: ${error.message}.`)
@@ -84,7 +89,12 @@ async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
       unsupported.add({ database: translator.database, key, reason: action.reason });
     }
   }
-  return { unsupported, commands, commandBytes, isTruncated: translator.isInTransaction || parser.end < bytes };
+  return {
+    unsupported,
+    commands,
+    commandBytes,
+    unfinishedBytes: bytes - (translator.isInTransaction ? commandBytes : parser.end),
+  };
 }
 
 /** Delivers the keys of an input that has no commands. */
@@ -163,6 +173,10 @@ async function applyFile(
     for await (const chunk of stream.take(found.commandBytes - offset)) {
       await replayer.take(chunk);
       options.onProgress((found.snapshot?.keys ?? 0) + replayer.commands);
+    }
+    if (key.current?.offset !== found.commandBytes) {
+      const detail = `${options.name} has changed during the import: its commands end at byte ${key.current?.offset} instead of ${found.commandBytes}.`;
+      throw new SherdError("SHERD_RDB_INVALID", detail);
     }
     await key.update({ phase: "releasing" });
   } finally {
