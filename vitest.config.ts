@@ -33,7 +33,7 @@ const SLOW_UNIT = [
   "packages/server/src/core/execution/{commands/collections/differential,state-machine/values}.test.ts",
 ];
 const SLOW_E2E = [
-  "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,keyspace,large-pipelines}.test.ts",
+  "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,io-faults,keyspace,large-pipelines}.test.ts",
   "test/e2e/{chaos-environment,clocks,migration,old-copy,operations,refusals,reshard,restart,tls,users}.test.ts",
   "test/compat/redis-tools.test.ts",
 ];
