@@ -24,6 +24,7 @@ const alias = [
 const TIMED = ["test/e2e/{failover,peer-kill,start}.test.ts"];
 /** CI runs these files (`npm run slow`), but `npm test` does not, so that it stays under 10 minutes. */
 const SLOW_UNIT = [
+  "packages/sim/src/mismatch/situations.test.ts",
   "packages/sim/src/**/{porcupine,power-loss,run,minimize,keyspace,stale-membership,snapshots,members,short-reads}.test.ts",
   "packages/sim/src/{blocked-clients,corruption}.test.ts",
   "packages/server/src/platform/leveldb/{compaction-policy,engine,reclaim}.test.ts",
@@ -34,7 +35,7 @@ const SLOW_UNIT = [
 ];
 const SLOW_E2E = [
   "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,io-faults,keyspace,large-pipelines}.test.ts",
-  "test/e2e/{chaos-environment,clocks,migration,old-copy,operations,refusals,reshard,restart,tls,users}.test.ts",
+  "test/e2e/{chaos-environment,clocks,migration,old-copy,operations,refusals,reshard,restart,tls,users,verify}.test.ts",
   "test/compat/redis-tools.test.ts",
 ];
 /** Tests that take minutes or download packages. `npm run long` runs them. */

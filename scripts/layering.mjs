@@ -37,7 +37,9 @@ const mayImport = {
   leadership: ["env", "admission", "raft", "wal", "cluster", "messages", "replica", "upgrade"],
   routing: ["env", "admission", "commands", "state-machine", "cluster", "messages", "replica", "leadership"],
   coordinator: ["recovery", "env", "commands", "scripting", "state-machine", "cross-shard", "cluster", "replica"],
+  comparison: ["env", "store", "btree", "commands", "state-machine", "cluster", "messages", "replica"],
   node: [
+    "comparison",
     "recovery",
     "coordinator",
     "env",

@@ -1,4 +1,5 @@
 /** Slots move between real nodes while clients go on. Timings are printed and not asserted, because hosts differ. */
+
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -23,6 +24,7 @@ import {
   SLOTS,
   waitUntilMoved,
 } from "../harness/reshard/moves.ts";
+import { expectEqualReplicas } from "../harness/verify.ts";
 import { eventually } from "../harness/wait.ts";
 
 const DATA_BYTES = Number(process.env["SHERD_TEST_DATA_MIB"] ?? 1_024) * MIB;
@@ -70,6 +72,7 @@ test("1 to 8 to 3 shards: no client sees an error, and all counts are exact", LI
   }
   console.log(await loops.stop());
   await data.verify(redisAt(cluster, "node-3"));
+  await expectEqualReplicas(cluster);
 });
 
 test("kills of the source, the destination and the coordinator lose and repeat nothing", LIMIT, async ({ skip }) => {
@@ -100,6 +103,7 @@ test("kills of the source, the destination and the coordinator lose and repeat n
   await cluster.killAll();
   await cluster.startAll();
   await data.verify(redisAt(cluster, "node-2"));
+  await expectEqualReplicas(cluster);
 });
 
 test("a client of 0.2.0 with an outdated map goes on, although one node leads all shards", LIMIT, async ({ skip }) => {
@@ -241,4 +245,5 @@ test("a cluster of 0.2.0 is upgraded and resharded", LIMIT, async ({ skip }) => 
     await data.verify(redisAt(cluster, "node-2"));
   }
   console.log(await loops.stop());
+  await expectEqualReplicas(cluster);
 });

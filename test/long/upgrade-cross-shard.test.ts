@@ -2,6 +2,7 @@
  * Requests over several shards in a cluster that 0.2.0 has created. Its shards hash members with different seeds, so a
  * collection that moves or is merged must be ordered again.
  */
+
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import { sherd } from "@sherd/testkit";
 import fc from "fast-check";
@@ -10,6 +11,7 @@ import { Asker, RedisOracle, redisVersion } from "../../packages/server/src/core
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards } from "../harness/load.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { expectEqualReplicas } from "../harness/verify.ts";
 
 type Command = string[];
 const TYPES = ["set", "hash", "zset", "list", "string"] as const;
@@ -189,6 +191,7 @@ test("an upgraded cluster gives Redis' replies over several shards", { timeout: 
   await cluster.startAll();
   const finished = await sherd("cluster", "upgrade", "--finish", "--http-port", `${httpPort}`);
   expect(finished, finished.output).toMatchObject({ code: 0 });
+  await expectEqualReplicas(cluster);
   const ours = await Asker.connect({ host, port });
   onTestFinished(() => ours.close());
   await expectAtomicOnRequest(cluster, ours, tags);
@@ -199,4 +202,5 @@ test("an upgraded cluster gives Redis' replies over several shards", { timeout: 
     if (at % (20 * STEPS_PER_PIPELINE) === 0) await expectSame(ours, redis.asker, alone(probesOf(keys.targets)));
   }
   await expectSame(ours, redis.asker, alone([...probesOf(keys.targets), ...probesOf(keys.sources)]));
+  await expectEqualReplicas(cluster);
 });

@@ -5,6 +5,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
 import { runClusterCommand, waitUntilHealthy } from "../harness/members.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { expectEqualReplicas } from "../harness/verify.ts";
 
 const SHARDS = [1, 2, 3];
 
@@ -55,6 +56,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await cluster.start("node-1");
   await waitUntilHealthy(cluster);
   expect(await runClusterCommand(cluster, "upgrade")).toMatch(/Format level 4 is enabled/);
+  await expectEqualReplicas(cluster);
   await load.stop();
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);

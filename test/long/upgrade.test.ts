@@ -9,6 +9,7 @@ import { run } from "../harness/external-programs.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
 import { historyHasRelease, type Release, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
+import { expectEqualReplicas, verify } from "../harness/verify.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** The number of exactly-once increments between two steps. */
@@ -142,6 +143,7 @@ test.for(RELEASES)(
         output: expect.stringContaining("a snapshot of"),
       });
     }
+    expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
     await upgrade.restart("node-2", "old", "SIGKILL");
@@ -184,6 +186,7 @@ test.for(RELEASES)(
     upgrade.choose("node-1", "new");
     await cluster.start("node-1");
     await upgrade.serves();
+    await expectEqualReplicas(cluster);
     await upgrade.end();
   },
 );

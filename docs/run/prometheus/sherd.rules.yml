@@ -111,6 +111,27 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has never had a backup"
           description: Schedule `sherd backup`, or report other backups with SHERD.LASTBACKUP.
+      - alert: SherdReplicaMismatch
+        expr: max by (job) (sherd_replica_mismatches) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Replicas of {{ $labels.job }} have differed, so clients and backups may have read wrong values
+          description: "`sherd cluster verify --list` names the keys. The alert lasts until `sherd cluster verify --acknowledge`."
+      - alert: SherdReplicaCheckOld
+        expr: max by (job) (sherd_replica_check_age_seconds) > 3 * 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A shard of {{ $labels.job }} has had no complete check of its replicas for {{ $value | humanizeDuration }}
+          description: Run `sherd cluster verify`. If it succeeds, see the settings replica-check-interval and replica-check-rate.
+      - alert: SherdReplicaCheckMissing
+        expr: count by (job) (sherd_replica_mismatches) unless count by (job) (sherd_replica_check_age_seconds)
+        for: 72h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has never had a complete check of its replicas"
+          description: Run `sherd cluster verify`, which says what is missing.
       - alert: SherdClockOff
         expr: abs(sherd_clock_offset_seconds) > 1
         for: 5m

@@ -112,6 +112,7 @@ class FakeNode {
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
       recordBackup: () => undefined,
+      changeComparison: () => undefined,
       reshard: () => undefined,
       cancelReshard: () => undefined,
       finishUpgrade: () => undefined,

@@ -2,11 +2,11 @@ import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe } from "@sherd/sim/checkers";
 import { type Random, Violation } from "@sherd/sim/world";
-import { ProcessCluster } from "@sherd/testkit";
+import { ProcessCluster, SherdProcess } from "@sherd/testkit";
 import { type Caller, ClusterCaller, ForwardedCaller, ioredis, routed } from "./clients/index.ts";
 import { Environment } from "./environment/index.ts";
 import { FaultInjector, type FaultKind, type InjectedFault, NodeSupervisor, schedule } from "./faults/index.ts";
-import { CLIENTS_STOP_MS_MAX, FINAL_READS_MS_MAX, RECOVERY_MS_MAX } from "./limits.ts";
+import { CLIENTS_STOP_MS_MAX, FINAL_READS_MS_MAX, RECOVERY_MS_MAX, VERIFY_MS_MAX } from "./limits.ts";
 import type { ChaosOptions } from "./options.ts";
 import {
   type BrokenHistory,
@@ -201,6 +201,19 @@ export class ChaosRun {
       over.abort();
       for (const caller of callers) caller.close();
     }
+  }
+
+  /** Throws a `Violation` unless `sherd cluster verify` succeeds. */
+  async compareReplicas(): Promise<void> {
+    const { host, httpPort } = must(must(this.#nodes).specs[0]);
+    const verify = new SherdProcess(["cluster", "verify", "--host", host, "--http-port", `${httpPort}`]);
+    const violation = (): Violation => new Violation("all replicas are equal", verify.output);
+    try {
+      await this.#within(verify.exited, VERIFY_MS_MAX, violation);
+    } finally {
+      if (verify.running) await verify.signal("SIGKILL");
+    }
+    if ((await verify.exited).code !== 0) throw violation();
   }
 
   /** Throws a `Violation` unless the history of the requests over several shards is strictly serializable. */

@@ -8,6 +8,8 @@ export const RECOVERY_MS_MAX = 30_000;
 export const CLIENTS_STOP_MS_MAX = 40_000;
 /** Time for the final read of every key. */
 export const FINAL_READS_MS_MAX = 60_000;
+/** Time for the comparison of the replicas. It exceeds the time after which `sherd cluster verify` gives up. */
+export const VERIFY_MS_MAX = 90_000;
 /** Time for the linearizability checks. Histories that have not been checked by then count as undecided. */
 export const CHECK_MS_MAX = 60_000;
 /** Time for a graceful shutdown: the node's own limits (3 s to transfer leaderships, 10 s to close) plus a margin. */
@@ -20,6 +22,7 @@ export const MARGIN_MS: number =
   RECOVERY_MS_MAX +
   CLIENTS_STOP_MS_MAX +
   FINAL_READS_MS_MAX +
+  VERIFY_MS_MAX +
   CHECK_MS_MAX +
   NODE_STOP_MS_MAX +
   30_000;

@@ -50,6 +50,7 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
     await run.injectFaults();
     recoveryMs = await run.awaitRecovery();
     await run.readAll();
+    await run.compareReplicas();
     await run.stopNodes();
     hooks.print(`checking ${run.recorder.operations} operations`);
     verdicts = checkHistories(run.recorder);

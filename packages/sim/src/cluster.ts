@@ -9,10 +9,11 @@ import {
   type NodeInfo,
   type RecordedLevels,
 } from "sherd/core/replication/cluster";
+import type { ComparisonLimits } from "sherd/core/replication/comparison";
 import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
-import { type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
+import { drawComparisonLimits, type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
 import { makePlan, nodeInfo, shardOf } from "./plan.ts";
 import { Recorder } from "./workload/index.ts";
 import { World } from "./world/index.ts";
@@ -44,6 +45,10 @@ export interface ClusterOptions {
   readonly spares?: number | undefined;
   readonly network: NetworkOptions;
   readonly sizes: Sizes;
+  /** By default, replicas are compared every few seconds. */
+  readonly comparison?: ComparisonLimits;
+  /** Unless this is set, the run fails if that comparison finds a difference. */
+  readonly mayDiffer?: boolean;
   readonly diskWriteMs: readonly [number, number];
   readonly diskReadMs?: readonly [number, number] | undefined;
   /** Defaults to the in-memory engine. */
@@ -84,6 +89,7 @@ export class Cluster {
     const scripts = new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
       instructionsMax: SCRIPT_INSTRUCTIONS_MAX,
     });
+    const comparison = options.comparison ?? drawComparisonLimits(world);
     const host = (info: NodeInfo, plan: ClusterMap): SimHost =>
       new SimHost({
         world,
@@ -93,6 +99,8 @@ export class Cluster {
         wasm: raftCoreBytes(),
         scripts,
         sizes: options.sizes,
+        comparison,
+        mayDiffer: options.mayDiffer,
         diskWriteMs: options.diskWriteMs,
         diskReadMs: options.diskReadMs,
         engineKind: options.engine ?? "memory",

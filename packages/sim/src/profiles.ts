@@ -224,6 +224,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  mismatch: {
+    what: "replicas compute wrong values, and their comparison must find and repair that",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.3,
+  },
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
     faults: [...CORRUPTION, "crash", "crash all", "isolate", "shutdown"],

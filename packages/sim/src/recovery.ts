@@ -1,5 +1,12 @@
 import { type GroupId, LEVEL_1, LEVEL_NEWEST, slot } from "sherd/core/base";
-import { type ClusterMap, clusterSettingsOf, coordinatorOf, placementsOf } from "sherd/core/replication/cluster";
+import {
+  type ClusterMap,
+  clusterSettingsOf,
+  comparisonOf,
+  coordinatorOf,
+  placementsOf,
+  requestCheck,
+} from "sherd/core/replication/cluster";
 import type { Handovers, Operation } from "./checkers/index.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Members } from "./members.ts";
@@ -244,6 +251,45 @@ export class Recovery {
         }),
       );
     });
+  }
+
+  /** Has all rows compared, as `sherd cluster verify` does. Background checks end, so that the replicas come to rest. */
+  verify(): void {
+    const nodes = () => this.#intactHosts().flatMap(({ node }) => node ?? []);
+    this.#until("a check can be requested", this.#world.nowMs, "the change of the map", () => {
+      if (nodes().every(({ map }) => comparisonOf(map).request > 0)) return true;
+      const { node, process } = this.#intactHosts()[0] as SimHost;
+      let isAnswered = false;
+      const answered = (): void => {
+        isAnswered = true;
+      };
+      process?.run(() =>
+        node?.changeSettings({ replicaCheckInterval: 0 }, ({ type }) =>
+          type === "error" || comparisonOf(node.map).request > 0
+            ? answered()
+            : node.changeComparison(requestCheck(0), answered),
+        ),
+      );
+      if (node !== undefined) this.#world.run(this.#world.nowMs + LIVENESS_MS, () => isAnswered);
+      return false;
+    });
+    // With the smallest reads and the slowest engine, a check takes long, so the timeout applies to its progress.
+    let [rows, progressMs] = [0, this.#world.nowMs];
+    this.#until(
+      "a requested check ends",
+      () => progressMs,
+      "the comparison of the replicas",
+      () => {
+        const checks = nodes().flatMap((node) =>
+          [...node.replicas()].flatMap(({ stateMachine }) => stateMachine.comparison?.progress ?? []),
+        );
+        const total = checks.reduce((sum, check) => sum + check.rows, 0);
+        if (total !== rows) [rows, progressMs] = [total, this.#world.nowMs];
+        return checks.every(({ endedRequest }) => endedRequest > 0);
+      },
+    );
+    // The check reads every row, so it may have found corrupt ones.
+    this.awaitRebuilt();
   }
 
   compareReplicas(): void {

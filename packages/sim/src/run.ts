@@ -17,6 +17,7 @@ import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
 import { COPIES, Members } from "./members.ts";
+import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { drawProfile, type Profile } from "./profile.ts";
@@ -112,6 +113,7 @@ export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
+    if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
     if (options.profile === FAILED_COMMANDS) return runScripted(options, playFailedCommands);
     if (options.profile === WRONG_CLOCKS) return runScripted(options, playWrongClocks);
@@ -335,6 +337,7 @@ class Run {
     this.#transactions?.finish(this.#intactHosts);
     this.#movingKeys?.finish(this.#intactHosts);
     recovery.awaitUnlocked();
+    recovery.verify();
     recovery.awaitEqualReplicas();
     recovery.compareReplicas();
     recovery.surveyEverything();

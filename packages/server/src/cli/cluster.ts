@@ -11,6 +11,7 @@ import { registerReshard } from "./reshard.ts";
 import { registerResume } from "./resume.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
+import { registerVerify } from "./verify.ts";
 
 interface UpgradeOptions extends StatusOptions {
   readonly finish?: boolean;
@@ -41,6 +42,7 @@ export function register(program: Command): void {
   registerReshard(cluster);
   registerRecover(cluster);
   registerResume(cluster);
+  registerVerify(cluster);
 }
 
 async function upgrade(options: UpgradeOptions): Promise<ExitCode> {

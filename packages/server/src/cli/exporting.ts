@@ -56,6 +56,10 @@ export async function withSource<T>(
   const { namingFile, SNAPSHOT_ATTEMPTS_MAX } = await import("./data/index.ts");
   for (let attempt = 1; ; attempt += 1) {
     const source = await open();
+    for (const mismatch of new Set(source.mismatches))
+      process.stderr.write(
+        `warning: this data may have wrong values: ${mismatch}. See \`sherd cluster verify --list\`.\n`,
+      );
     try {
       return await body(source);
     } catch (error) {

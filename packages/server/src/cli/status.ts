@@ -4,6 +4,7 @@ import { slotCountOf } from "../core/replication/cluster/index.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
+  type ComparisonSummary,
   type CrossShardSummary,
   type GroupSummary,
   needsUpgradeTo,
@@ -124,6 +125,7 @@ export function formatStatus(status: ClusterStatus): string {
       (name) => `WARNING: ${name} has committed writes that the leader lacks. Export its data before you replace it.`,
     ),
     ...(status.ok || status.nodes.every(({ state }) => state !== "unreachable") ? [] : [RECOVERY_ADVICE]),
+    ...(status.comparison === undefined ? [] : describeComparison(status.comparison)),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
@@ -136,6 +138,12 @@ export function formatStatus(status: ClusterStatus): string {
 function levelOf({ groups }: ClusterStatus): string {
   const lowest = Math.min(...groups.map(({ level }) => level ?? LEVEL_NEWEST));
   return isOlderLevel(lowest) ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
+}
+
+function describeComparison({ lastCompleteAtMs, mismatches }: ComparisonSummary): string[] {
+  const last = lastCompleteAtMs === undefined ? "none yet" : new Date(lastCompleteAtMs).toISOString();
+  const warning = "WARNING: Replicas have differed. `sherd cluster verify --list` names the keys.";
+  return [`Last complete check of the replicas: ${last}.`, ...(mismatches.length === 0 ? [] : [warning])];
 }
 
 function describeCrossShard(summary: CrossShardSummary): string {

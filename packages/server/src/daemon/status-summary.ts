@@ -7,12 +7,13 @@ import {
   type NodeId,
   rulesAt,
 } from "../core/base/index.ts";
-import type { GroupStatus, LevelsStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
+import type { CheckStatus, GroupStatus, LevelsStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import {
   allShardsOf,
   type ClusterMap,
   coordinatorOf,
+  type MismatchStatus,
   type NodeAddresses,
   type ReplicaInfo,
   type SlotRange,
@@ -37,6 +38,16 @@ export interface ClusterStatus {
   readonly crossShard?: CrossShardSummary | undefined;
   /** Undefined unless slots are being moved between shards. */
   readonly reshard?: ReshardSummary | undefined;
+  /** Undefined below format level 4. */
+  readonly comparison?: ComparisonSummary | undefined;
+}
+
+/** The results of the comparison of replicas. */
+export interface ComparisonSummary {
+  /** The oldest among the shards' last complete checks, as a Unix time. Undefined until every shard has had one. */
+  readonly lastCompleteAtMs: number | undefined;
+  /** The mismatches that no operator has acknowledged, oldest first. */
+  readonly mismatches: readonly MismatchStatus[];
 }
 
 /** Counts since each node started, summed over the nodes that replied. */
@@ -80,6 +91,8 @@ export interface GroupSummary {
    */
   readonly level: Level | undefined;
   readonly replicas: readonly ReplicaSummary[];
+  /** The comparison of the replicas, according to the one that has applied the most. */
+  readonly check?: CheckStatus | undefined;
   /** These two are set if they were asked for and the leader has reported them (see `ShardUsage`). */
   readonly bytes?: number | undefined;
   readonly commandsPerSecond?: number | undefined;
@@ -146,6 +159,7 @@ export function summarize(
       slots,
       leader: leader === undefined ? undefined : nameOf(leader.node),
       term: leader?.status.term,
+      check: latestCheck(replicas.map(({ node }) => replicaAt(node, group))),
       level: highestLevel(leader === undefined ? replicas.map(({ node }) => replicaAt(node, group)) : [leader.status]),
       replicas: replicas.map(({ node }) => {
         const status = replicaAt(node, group);
@@ -196,9 +210,24 @@ export function summarize(
     nodes,
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),
+    comparison: summarizeComparison(groups, [...replies.values()]),
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
   };
+}
+
+const latestCheck = (replicas: readonly (ReplicaReport | undefined)[]): CheckStatus | undefined =>
+  replicas.flatMap((one) => (one?.check === undefined ? [] : [one])).sort((a, b) => b.applied - a.applied)[0]?.check;
+
+function summarizeComparison(
+  groups: readonly GroupSummary[],
+  replies: readonly NodeReport[],
+): ComparisonSummary | undefined {
+  const shards = groups.filter(({ group }) => group !== META_GROUP);
+  if (shards.every(({ check }) => check === undefined)) return undefined;
+  const oldestMs = Math.min(...shards.map(({ check }) => check?.lastCompleteAtMs ?? 0));
+  const [newest] = replies.toSorted((a, b) => b.mapVersion - a.mapVersion);
+  return { lastCompleteAtMs: oldestMs === 0 ? undefined : oldestMs, mismatches: newest?.mismatches ?? [] };
 }
 
 function crossShardOf(replies: readonly NodeReport[]): CrossShardSummary | undefined {

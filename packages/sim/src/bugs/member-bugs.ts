@@ -4,6 +4,7 @@ import { MAP_CONFLICT, type MembersChange } from "sherd/core/replication/cluster
 import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/replication/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { comparisonBugs } from "./comparison-bugs.ts";
 import { oldCopyBugs } from "./old-copy-bugs.ts";
 import { recoveryBugs } from "./recovery-bugs.ts";
 
@@ -264,4 +265,5 @@ export const memberBugs: readonly Bug[] = [
   },
   ...recoveryBugs,
   ...oldCopyBugs,
+  ...comparisonBugs,
 ];

@@ -28,6 +28,7 @@ import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
 import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
 import { faultyLinks } from "../network/index.ts";
 import { type Random } from "../world/index.ts";
+import { FalseAlarms } from "./comparisons.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";
 import type { SimHostOptions } from "./host.ts";
 import { LevelChecker } from "./level-checker.ts";
@@ -234,6 +235,7 @@ export class Boot {
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
+        comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,
         emptyShardMs: sizes.emptyShardMs,
         // Commands are short here, so a node counts as busy much sooner.
@@ -264,10 +266,12 @@ export class Boot {
       this.#after(Math.max(0, ms + random.between(-TICK_JITTER_MS, TICK_JITTER_MS)), ring);
     });
     const levels = new LevelChecker(world, node);
+    const alarms = this.#options.mayDiffer === true ? undefined : new FalseAlarms(world);
     env.pass = () => {
       node.components.loop.runIteration();
       clock.afterIteration();
       levels.check();
+      alarms?.check(node);
       watcher.onIterationEnd(node);
     };
     world.trace.event(`${self.name} serves`);

@@ -7,6 +7,7 @@ import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/co
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
 import type { ClusterMap, NodeInfo, RecordedLevels } from "sherd/core/replication/cluster";
+import type { ComparisonLimits } from "sherd/core/replication/comparison";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import type { MoveLimits } from "sherd/core/replication/replica";
 import type { ServerInfo } from "sherd/core/service/admin";
@@ -58,6 +59,9 @@ export interface SimHostOptions {
   readonly newDirectoryLevels: RecordedLevels;
   readonly info: NodeInfo;
   readonly wasm: Uint8Array;
+  readonly comparison?: ComparisonLimits | undefined;
+  /** The run makes replicas differ on purpose. */
+  readonly mayDiffer?: boolean | undefined;
   readonly scripts: LuaRuntimes;
   readonly sizes: Sizes;
   readonly diskWriteMs: readonly [number, number];

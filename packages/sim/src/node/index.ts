@@ -8,6 +8,8 @@
  * - The run fails if a process throws or exits without an injected fault that explains it.
  * - The wrappers between the node and `env` only observe. Deliberate bugs (`Sabotage`) are separate wrappers.
  */
+
+export { drawComparisonLimits } from "./comparisons.ts";
 export { SimHost, type Sizes } from "./host.ts";
 export { replaceMethods } from "./observed-raft.ts";
 export { type CrashKind, PlantedMistake, type SimProcess } from "./process.ts";

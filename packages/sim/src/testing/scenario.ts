@@ -1,5 +1,6 @@
 import { type GroupId, groupId } from "sherd/core/base";
 import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
+import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";
@@ -43,6 +44,8 @@ export class Scenario {
         store: { cacheBytesMax: 1024 * KIB },
         ...limits,
       },
+      // Scenarios count entries, flushes and messages, so no check may begin by itself.
+      comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
       diskWriteMs: [0.1, 1],
       engineMs: [0.02, 1],
       sabotage,

@@ -43,6 +43,8 @@ export class ClusterSnapshot {
   readonly cluster: string;
   /** The databases in which expiry is suspended. */
   readonly suspended: readonly number[];
+  /** Describes the differences between replicas that no operator has acknowledged. */
+  readonly mismatches: readonly string[];
   /** Includes keys that have expired and were not deleted yet. */
   readonly keys: number;
   readonly #store: Store;
@@ -51,12 +53,13 @@ export class ClusterSnapshot {
   readonly #renewal: NodeJS.Timeout;
   #isInUse = false;
 
-  private constructor(store: Store, [id, timeMs, , shards, cluster, suspended]: readonly RespValue[]) {
+  private constructor(store: Store, [id, timeMs, , shards, cluster, suspended, mismatches]: readonly RespValue[]) {
     this.#store = store;
     this.#id = textOf(id);
     this.timeMs = Number(timeMs);
     this.cluster = textOf(cluster);
     this.suspended = listOf(suspended).map(Number);
+    this.mismatches = listOf(mismatches).map((text) => textOf(text));
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();

@@ -19,6 +19,8 @@ export interface ExportSource {
   readonly extras: Extras;
   /** Lines for the report. */
   readonly note: string;
+  /** See `ClusterSnapshot.mismatches`. */
+  readonly mismatches?: readonly string[];
   /** The user may not read the scripts or the function libraries, so `extras` lacks them. */
   readonly isPartlyDenied?: boolean;
   /** The caller calls this whenever it has written some bytes. */
@@ -46,6 +48,7 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
       return {
         total: snapshot.keys || undefined,
         isSnapshot: true,
+        mismatches: snapshot.mismatches,
         extras: {
           ...extras,
           snapshotAtMs: snapshot.timeMs,

@@ -148,6 +148,10 @@ const FIRST_LEVELS = {
   /** The cluster map can tell a shard to skip a command. */
   skipsFailedCommands: 4,
 
+  // Level 4: comparison of replicas
+  /** A shard's leader compares the rows of the replicas, and the cluster map lists the mismatches. */
+  comparesReplicas: 4,
+
   // Level 4: commands
   /** An expiry time after EXPIRES_AT_MS_MAX is lowered to it, instead of being refused or taken for no TTL. */
   clampsExpiryTimes: 4,

@@ -2,7 +2,7 @@ import { type GroupId, type LargeRequestLimits, type NodeId, type RequestLimits,
 import { type NewEvent } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
-import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
+import type { ChangeComparison, ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
@@ -117,6 +117,8 @@ export interface NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
+  /** Requests a check of the replicas, or acknowledges mismatches. Completes like `changeSettings`. */
+  changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void;
   /**
    * Starts resharding. One change of the map records which slots must move, and adds any new shards. Replies OK once
    * this node has that map. The slots then move in the background, and `map.reshard` is defined until they are done.

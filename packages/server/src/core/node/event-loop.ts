@@ -2,6 +2,7 @@ import { DurationHistogram, type GroupId } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
+import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
 import type {
   BusyNodes,
@@ -43,6 +44,7 @@ const RAFT_CALLS_PER_ITERATION_MAX = 64;
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
   readonly emptyShards: EmptyShardRemover;
+  readonly comparison: ReplicaComparison;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -127,6 +129,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
+    this.#deps.comparison.runIteration();
     store.runIteration();
     this.#writeOutput();
     routing.endIteration();
@@ -220,6 +223,7 @@ export class EventLoop {
     mapChanges.tick();
     this.#deps.reconciler.tick();
     this.#deps.emptyShards.tick(nowMs);
+    this.#deps.comparison.tick();
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     routing.tick(this.#deps.busyNodes.timeoutExtensionMs);

@@ -54,6 +54,7 @@ export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
 export type {
+  CheckStatus,
   GroupStatus,
   KeyCounts,
   KeyCountsByShard,

@@ -14,13 +14,24 @@ import { type ExceptionHandler, noEffectError, OK, type Reply, SLOT_NOT_SERVED }
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
+import {
+  type ChangeComparison,
+  type ClusterMap,
+  type ClusterSettings,
+  coordinatorOf,
+  shardInfoOf,
+} from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
-import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
+import {
+  CANNOT_COMPARE,
+  type ChangeMembers,
+  type ReshardCompletion,
+  type ReshardRequest,
+} from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
@@ -38,6 +49,9 @@ import { type NodeComponents, wireNode } from "./wiring.ts";
  * level 3: the shards begin to escalate requests when they reach that level, and the coordinator is created just after.
  */
 const NO_COORDINATOR = noEffectError("CLUSTERDOWN", "The cluster has no coordinator yet");
+
+const comparesReplicas = ({ upgrade: { levels } }: NodeComponents): boolean =>
+  rulesAt(Math.max(levels.minPeerLevel, levels.inForce)).comparesReplicas;
 
 /**
  * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's
@@ -179,12 +193,19 @@ export class Node implements NodeApi {
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     const { map, mapChanges } = this.components;
+    const isOfChecks = "replicaCheckInterval" in settings || "replicaCheckRate" in settings;
+    if (isOfChecks && !comparesReplicas(this.components)) return complete(CANNOT_COMPARE);
     mapChanges.changeSettings(settings, (reply) => {
       // Send the new map to all nodes before the client gets its reply. A link keeps its messages in order, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
       complete(reply);
     });
+  }
+
+  changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
+    if (comparesReplicas(this.components)) this.components.mapChanges.changeComparison(change, complete);
+    else complete(CANNOT_COMPARE);
   }
 
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {

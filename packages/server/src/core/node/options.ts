@@ -6,6 +6,7 @@ import type { LuaRuntimes } from "../execution/scripting/index.ts";
 import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
+import type { ComparisonLimits } from "../replication/comparison/index.ts";
 import type { BusyLimits, TrafficLimits } from "../replication/leadership/index.ts";
 import type { MoveLimits } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
@@ -21,7 +22,7 @@ export interface NodeOptions {
   readonly links: PeerLinks;
   /** The format levels that are recorded in the data directory. */
   readonly levels: DirectoryLevels;
-  readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile">;
+  readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile" | "list" | "makeDirectory">;
   /** Without it, the node counts only exceptions as failures of a command, and not deaths of the process. */
   readonly applyMarker?: ApplyMarker | undefined;
   /** Closes the node in a later event, and opens a new one on the same data directory. */
@@ -44,6 +45,7 @@ export interface NodeOptions {
   /** A shard without slots and rows is removed after this time. Defaults to the lifetime of an idle session. */
   readonly emptyShardMs?: number | undefined;
   readonly moveLimits?: MoveLimits | undefined;
+  readonly comparisonLimits?: ComparisonLimits | undefined;
   readonly busyLimits?: BusyLimits | undefined;
   readonly trafficLimits?: TrafficLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */

@@ -2,6 +2,7 @@ import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
+import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
@@ -36,6 +37,7 @@ export interface PeerEventsDependencies {
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
+  readonly comparison: ReplicaComparison;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
 }
@@ -140,6 +142,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.queries.onQuery(from, message.query);
       case MessageTag.queryReply:
         return deps.queries.onReply(from, message.query);
+      case MessageTag.comparison:
+        return deps.comparison.receive(from, message.comparison);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

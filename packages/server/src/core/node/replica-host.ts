@@ -15,6 +15,7 @@ import type { AdmissionControl, WorkMeter } from "../execution/admission/index.t
 import { type CommandSpec, type ExceptionHandler } from "../execution/commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
 import {
+  type ComparedRange,
   KeyspaceStatistics,
   ShardStateMachine,
   type StateMachine,
@@ -28,6 +29,7 @@ import {
   MetaStateMachine,
   nodeOf,
 } from "../replication/cluster/index.ts";
+import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import {
@@ -35,6 +37,7 @@ import {
   type HostingNode,
   type PendingRequest,
   Replica,
+  type ReplicaView,
   SlotLoad,
 } from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
@@ -76,6 +79,7 @@ interface HostDependencies {
   readonly catchUp: CatchUp;
   readonly busyNodes: BusyNodes;
   readonly broadcast: Broadcast;
+  readonly comparison: ReplicaComparison;
   readonly keyChanges: KeyChangeLinks;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   readonly onLeaderChange: (group: GroupId) => void;
@@ -193,6 +197,10 @@ export class ReplicaHost implements HostingNode {
 
   onWritesResolved(replica: Replica): void {
     this.#deps.routing.onWritesResolved(replica.group);
+  }
+
+  pinForComparison(replica: ReplicaView, range: ComparedRange): void {
+    this.#deps.comparison.pin(replica, range);
   }
 
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined {

@@ -1,5 +1,5 @@
 import { type GroupId, index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId, term } from "../base/index.ts";
-import type { Env } from "../env/index.ts";
+import { type Env, recordEvent } from "../env/index.ts";
 import { joiningSystemRows, newShardRows } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP, type GroupStart, type RaftCore } from "../raft/index.ts";
 import {
@@ -25,7 +25,7 @@ const CAMPAIGN_TICKS = 40;
 
 interface ReconcilerDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "log" | "requestIteration">;
+  readonly env: Pick<Env, "log" | "eventLog" | "requestIteration">;
   readonly map: CurrentMap;
   readonly log: Pick<Log, "remove" | "reset">;
   readonly raft: Pick<RaftCore, "campaign">;
@@ -149,7 +149,11 @@ export class ReplicaReconciler {
     const { log, store, env } = this.#deps;
     const { group, keyspace } = replica;
     this.#inProgress.add(group);
-    if (replica.corruption !== undefined) this.corruptReplicasRemoved += 1;
+    if (replica.corruption !== undefined) {
+      this.corruptReplicasRemoved += 1;
+      const text = `a replica that has discarded its rows is rebuilt from the others (${replica.corruption.code})`;
+      recordEvent(env, { kind: "replica-rebuilt", group, text });
+    }
     this.#deps.host.close(replica);
     log.remove(group, () => store.dropKeyspace(keyspace, () => this.#inProgress.delete(group)));
     env.requestIteration();

@@ -12,6 +12,7 @@ import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import { type CommandSpec, type ErrorReply } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { membersOf } from "../replication/cluster/index.ts";
+import { ReplicaComparison } from "../replication/comparison/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
 import {
   BusyNodes,
@@ -85,6 +86,7 @@ export interface NodeComponents {
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
+  readonly comparison: ReplicaComparison;
   readonly host: ReplicaHost;
   readonly loop: EventLoop;
   readonly logEvents: LogEvents;
@@ -208,6 +210,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     membership,
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     queries: new PeerQueries({ ...base, upgrade }),
+    comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };
   map.onChange((newer) => {
     options.onMap?.(newer);

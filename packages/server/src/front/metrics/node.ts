@@ -1,4 +1,5 @@
 import { databasesIn } from "../../core/base/index.ts";
+import { comparisonOf } from "../../core/replication/cluster/index.ts";
 import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 
@@ -42,6 +43,27 @@ export const NODE: readonly MetricDefinition[] = [
     labels: [],
     collect: ({ node }) => (node.lastBackupAgeMs === undefined ? [] : one(node.lastBackupAgeMs / 1_000)),
   },
+  {
+    name: "sherd_replica_check_age_seconds",
+    type: "gauge",
+    heading: "Node",
+    help: "Time since the last complete comparison of replicas, for the shard on this node that has waited longest. There is no sample until each has had one.",
+    labels: [],
+    collect: ({ node }) => (node.lastCheckAgeMs === undefined ? [] : one(node.lastCheckAgeMs / 1_000)),
+  },
+  {
+    name: "sherd_replica_check_rows_total",
+    type: "counter",
+    heading: "Node",
+    help: "Rows that this node has read to compare replicas.",
+    labels: [],
+    collect: ({ node }) => one(node.checkedRows),
+  },
+  gauge(
+    "sherd_replica_mismatches",
+    "Differences between replicas in the cluster that no operator has acknowledged.",
+    ({ node }) => comparisonOf(node.map).mismatches.length,
+  ),
   {
     name: "sherd_peer_up",
     type: "gauge",

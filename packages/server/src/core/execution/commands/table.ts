@@ -50,6 +50,7 @@ import { stringManyCommands } from "./string-many.ts";
 import { stringRangeCommands } from "./string-range.ts";
 import { type TransactionCommands, transactionCommands } from "./transaction.ts";
 import type { CommandSpec } from "./types.ts";
+import { verifyCommands } from "./verify.ts";
 import { wholeKeyspace } from "./whole-keyspace.ts";
 
 /** Every command that clients can send, sorted by name. */
@@ -91,6 +92,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...aclCommands,
   ...operationsCommands,
   ...backupCommands,
+  ...verifyCommands,
   ...suspensionCommands,
   ...scriptingCommands,
   ...evalCommands,

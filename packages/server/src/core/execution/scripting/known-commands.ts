@@ -26,6 +26,7 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
 const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
   ["sherd.expiry", "suspendsExpiry"],
   ["sherd.events", "hasEventLog"],
+  ["sherd.verify", "comparesReplicas"],
 ]);
 
 /**

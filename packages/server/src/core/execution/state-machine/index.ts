@@ -66,6 +66,14 @@ export {
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
+export {
+  CHECK_PROGRESS_CODEC,
+  type CheckProgress,
+  COMPARED_RANGE_CODEC,
+  type ComparedRange,
+  ComparisonFeature,
+  type RowPosition,
+} from "./features/comparison.ts";
 export { DecisionFeature, type Decisions, RECOVERIES_MAX } from "./features/decisions.ts";
 export { LogTimeFeature } from "./features/log-time.ts";
 export { LOWERING_CODEC } from "./features/log-time-format.ts";
@@ -82,6 +90,8 @@ export {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
   CLUSTER_SNAPSHOT_STEP,
+  COMPARE_PROGRESS,
+  COMPARE_RANGE,
   DECIDE,
   DESCRIBE_SHARD,
   END_RECOVERY,

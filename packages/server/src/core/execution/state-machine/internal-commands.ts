@@ -61,6 +61,8 @@ export const IMPORT_ROWS_DENY_OOM: CommandSpec = {
 export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 3);
 export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 3);
 export const CLUSTER_SNAPSHOT_STEP: CommandSpec = internal("snapshot.step", Opcode.snapshot, 3);
+export const COMPARE_RANGE: CommandSpec = internal("compare.range", Opcode.compareRange, 4);
+export const COMPARE_PROGRESS: CommandSpec = internal("compare.progress", Opcode.compareProgress, 4);
 export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 3);
 export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 3);
 export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 3);
@@ -118,6 +120,8 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   reassign: withArguments(1, REASSIGN_SLOTS),
   endRecovery: LEADER_ONLY,
   seal: LEADER_ONLY,
+  compareRange: LEADER_ONLY,
+  compareProgress: LEADER_ONLY,
   leases: LEADER_ONLY,
   decide: LEADER_ONLY,
   time: LEADER_ONLY,

@@ -73,6 +73,10 @@ export const ShardOpcode = {
   lowerTime: 0xff58,
   /** Locks the shard and has its replicas pin their rows for a cluster snapshot, or renews or releases the pins. */
   snapshot: 0xff3a,
+  /** Has each replica pin its rows at the end of the entry, so that a range of them can be compared. */
+  compareRange: 0xff78,
+  /** Stores how far the comparison of the replicas has got. */
+  compareProgress: 0xff79,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;

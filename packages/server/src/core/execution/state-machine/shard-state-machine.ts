@@ -14,6 +14,7 @@ import type { CommandState } from "./command-state.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, ShardFeature } from "./feature.ts";
 import { type Features, featuresOf } from "./features/all.ts";
+import type { ComparisonFeature } from "./features/comparison.ts";
 import type { Decisions } from "./features/decisions.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { ShardKeyspaceView } from "./keyspace-view.ts";
@@ -107,6 +108,10 @@ export class ShardStateMachine implements StateMachine {
 
   get allowsLeases(): boolean {
     return this.#features.leases.areAllowed;
+  }
+
+  get comparison(): ComparisonFeature {
+    return this.#features.comparison;
   }
 
   get slotSource(): SlotSource {

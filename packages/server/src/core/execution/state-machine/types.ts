@@ -11,6 +11,7 @@ import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import { type CommandGate, type LoggedCommand } from "./command-gate.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
+import type { ComparisonFeature } from "./features/comparison.ts";
 import { type Decisions } from "./features/decisions.ts";
 import { type SlotSource } from "./moves/source.ts";
 import type { SessionLimits } from "./node-sessions.ts";
@@ -149,6 +150,8 @@ export interface StateMachine {
   readonly decisions?: Decisions;
   /** What the leader needs to move slots to another shard. */
   readonly slotSource?: SlotSource;
+  /** The state of the comparison of replicas. The meta group has none. */
+  readonly comparison?: Pick<ComparisonFeature, "progress" | "takeRange">;
   /** The group's leaders may hold read leases. Only shards have this. */
   readonly allowsLeases?: boolean;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */

@@ -4,6 +4,7 @@ import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../../execution/state-machine/index.ts";
 import {
   admitNode,
+  type ChangeComparison,
   type ClusterMap,
   type ClusterSettings,
   EDIT_MAP,
@@ -87,6 +88,10 @@ export class MapChanges {
 
   edit(make: (map: ClusterMap) => MapEdit | string | undefined, complete: (reply: Reply) => void): void {
     this.#operatorChanges.edit(make, complete);
+  }
+
+  changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
+    this.#operatorChanges.changeComparison(change, complete);
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {

@@ -10,10 +10,12 @@ import {
   type Reply,
 } from "../../execution/commands/index.ts";
 import {
+  type ChangeComparison,
   type ClusterMap,
   type ClusterSettings,
   type CurrentMap,
   clusterSettingsOf,
+  comparisonOf,
   coordinatorOf,
   MAP_CONFLICT,
   type MapEdit,
@@ -89,6 +91,9 @@ const NOT_UPGRADED: ErrorReply = err(
 );
 const CANNOT_RECORD: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
+);
+export const CANNOT_COMPARE: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Comparing replicas needs format level 4.").message,
 );
 const CANNOT_MOVE: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
@@ -168,6 +173,17 @@ export class OperatorChanges {
       const edit = make(map);
       if (typeof edit === "string") return err(edit);
       return edit === undefined ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
+    };
+    this.#start(plan, true, complete);
+  }
+
+  /** Completes like `changeSettings`. The caller must have checked the format level. */
+  changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const comparison = change(comparisonOf(map), map.version);
+      if (comparison === comparisonOf(map)) return OK;
+      if (coordinatorOf(map) === undefined) return CANNOT_COMPARE;
+      return (done) => this.#metaGroup.proposeEdit({ expected: map.version, comparison }, done);
     };
     this.#start(plan, true, complete);
   }

@@ -12,6 +12,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
+import type { ComparisonCounts } from "../../replication/comparison/index.ts";
 import type { Coordinator } from "../../replication/coordinator/index.ts";
 import {
   type CatchUp,
@@ -31,6 +32,7 @@ import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { EventLoop } from "../event-loop.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
+import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
 import { LockTimer } from "./lock-timer.ts";
 import type {
   AtomicReadCounts,
@@ -69,6 +71,7 @@ interface CollectorDependencies {
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
+  readonly comparison: { readonly counts: ComparisonCounts };
   readonly coordinator: Pick<Coordinator, "counts" | "transfer">;
   readonly env: Pick<Env, "monotonicMs" | "wallMs">;
 }
@@ -156,6 +159,8 @@ export class StatusCollector {
       move: this.#moveTimer.state,
       lastBackupAtMs,
       lastBackupAgeMs: lastBackupAtMs === undefined ? undefined : Math.max(0, this.#deps.env.wallMs() - lastBackupAtMs),
+      lastCheckAgeMs: lastCheckAgeOf(replicas.values(), this.#deps.env.wallMs()),
+      checkedRows: this.#deps.comparison.counts.rows,
       expirySuspended: this.#expirySuspended(),
       atomicReads: this.atomicReads,
       internalErrors: this.#deps.exceptions.count,
@@ -195,6 +200,7 @@ export class StatusCollector {
       holdsWal: replica.commandStop !== undefined && log.exceedsRetention(group),
       hasDiverged: replica.hasDiverged,
       damaged: replica.corruption?.message,
+      check: checkStatusOf(this.#deps.map.current, replica),
       isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,

@@ -72,6 +72,10 @@ export interface NodeObservations {
   /** The Unix time of the data in the cluster's latest backup, and its age. Undefined if none is recorded. */
   readonly lastBackupAtMs: number | undefined;
   readonly lastBackupAgeMs: number | undefined;
+  /** The age of the oldest last complete check among this node's shards. Undefined until each has had one. */
+  readonly lastCheckAgeMs: number | undefined;
+  /** The rows that this node has read in order to compare replicas. */
+  readonly checkedRows: number;
   /** The databases in which expiry is suspended, according to this node's replicas. */
   readonly expirySuspended: DatabaseSet;
   readonly atomicReads: Readonly<AtomicReadCounts>;
@@ -158,6 +162,20 @@ export interface GroupStatus {
   readonly damaged: string | undefined;
   /** The command before which the replica has stopped, if any. The replica keeps its data and votes, but does not serve. */
   readonly failedCommand?: FailedCommand | undefined;
+  /** Undefined for the meta group, for a vote-only replica, and below format level 4. */
+  readonly check?: CheckStatus | undefined;
+}
+
+/** The running or else the last comparison of a shard's replicas. The names of these fields are public. */
+export interface CheckStatus {
+  readonly isRunning: boolean;
+  /** The latest reply to SHERD.VERIFY START before the check began, or 0. */
+  readonly request: number;
+  readonly rows: number;
+  /** The names of the nodes whose replicas the check has not covered completely. */
+  readonly missed: readonly string[];
+  /** The Unix time at which the last check that covered all replicas has ended. */
+  readonly lastCompleteAtMs: number | undefined;
 }
 
 export interface ReplicaState extends GroupStatus {
@@ -207,6 +225,7 @@ export interface Problem {
     | "command-failed"
     | "shard-stopped"
     | "replica-damaged"
+    | "replica-mismatch"
     | "catching-up"
     | "behind"
     | "batch-stuck"

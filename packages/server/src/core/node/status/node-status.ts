@@ -1,5 +1,10 @@
 import { databasesIn, type Level, type NodeId } from "../../base/index.ts";
-import type { NodeLevels } from "../../replication/cluster/index.ts";
+import {
+  comparisonOf,
+  type MismatchStatus,
+  type NodeLevels,
+  toMismatchStatus,
+} from "../../replication/cluster/index.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**
@@ -22,6 +27,8 @@ export interface NodeStatus {
   readonly move?: MoveState;
   /** The Unix time of the data in the cluster's latest backup, if one is recorded. */
   readonly lastBackupAtMs?: number;
+  /** The differences between replicas that no operator has acknowledged, if there are any. */
+  readonly mismatches?: readonly MismatchStatus[];
 }
 
 /** `NodeLevels` under the public names of its fields. */
@@ -35,6 +42,7 @@ export interface LevelsStatus {
 }
 
 export function toNodeStatus(model: StatusModel): NodeStatus {
+  const { mismatches } = comparisonOf(model.map);
   return {
     id: model.id,
     name: model.name,
@@ -47,6 +55,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     problems: model.problems,
     ...(model.move !== undefined && { move: model.move }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
+    ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };
 }
 
@@ -72,6 +81,7 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
     behind,
     stopped,
     damaged,
+    check: state.check,
     ...(state.failedCommand && { failedCommand: state.failedCommand }),
   };
 }

@@ -1,6 +1,7 @@
 import { describeDatabases, type GroupId, META_GROUP, NO_DATABASES, rulesAt } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
+import { mismatchProblems } from "./checks.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 
 const MIB = 1024 * 1024;
@@ -61,6 +62,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
+  problems.push(...mismatchProblems(node.map));
   problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);

@@ -44,6 +44,8 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     move: undefined,
     lastBackupAtMs: undefined,
     lastBackupAgeMs: undefined,
+    lastCheckAgeMs: undefined,
+    checkedRows: 0,
     expirySuspended: 0,
     internalErrors: 0,
     atomicReads: { reads: 0, conflicts: 0 },

@@ -21,6 +21,17 @@
  * nodes.
  */
 export { decodeAnnouncement } from "./announcement.ts";
+export {
+  acknowledgeMismatches,
+  addMismatch,
+  type ChangeComparison,
+  comparisonOf,
+  describeMismatch,
+  type Mismatch,
+  type MismatchStatus,
+  requestCheck,
+  toMismatchStatus,
+} from "./comparison.ts";
 export { type GroupReport, type GroupStep, metaReplicaCount, nextSteps } from "./controller.ts";
 export {
   DirectoryLevels,
@@ -37,7 +48,7 @@ export {
   mayTakePlannedId,
   wipedNodesMax,
 } from "./join.ts";
-export { fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
+export { type Check, fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
@@ -74,7 +85,13 @@ export {
 export { OUTDATED } from "./outdated.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
-export { type ClusterSettings, clusterSettingsOf, hasOrderedPipelines, NEW_CLUSTER_SETTINGS } from "./settings.ts";
+export {
+  CHECK_RATE_MIN,
+  type ClusterSettings,
+  clusterSettingsOf,
+  hasOrderedPipelines,
+  NEW_CLUSTER_SETTINGS,
+} from "./settings.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";
 export type { CommandSkip } from "./types.ts";

@@ -1,6 +1,7 @@
 /** Validates a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
 
 import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
+import { MISMATCH_OUTCOMES } from "./comparison.ts";
 import { type Check, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
@@ -34,6 +35,21 @@ export const areSkips: Check = listOf(
   }),
 );
 
+export const isComparisonRecord: Check = objectWith({
+  request: isCount,
+  mismatches: listOf(
+    objectWith({
+      id: isCount,
+      group: isCount,
+      atMs: isCount,
+      outcome: (outcome) => MISMATCH_OUTCOMES.some((known) => known === outcome),
+      nodes: listOf(isText),
+      rows: listOf(isText),
+      file: optional(isText),
+    }),
+  ),
+});
+
 /** The checks of the fields, by the name that an error gives them. */
 const PARTS: Readonly<Record<string, Check>> = {
   "a version": objectWith({ version: isCount }),
@@ -54,6 +70,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   }),
   users: objectWith({ users: optional(objectWith({ version: Number.isSafeInteger, list: isUserList })) }),
   members: objectWith({ membership: optional(isMembership) }),
+  mismatches: objectWith({ comparison: optional(isComparisonRecord) }),
   settings: objectWith({ settings: optional(areSettings) }),
   "skipped commands": objectWith({ skips: optional(areSkips) }),
   "a recovery": objectWith({

@@ -10,9 +10,10 @@ import {
 } from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
+import type { ComparisonRecord } from "./comparison.ts";
 import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
-import { areSkips } from "./map-check.ts";
+import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { zonePeersOf } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
@@ -61,6 +62,8 @@ export interface MapEdit {
   readonly skips?: readonly CommandSkip[];
   /** Records a backup. */
   readonly lastBackupAtMs?: number;
+  /** Replaces the record of the comparison of replicas. It needs format level 4. */
+  readonly comparison?: ComparisonRecord;
 }
 
 interface NewShard {
@@ -143,6 +146,7 @@ export function editMap(
     version,
     ...(edit.skips !== undefined && rulesAt(level).skipsFailedCommands && { skips: edit.skips }),
     ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
+    ...(edit.comparison !== undefined && { comparison: edit.comparison }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
@@ -206,6 +210,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
   if ("skips" in plain && !areSkips(plain.skips)) return undefined;
+  if ("comparison" in plain && !isComparisonRecord(plain.comparison)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs)) return undefined;
   if (reshard !== undefined && reshard !== null && !isReshardPlan(reshard)) return undefined;
   if (!Number.isSafeInteger(expected) || (newShard !== undefined && !isNewShard(newShard))) return undefined;

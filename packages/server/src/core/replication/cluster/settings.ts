@@ -10,7 +10,14 @@ export interface ClusterSettings {
   readonly leadersFollowTraffic: boolean;
   /** Leaders serve reads under a lease, without a ReadIndex round. This relies on the rates of the nodes' clocks. */
   readonly readLeases: boolean;
+  /** The seconds between two background checks of a shard's replicas, or 0 for none. It needs format level 4. */
+  readonly replicaCheckInterval: number;
+  /** The bytes per second that a node reads for those checks. It needs format level 4. */
+  readonly replicaCheckRate: number;
 }
+
+/** At a lower `replicaCheckRate`, rows would stay pinned for too long. */
+export const CHECK_RATE_MIN: number = 256 * 1024;
 
 /**
  * The value of each setting that the map does not contain. A default must keep the behaviour of the releases that did
@@ -22,6 +29,8 @@ const DEFAULTS: ClusterSettings = {
   notifyKeyspaceEvents: "",
   leadersFollowTraffic: false,
   readLeases: false,
+  replicaCheckInterval: 86_400,
+  replicaCheckRate: 4 * 1024 * 1024,
 };
 
 /** The settings in which a new cluster differs from an upgraded one. */

@@ -8,6 +8,7 @@ import {
   type ReplicaId,
   type SlotRange,
 } from "../../base/index.ts";
+import type { ComparisonRecord } from "./comparison.ts";
 import type { ClusterSettings } from "./settings.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
@@ -215,6 +216,8 @@ export interface ClusterMap {
   readonly reshard?: ReshardPlan | undefined;
   /** The Unix time of the data in the latest backup. Undefined until one is recorded, which needs format level 3. */
   readonly lastBackupAtMs?: number | undefined;
+  /** It needs format level 4. Read it with `comparisonOf`. */
+  readonly comparison?: ComparisonRecord | undefined;
   /** Undefined until a shard has been removed. */
   readonly lastRemoval?: ShardRemoval | undefined;
   readonly recovery?: Recovery | undefined;

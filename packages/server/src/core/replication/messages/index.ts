@@ -1,6 +1,13 @@
 /** The encoding of messages between nodes (docs/formats/messages.md). `transport/` sends and receives them. */
 
 export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
+export {
+  type ComparisonAnswer,
+  type ComparisonMessage,
+  type ComparisonRequest,
+  encodeComparison,
+  type RangeDigest,
+} from "./comparison.ts";
 export * from "./forward.ts";
 export * from "./key-changes.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";

@@ -22,6 +22,7 @@ import {
 } from "../../base/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
+import { type ComparisonMessage, decodeComparison } from "./comparison.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
@@ -108,6 +109,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.replyPiece; readonly piece: ReplyPiece }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
+  | { readonly tag: typeof MessageTag.comparison; readonly comparison: ComparisonMessage }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -145,6 +147,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     case MessageTag.query:
     case MessageTag.queryReply:
       return { tag, query: decodeQuery(input) };
+    case MessageTag.comparison:
+      return { tag, comparison: decodeComparison(input) };
     case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:

@@ -23,4 +23,5 @@ export const MessageTag = {
   feedStatus: 61,
   changes: 62,
   keyEvents: 63,
+  comparison: 78,
 } as const;

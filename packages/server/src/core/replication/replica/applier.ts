@@ -227,6 +227,8 @@ export class Applier {
     // An entry can open or close a cluster snapshot. `follow` then takes or releases this replica's engine snapshot.
     const steps = this.#stateMachine.takeClusterSnapshotSteps?.();
     if (steps !== undefined) for (const step of steps) this.#replica.clusterSnapshots.follow(step, this.#stateMachine);
+    const compared = this.#stateMachine.comparison?.takeRange();
+    if (compared !== undefined) this.#node.pinForComparison(this.#replica, compared);
   }
 
   /** Returns the entry's proposal if this replica made it. Also reroutes writes that can no longer be committed. */

@@ -80,13 +80,18 @@ export class ClusterSnapshotPins {
     const pin: Pin = { databases, rows: undefined, waiting: [], untilMs: 0, writtenBytes: Number.POSITIVE_INFINITY };
     this.#pins.set(name, pin);
     this.#renew(name);
-    this.awaitsFlush = true;
-    this.#node.store.pinRows(this.#keyspace, (rows) => {
+    this.pinPresentRows((rows) => {
       if (this.#pins.get(name) !== pin) return rows.close();
       pin.rows = rows;
       pin.writtenBytes = this.#node.store.stats.engineWrittenBytes;
       for (const read of pin.waiting.splice(0)) read();
     });
+  }
+
+  /** Pins the rows as of the entry that was applied last. It must be called between entries. The caller closes them. */
+  pinPresentRows(done: (rows: PinnedRows) => void): void {
+    this.awaitsFlush = true;
+    this.#node.store.pinRows(this.#keyspace, done);
   }
 
   /** Also moves the pin to the end of the map, which is thus ordered by the ends of the leases. */

@@ -41,7 +41,7 @@ export {
   readApplyFailures,
   stopsReplica,
 } from "./apply-failures.ts";
-export { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
+export { ClusterSnapshotPins, FULL_DISK_WRITTEN_BYTES_MAX } from "./cluster-snapshot-pins.ts";
 export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
@@ -53,3 +53,4 @@ export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
 export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";
+export { type ReplicaView } from "./types.ts";

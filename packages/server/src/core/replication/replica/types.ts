@@ -11,7 +11,7 @@ import {
 import type { Clock, Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../../execution/commands/index.ts";
-import type { SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
+import type { ComparedRange, SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -124,6 +124,8 @@ export interface NodeServices {
   /** Reroutes requests that had no effect here. They keep their order and go before any later request. */
   reroute(group: GroupId, items: readonly PendingRequest[]): void;
   createStateMachine(keyspace: Keyspace): StateMachine;
+  /** The entry that the replica has just applied asks it to pin its rows, to compare them with the other replicas. */
+  pinForComparison(replica: ReplicaView, range: ComparedRange): void;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
   /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;

@@ -27,6 +27,7 @@ import { reshardHandlers } from "./reshard.ts";
 import { resumeHandlers } from "./resume.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import type { AdminSources, Caller } from "./sources.ts";
+import { verifyHandlers } from "./verify.ts";
 
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
@@ -36,6 +37,7 @@ export { modeFor } from "./sources.ts";
 export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...aclHandlers(sources),
   ...backupHandlers(sources),
+  ...verifyHandlers(sources),
   ...clusterHandlers(sources),
   ...commandHandlers,
   ...commandLogHandlers(sources),

@@ -4,7 +4,16 @@
  * them, and CLOSE releases them.
  */
 
-import { DATABASES, databasesIn, type GroupId, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
+import {
+  DATABASES,
+  databasesIn,
+  type GroupId,
+  latin1,
+  NO_DATABASES,
+  SherdError,
+  SLOT_COUNT,
+  slot,
+} from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -36,7 +45,14 @@ import {
   SnapshotAction,
 } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { allShardsOf, coordinatorOf, membersOf, type ShardInfo } from "../../replication/cluster/index.ts";
+import {
+  allShardsOf,
+  comparisonOf,
+  coordinatorOf,
+  describeMismatch,
+  membersOf,
+  type ShardInfo,
+} from "../../replication/cluster/index.ts";
 
 const NO_SLOT = slot(0);
 const TOKEN_BYTES = 16;
@@ -113,7 +129,10 @@ function describe(node: NodeApi, { id, timeMs, shards, suspended }: ClusterSnaps
   // This is the cluster's level, not this version's, so that older tools can read the rows until an upgrade is finished.
   const { level } = node.requestLimits;
   const items = [name, integer(timeMs), integer(level), array(described), bulkText(node.map.clusterId)];
-  return array(suspended === undefined ? items : [...items, array(databasesIn(suspended).map(integer))]);
+  const mismatches = comparisonOf(node.map).mismatches.map((one) => bulkText(describeMismatch(one)));
+  if (suspended !== undefined || mismatches.length > 0)
+    items.push(array(databasesIn(suspended ?? NO_DATABASES).map(integer)));
+  return array(mismatches.length === 0 ? items : [...items, array(mismatches)]);
 }
 
 /** The cluster ports of the nodes that have a replica of the shard, the leader's first. */

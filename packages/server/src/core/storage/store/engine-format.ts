@@ -61,7 +61,7 @@ export const KEY_HEADER_BYTES = 7;
 /** The size of the key prefix. */
 export const PREFIX_BYTES = 4;
 
-const CRC_BYTES = 4;
+export const CRC_BYTES = 4;
 const FLAG_EXPIRES = 0x01;
 /** The kind (u8), the flags (u8) and the version (u64). */
 const ROW_HEADER_BYTES = 10;
@@ -230,19 +230,23 @@ export class RowCodec {
 
   /** Decodes the row of a key or page, or returns undefined if it is corrupt. The payload is a view of `value`. */
   readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
-    if (value.length < ROW_HEADER_BYTES + CRC_BYTES || !this.isValid(key, value)) return undefined;
-    const expires = this.hasExpiry(value);
-    const start = expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES;
-    const length = value.length - CRC_BYTES - start;
-    if (length < 0) return undefined;
-    const expiresAtMs = expires ? u64At(value, ROW_HEADER_BYTES) : 0;
-    return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, start + length));
+    return this.isValid(key, value) ? decodeRow(value) : undefined;
   }
 
   /** Returns the bytes of a row without a slot, or undefined if the row is corrupt. */
   readSlotless(key: Uint8Array, value: Uint8Array): Uint8Array | undefined {
     return this.isValid(key, value) ? value.slice(0, value.length - CRC_BYTES) : undefined;
   }
+}
+
+/** Decodes the value of a key or page without verifying its checksum. Returns undefined if it is too short. */
+export function decodeRow(value: Uint8Array): Row | undefined {
+  const expires = ((value[1] ?? 0) & FLAG_EXPIRES) !== 0;
+  const start = expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES;
+  const end = value.length - CRC_BYTES;
+  if (end < start) return undefined;
+  const expiresAtMs = expires ? u64At(value, ROW_HEADER_BYTES) : 0;
+  return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, end));
 }
 
 const NO_BYTES = new Uint8Array(0);

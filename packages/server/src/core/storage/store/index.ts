@@ -37,7 +37,10 @@
  * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A
  * crash loses the changes that were not flushed, and the replica applies them again from the node's WAL.
  */
-export type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
+
+export { RowClass } from "./engine-format.ts";
+export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from "./pinned-rows.ts";
+export { checksumOfRaw, classOfRaw, contentOfRaw, decodeRawRow, nameOfRaw, rawSlotStart } from "./raw-row.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { openStore } from "./store.ts";

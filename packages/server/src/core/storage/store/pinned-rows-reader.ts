@@ -1,9 +1,26 @@
-import { compareBytes, coverageProbe, latin1, type PrefixId, type Slot, type SlotRange } from "../../base/index.ts";
+import {
+  compareBytes,
+  concatBytes,
+  coverageProbe,
+  latin1,
+  type PrefixId,
+  type Slot,
+  type SlotRange,
+} from "../../base/index.ts";
 import type { EngineSnapshot, Env, RangeOptions, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_HEADER_BYTES, keySlot, PAGE_SLOT_OFFSET, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import {
+  KEY_HEADER_BYTES,
+  keySlot,
+  PAGE_SLOT_OFFSET,
+  PREFIX_BYTES,
+  prefixStart,
+  RowClass,
+  type RowCodec,
+  rowKey,
+} from "./engine-format.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
+import type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRows } from "./pinned-rows.ts";
 import { successor } from "./range-reader.ts";
 import type { Row } from "./row.ts";
 
@@ -87,6 +104,30 @@ export class PinnedRowsReader implements PinnedRows {
         step(Math.min(READ_ROWS_MAX, SKIP_SCAN_FACTOR * (pages.length - before)));
       });
     step(Math.min(names.length, SKIP_SCAN_FACTOR ** 2));
+  }
+
+  raw(
+    database: number,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    done: (found: RawRows | undefined) => void,
+  ): void {
+    if (this.#isLost) return done(undefined);
+    const prefix = this.#prefixes.get(database);
+    if (prefix === undefined) return done({ rows: [], complete: true, corruption: undefined });
+    const keyOf = (rest: Uint8Array): Uint8Array => concatBytes([prefixStart(prefix), rest]);
+    const bounds = { from: keyOf(from), to: to === undefined ? prefixStart(prefix + 1) : keyOf(to) };
+    this.#snapshot.range({ ...bounds, rowsMax: READ_ROWS_MAX, bytesMax: READ_BYTES_MAX, values: true }, (result) => {
+      if (this.#isLost) return done(undefined);
+      done({
+        ...result,
+        rows: result.rows.map(([key, value]) => ({
+          key: key.subarray(PREFIX_BYTES),
+          value,
+          isValid: this.#codec.isValid(key, value),
+        })),
+      });
+    });
   }
 
   close(): void {

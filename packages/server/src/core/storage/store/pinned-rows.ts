@@ -19,6 +19,24 @@ export interface PageName {
   readonly name: Uint8Array;
 }
 
+/** A row of any class, as the engine stores it (docs/formats/store.md). */
+export interface RawRow {
+  /** The engine's key without the key prefix: slot, class and name. */
+  readonly key: Uint8Array;
+  /** The engine's value, which ends with its checksum. */
+  readonly value: Uint8Array;
+  /** Whether the checksum matches. */
+  readonly isValid: boolean;
+}
+
+export interface RawRows {
+  readonly rows: readonly RawRow[];
+  /** False if the range may have further rows. */
+  readonly complete: boolean;
+  /** The file and offset of data that the engine cannot read. Rows are then missing. */
+  readonly corruption: string | undefined;
+}
+
 /**
  * The keys and pages of a keyspace at one point in time, for a cluster snapshot. Database numbers are the store's, and
  * slots are plain hash slots. A read gives undefined after `close`, or if the rows have turned out to be corrupt. It
@@ -41,5 +59,10 @@ export interface PinnedRows {
     names: readonly PageName[],
     done: (pages: readonly (Uint8Array | null)[] | undefined) => void,
   ): void;
+  /**
+   * Reads the first rows of all classes from the key `from` on, and before `to` or the end of the database. Corruption is
+   * only returned, so that the caller can decide whether the replica gives up its rows.
+   */
+  raw(database: number, from: Uint8Array, to: Uint8Array | undefined, done: (found: RawRows | undefined) => void): void;
   close(): void;
 }

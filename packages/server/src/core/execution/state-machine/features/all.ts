@@ -5,6 +5,7 @@ import type { OperationHandler, ShardFeature } from "../feature.ts";
 import { byOpcode } from "../internal-commands.ts";
 import type { ShardLimits } from "../types.ts";
 import { ClusterSnapshotFeature } from "./cluster-snapshots.ts";
+import { ComparisonFeature } from "./comparison.ts";
 import { databaseFeature } from "./databases.ts";
 import { DecisionFeature } from "./decisions.ts";
 import { expiryFeature } from "./expiry.ts";
@@ -28,6 +29,7 @@ export interface Features {
   readonly staging: StagingFeature;
   readonly leases: ReadLeaseFeature;
   readonly snapshots: ClusterSnapshotFeature;
+  readonly comparison: ComparisonFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -48,6 +50,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const moves = new SlotMoveFeature(state, sessions);
   const participant = new ParticipantFeature(state, sessions, moves);
   const snapshots = new ClusterSnapshotFeature(state, participant);
+  const comparison = new ComparisonFeature(state);
   const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
@@ -65,10 +68,21 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     participant,
     new LogTimeFeature(state, sessions),
     snapshots,
+    comparison,
     decisions,
     new RecoveryFeature(state, moves.seal),
     scripts,
     functions,
   ] as const;
-  return { all, sessions, moves, decisions, staging, leases, snapshots, operationOf: byOpcode(mergedOperations(all)) };
+  return {
+    all,
+    sessions,
+    moves,
+    decisions,
+    staging,
+    leases,
+    snapshots,
+    comparison,
+    operationOf: byOpcode(mergedOperations(all)),
+  };
 }

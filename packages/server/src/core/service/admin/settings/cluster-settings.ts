@@ -1,5 +1,5 @@
 import { normalizeEventSetting } from "../../../execution/commands/index.ts";
-import type { ClusterSettings } from "../../../replication/cluster/index.ts";
+import { CHECK_RATE_MIN, type ClusterSettings } from "../../../replication/cluster/index.ts";
 import type { Problem } from "./setting.ts";
 
 /** How CONFIG GET and CONFIG SET name and write a setting of the cluster. */
@@ -18,6 +18,20 @@ const yesOrNo = (name: string): Syntax<boolean> => ({
   },
 });
 
+const INTEGER_MAX = 2 ** 31 - 1;
+
+const integerFrom = (name: string, min: number): Syntax<number> => ({
+  name,
+  format: String,
+  parse(text) {
+    if (!/^-?\d+$/.test(text)) return "argument couldn't be parsed into an integer";
+    const value = Number(text);
+    return value >= min && value <= INTEGER_MAX
+      ? { value }
+      : `argument must be between ${min} and ${INTEGER_MAX} inclusive`;
+  },
+});
+
 export function parseEventClasses(text: string): Problem | { readonly value: string } {
   const value = normalizeEventSetting(text);
   return value === undefined ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : { value };
@@ -29,6 +43,8 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   notifyKeyspaceEvents: { name: "notify-keyspace-events", format: (value) => value, parse: parseEventClasses },
   leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
   readLeases: yesOrNo("read-leases"),
+  replicaCheckInterval: integerFrom("replica-check-interval", 0),
+  replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),
 };
 
 const FIELDS = Object.keys(SYNTAX) as (keyof ClusterSettings)[];

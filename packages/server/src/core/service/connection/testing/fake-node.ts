@@ -384,6 +384,10 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
+  changeComparison(_change: unknown, complete: (reply: Reply) => void): void {
+    complete(OK);
+  }
+
   recordBackup(_atMs: number, complete: (reply: Reply) => void): void {
     complete(OK);
   }

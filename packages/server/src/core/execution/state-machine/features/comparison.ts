@@ -1,0 +1,127 @@
+import {
+  type ByteReader,
+  type ByteWriter,
+  latin1,
+  latin1Bytes,
+  type ReplicaId,
+  replicaId,
+} from "../../../base/index.ts";
+import { integer, OK } from "../../commands/index.ts";
+import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import { withDecoded } from "../two-phase/decode-argument.ts";
+import { type Codec, codec, readList, readOptional, writeList, writeOptional } from "../two-phase/wire.ts";
+
+const ROW = "comparison";
+
+/** A position among all rows of a replica, as latin1: the physical database as one byte, and then a `RawRow.key`. */
+export type RowPosition = string;
+
+/** The rows that the replicas compare at one log position. */
+export interface ComparedRange {
+  /** A random number, by which the leader asks for the results. */
+  readonly id: number;
+  readonly from: RowPosition;
+  /** The exclusive end. Only a recheck has one. */
+  readonly to: RowPosition | undefined;
+  /** The range also ends once its rows have cost this much. */
+  readonly bytesMax: number;
+}
+
+/** The state of the running check of a shard's replicas, or else of the last one. */
+export interface CheckProgress {
+  /** The latest operator's request when the check began. */
+  readonly request: number;
+  /** Where the check continues. Undefined if it has ended. */
+  readonly next: RowPosition | undefined;
+  readonly rows: number;
+  /** The replicas of which some rows were not checked. */
+  readonly missed: readonly ReplicaId[];
+  /** The `request` of the last check that has ended. */
+  readonly endedRequest: number;
+  /** The Unix times at which the last check and the last complete check have ended, or 0. */
+  readonly endedAtMs: number;
+  readonly completeAtMs: number;
+}
+
+const NEVER_CHECKED: CheckProgress = {
+  request: 0,
+  next: undefined,
+  rows: 0,
+  missed: [],
+  endedRequest: 0,
+  endedAtMs: 0,
+  completeAtMs: 0,
+};
+
+const writePosition = (out: ByteWriter, position: RowPosition): void => out.block(latin1Bytes(position));
+const readPosition = (input: ByteReader): RowPosition => latin1(input.block());
+
+export const COMPARED_RANGE_CODEC: Codec<ComparedRange> = codec(
+  (out, { id, from, to, bytesMax }) => {
+    out.u64(id);
+    writePosition(out, from);
+    writeOptional(out, to, writePosition);
+    out.u64(bytesMax);
+  },
+  (input) => ({
+    id: input.u64(),
+    from: readPosition(input),
+    to: readOptional(input, readPosition),
+    bytesMax: input.u64(),
+  }),
+);
+
+export const CHECK_PROGRESS_CODEC: Codec<CheckProgress> = codec<CheckProgress>(
+  (out, { request, rows, endedRequest, endedAtMs, completeAtMs, next, missed }) => {
+    for (const field of [request, rows, endedRequest, endedAtMs, completeAtMs]) out.u64(field);
+    writeOptional(out, next, writePosition);
+    writeList(out, missed, (_, replica) => out.u64(replica));
+  },
+  (input) => ({
+    request: input.u64(),
+    rows: input.u64(),
+    endedRequest: input.u64(),
+    endedAtMs: input.u64(),
+    completeAtMs: input.u64(),
+    next: readOptional(input, readPosition),
+    missed: readList(input, () => replicaId(input.u64())),
+  }),
+);
+
+/** The replicated part of the comparison of replicas (`replication/comparison`). No reply depends on a replica's rows. */
+export class ComparisonFeature implements ShardFeature<"compareRange" | "compareProgress"> {
+  progress: CheckProgress;
+  #saved: CheckProgress;
+  #range: ComparedRange | undefined;
+
+  constructor({ keyspace }: ShardState) {
+    const row = keyspace.system(ROW);
+    this.progress = row === undefined ? NEVER_CHECKED : CHECK_PROGRESS_CODEC.decode(row);
+    this.#saved = this.progress;
+  }
+
+  readonly operations: ShardFeature<"compareRange" | "compareProgress">["operations"] = {
+    compareRange: ({ args }, lsn) =>
+      withDecoded(COMPARED_RANGE_CODEC, args[0] as Uint8Array, (range) => {
+        this.#range = range;
+        return integer(lsn);
+      }),
+    compareProgress: ({ args }) =>
+      withDecoded(CHECK_PROGRESS_CODEC, args[0] as Uint8Array, (progress) => {
+        this.progress = progress;
+        return OK;
+      }),
+  };
+
+  /** Call this after each entry. It returns the range that the entry has named. */
+  takeRange(): ComparedRange | undefined {
+    const range = this.#range;
+    this.#range = undefined;
+    return range;
+  }
+
+  save({ put }: SystemRowWriter): void {
+    if (this.#saved !== this.progress) put(ROW, CHECK_PROGRESS_CODEC.encode(this.progress).slice());
+    this.#saved = this.progress;
+  }
+}

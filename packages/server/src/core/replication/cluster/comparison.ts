@@ -1,0 +1,80 @@
+/** What the cluster map records about the comparison of replicas. */
+
+import type { GroupId } from "../../base/index.ts";
+
+/** The map keeps this many mismatches. A further one replaces the oldest. */
+export const MISMATCHES_MAX = 32;
+
+/**
+ * - `rebuilt`: a majority agreed, and the other replicas were told to discard their rows.
+ * - `undecided`: no majority agreed, so nothing was changed.
+ * - `transient`: the difference was gone at the recheck, for example because a client had overwritten the key.
+ */
+export const MISMATCH_OUTCOMES = ["rebuilt", "undecided", "transient"] as const;
+
+/** A difference between the replicas of a shard. The names of these fields are public. */
+export interface MismatchStatus {
+  readonly id: number;
+  readonly group: GroupId;
+  /** The Unix time at which it was found. */
+  readonly atMs: number;
+  readonly outcome: (typeof MISMATCH_OUTCOMES)[number];
+  /** The names of the minority's nodes, or of all compared nodes if there was no majority. */
+  readonly nodes: readonly string[];
+  /** True if the only finding is that rows fail their checksums. */
+  readonly isCorruption: boolean;
+  /** The file in which each compared node has saved its version of the rows, relative to its data directory. */
+  readonly file?: string | undefined;
+}
+
+export interface Mismatch extends MismatchStatus {
+  /** Describes the first rows that differ. The status omits this, because the names of keys can be secret. */
+  readonly rows: readonly string[];
+}
+
+export interface ComparisonRecord {
+  /** Rises each time that an operator asks for a check. */
+  readonly request: number;
+  /** The mismatches that no operator has acknowledged, oldest first. */
+  readonly mismatches: readonly Mismatch[];
+}
+
+/** Returns the new record, or the given one to change nothing. */
+export type ChangeComparison = (record: ComparisonRecord, mapVersion: number) => ComparisonRecord;
+
+const EMPTY: ComparisonRecord = { request: 0, mismatches: [] };
+
+export const comparisonOf = (map: { readonly comparison?: ComparisonRecord | undefined }): ComparisonRecord =>
+  map.comparison ?? EMPTY;
+
+/** The time keeps the number rising even if a recovery from a lost quorum has continued with an older map. */
+export const requestCheck =
+  (nowMs: number): ChangeComparison =>
+  (record) => ({ ...record, request: Math.max(record.request + 1, Math.floor(nowMs)) });
+
+/** Each check finds an undecided mismatch again, so it is listed only once. */
+export const addMismatch =
+  (found: Omit<Mismatch, "id">): ChangeComparison =>
+  (record, id) => {
+    const identityOf = ({ group, outcome, nodes, rows }: typeof found): string =>
+      JSON.stringify([group, outcome, nodes, rows]);
+    if (found.outcome === "undecided" && record.mismatches.some((one) => identityOf(one) === identityOf(found)))
+      return record;
+    return { ...record, mismatches: [...record.mismatches, { id, ...found }].slice(-MISMATCHES_MAX) };
+  };
+
+export const acknowledgeMismatches =
+  (ids: readonly number[]): ChangeComparison =>
+  (record) => {
+    const mismatches = record.mismatches.filter(({ id }) => !ids.includes(id));
+    return mismatches.length === record.mismatches.length ? record : { ...record, mismatches };
+  };
+
+export const toMismatchStatus = ({ rows: _rows, ...status }: Mismatch): MismatchStatus => status;
+
+export function describeMismatch({ group, outcome, nodes, isCorruption }: Omit<MismatchStatus, "id">): string {
+  const what = `shard ${group} had ${isCorruption ? "corrupt" : "differing"} rows on ${nodes.join(", ")}`;
+  if (outcome === "rebuilt") return `${what}, so it is rebuilt there from the majority`;
+  if (outcome === "undecided") return `${what}; no majority of its replicas agreed, so nothing was changed`;
+  return `${what}; the recheck found no difference, so nothing was changed`;
+}

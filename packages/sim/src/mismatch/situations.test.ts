@@ -1,0 +1,15 @@
+import { expect, test } from "vitest";
+import { comparisonBugs } from "../bugs/comparison-bugs.ts";
+import { runSeed } from "../run.ts";
+import { MISMATCH, MISMATCH_SITUATIONS } from "./index.ts";
+
+const RUN = { profile: MISMATCH, steps: 0, nodes: 3, shards: 1, engine: "memory" } as const;
+
+test.each(MISMATCH_SITUATIONS.map(({ what }, at) => [what, at] as const))("%s", (_, at) => {
+  expect(runSeed({ ...RUN, seed: BigInt(at) }).violation).toBeUndefined();
+});
+
+test.each(comparisonBugs.filter(({ profile }) => profile === MISMATCH))("the run fails when $what", (bug) => {
+  const { violation } = runSeed({ ...RUN, seed: bug.foundBySeed, sabotage: bug.make() });
+  expect(violation?.invariant).toMatch(/stops serving|without a majority|missing answer|start again/);
+});

@@ -1,0 +1,198 @@
+import { acknowledgeMismatches } from "sherd/core/replication/cluster";
+import type { SimHost } from "../node/index.ts";
+import type { World } from "../world/index.ts";
+import { expectEqual, type MismatchOptions, MismatchRun, replicaOn } from "./run.ts";
+
+export const MISMATCH = "mismatch";
+
+interface Situation {
+  readonly what: string;
+  readonly nodes?: number;
+  readonly play: (run: MismatchRun) => void;
+}
+
+/** A seed selects the situation whose position is its remainder. */
+export const MISMATCH_SITUATIONS: readonly Situation[] = [
+  { what: "a follower that has computed 26 is rebuilt", play: (run) => wrongSum(run, run.followers[0]) },
+  { what: "a leader that has computed 26 is rebuilt", play: (run) => wrongSum(run, run.leader) },
+  { what: "three different values stay as they are", play: threeValues },
+  { what: "two against one are no majority of five", nodes: 5, play: twoOfFive },
+  { what: "a replica that is down is not checked", play: absentReplica },
+  { what: "a check continues after all nodes have restarted", play: interruptedCheck },
+  { what: "a wrong page is traced to its key", play: wrongPage },
+  { what: "a key that one replica lacks is named", play: missingKey },
+  { what: "a crash during the repair does not prevent it", play: crashDuringRepair },
+  { what: "a difference that is overwritten is reported, and nothing is rebuilt", play: overwritten },
+];
+
+/** Returns the number of operations. */
+export function playMismatch(world: World, options: MismatchOptions): number {
+  const { nodes = 3, play } = MISMATCH_SITUATIONS[
+    Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))
+  ] as Situation;
+  const run = new MismatchRun(world, options, nodes);
+  play(run);
+  return run.operations;
+}
+
+const SUM = 'key "sum" in database 0';
+const idsOf = (run: MismatchRun): unknown[] => run.hosts.map((host) => replicaOn(host)?.serves && replicaOn(host)?.id);
+
+function add25(run: MismatchRun, wrong: SimHost): void {
+  run.mistakes.set(wrong.name, "26");
+  run.send("incrby", "sum", "25");
+}
+
+function expectListed(run: MismatchRun, outcome: string, hosts: readonly SimHost[], rows: readonly string[]): void {
+  const listed = run.mismatches.map((one) => [one.outcome, one.nodes, one.rows]);
+  expectEqual("the mismatch is listed", listed, [[outcome, hosts.map(({ name }) => name).sort(), rows]]);
+}
+
+function expectRepaired(run: MismatchRun, ...read: readonly string[]): void {
+  run.awaitHealthy();
+  expectEqual(
+    "the majority's value prevails",
+    run.readEach(...read),
+    run.hosts.map(() => "25"),
+  );
+}
+
+/** The first difference has been seen, and the recheck is just being proposed. */
+function awaitDifference(run: MismatchRun): void {
+  run.await(
+    "a difference is found",
+    () => run.hosts.some(({ node }) => node?.components.comparison.counts.differences),
+    1,
+  );
+}
+
+function wrongSum(run: MismatchRun, wrong: SimHost): void {
+  add25(run, wrong);
+  run.setInterval(3_600);
+  run.await("the minority stops serving", () => replicaOn(wrong)?.serves !== true);
+  expectRepaired(run, "get", "sum");
+  const saved = run.hosts.map((host) => run.savedValues(host));
+  expectEqual(
+    "the rows are saved",
+    saved,
+    run.hosts.map((host) => [host === wrong ? "26" : "25"]),
+  );
+  run.restart(...run.hosts);
+  run.awaitHealthy();
+  expectEqual("the next check is complete", run.verify().missed, []);
+  expectListed(run, "rebuilt", [wrong], [SUM]);
+  const acknowledge = acknowledgeMismatches(run.mismatches.map(({ id }) => id));
+  run.ask((node, complete) => node.changeComparison(acknowledge, complete));
+  expectEqual("an acknowledged mismatch is gone", run.leader.node?.status().problems, []);
+}
+
+function expectUndecided(run: MismatchRun): void {
+  const before = [idsOf(run), run.readEach("get", "sum")];
+  run.verify();
+  run.verify();
+  expectEqual("nothing changes without a majority", [idsOf(run), run.readEach("get", "sum")], before);
+  expectListed(
+    run,
+    "undecided",
+    run.hosts.filter(({ node }) => node),
+    [SUM],
+  );
+}
+
+function threeValues(run: MismatchRun): void {
+  run.mistakes.set(run.followers[0].name, "27");
+  add25(run, run.leader);
+  expectUndecided(run);
+}
+
+function twoOfFive(run: MismatchRun): void {
+  const [wrong, , ...absent] = run.followers;
+  run.mistakes.set(wrong.name, "26");
+  add25(run, run.leader);
+  for (const host of absent) host.process?.crash("power");
+  run.runFor(3_000);
+  expectUndecided(run);
+  for (const host of absent) host.start();
+  run.awaitHealthy();
+  run.verify();
+  expectRepaired(run, "get", "sum");
+}
+
+function absentReplica(run: MismatchRun): void {
+  const [absent] = run.followers;
+  const id = replicaOn(absent)?.id;
+  absent.process?.crash("power");
+  run.runFor(3_000);
+  const { missed, completeAtMs } = run.verify();
+  expectEqual("a missing answer is not taken for equal", [missed, completeAtMs, run.mismatches], [[id], 0, []]);
+  absent.start();
+  run.awaitHealthy();
+  expectEqual("the next check is complete", run.verify().completeAtMs > 0, true);
+}
+
+function interruptedCheck(run: MismatchRun): void {
+  run.setInterval(3_600);
+  run.await("a check makes progress", () => run.progress.rows > 32);
+  const { rows } = run.progress;
+  // The progress must come from the rows, not from a replay of the log.
+  run.runFor(100);
+  for (const { process, store } of run.hosts) process?.run(() => store?.flushToTables(() => {}));
+  run.runFor(100);
+  run.restart(...run.hosts);
+  run.await("a check ends", () => {
+    expectEqual("a check does not start again", run.progress.rows >= rows, true);
+    return run.progress.endedAtMs > 0;
+  });
+  const ended = run.progress;
+  run.runFor(5_000);
+  expectEqual("the next check waits for the interval", run.progress, ended);
+}
+
+function wrongPage(run: MismatchRun): void {
+  const wrong = run.random.pick(run.hosts);
+  run.send("hset", "large", ...Array.from({ length: 300 }, (_, at) => [`field${at}`, "x".repeat(100)]).flat());
+  run.mistakes.set(wrong.name, "26");
+  run.send("hincrby", "large", "sum", "25");
+  run.verify();
+  expectListed(run, "rebuilt", [wrong], ['key "large" in database 0']);
+  expectRepaired(run, "hget", "large", "sum");
+}
+
+function missingKey(run: MismatchRun): void {
+  run.mistakes.set(run.random.pick(run.followers).name, "no number");
+  run.send("incrby", "sum", "25");
+  run.verify();
+  expectEqual("the key is named", run.mismatches[0]?.rows[0], SUM);
+  expectRepaired(run, "get", "sum");
+}
+
+function crashDuringRepair(run: MismatchRun): void {
+  const wrong = run.random.pick(run.hosts);
+  const id = replicaOn(wrong)?.id;
+  add25(run, wrong);
+  run.setInterval(1);
+  awaitDifference(run);
+  run.runFor(run.random.between(0, 60));
+  run.restart(...run.random.pick([[run.leader], [wrong], [run.random.pick(run.hosts)], run.hosts]));
+  run.await("the minority is replaced", () => (replicaOn(wrong)?.id ?? id) !== id);
+  expectRepaired(run, "get", "sum");
+  expectEqual("the rebuild is listed", run.mismatches.at(-1)?.nodes, [wrong.name]);
+}
+
+function overwritten(run: MismatchRun): void {
+  const [wrong] = run.followers;
+  const ids = idsOf(run);
+  // This key is in slot 0, and so in the first range.
+  const key = "3560";
+  run.mistakes.set(wrong.name, "26");
+  run.send("incrby", key, "25");
+  const replica = replicaOn(run.leader);
+  const applied = replica?.applied;
+  const { node, process } = run.leader;
+  process?.run(() => node?.changeSettings({ replicaCheckInterval: 3_600 }, () => {}));
+  run.await("a range is pinned", () => replica?.applied !== applied, 0.2);
+  run.send("set", key, "new");
+  run.await("a check ends", () => run.progress.completeAtMs > 0);
+  expectListed(run, "transient", [wrong], []);
+  expectEqual("only a confirmed difference is repaired", idsOf(run), ids);
+}
