@@ -313,6 +313,7 @@ export const repliesOverwritten: Sabotage = inSpaces((keyspace) => {
   const page = keyspace.page.bind(keyspace);
   keyspace.get = (slot, key) => get(slot, key, false);
   keyspace.page = (slot, name) => page(slot, name, false);
+  keyspace.share = () => undefined;
 });
 
 /**

@@ -127,6 +127,7 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
       rows.push(`cut ${slot} ${value} ${JSON.stringify(pages)}`);
       values.unlink(slot, value, pages);
     },
+    onElementView: () => values.onElementView?.(),
     allocateValueId: () => values.allocateValueId(),
     paging: values.paging,
     charge: (bytes) => values.charge(bytes),

@@ -196,7 +196,7 @@ export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 export const SMALL_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
  * The store keeps a value or page of at least this size in a buffer of its own, which it never reuses. Smaller ones are
- * in blocks of memory that it does reuse, so a self-contained reply (`CommandSpec.isReplySelfContained`) copies them.
+ * in blocks of memory that it does reuse, so a packed reply (`Packer`) copies them.
  */
 export const OWN_BUFFER_BYTES_MIN: number = 40 * KIB;
 /**

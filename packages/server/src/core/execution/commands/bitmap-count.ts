@@ -207,7 +207,6 @@ export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitma
     keyUses: ["RO access"],
     replies: ["integer"],
     check: (args, rules) => (args.length === 2 && !rules.allowsBitcountWithoutEnd ? SYNTAX_ERROR : checkCount(args)),
-    isReplySelfContained: true,
     run: count,
   },
   {
@@ -224,7 +223,6 @@ export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitma
     keyUses: ["RO access"],
     replies: ["integer"],
     check: checkFind,
-    isReplySelfContained: true,
     run: find,
   },
 ]);

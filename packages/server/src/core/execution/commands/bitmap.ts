@@ -310,7 +310,6 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
       if (parseBitOffset(args[1] as Uint8Array, bytesMax) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
       return parseBit(args[2] as Uint8Array) === undefined ? NOT_A_BIT : undefined;
     }),
-    isReplySelfContained: true,
     run: setBit,
   },
   {
@@ -330,7 +329,6 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     ...checksWithLimit((args, bytesMax) =>
       parseBitOffset(args[1] as Uint8Array, bytesMax) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined,
     ),
-    isReplySelfContained: true,
     run: getBit,
   },
   {

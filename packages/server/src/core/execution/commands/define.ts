@@ -3,7 +3,7 @@
 import { READS_NO_VALUE } from "./costs.ts";
 import { MISSES } from "./events/rules.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
-import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
+import { type CommandSpec, NO_KEYS } from "./types.ts";
 
 type Mandatory<Field extends keyof CommandSpec> = Required<Pick<CommandSpec, Field>>;
 type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field>>;
@@ -34,7 +34,6 @@ export type ShardCommand = ClientCommand &
     | "check"
     | "cost"
     | "events"
-    | "isReplySelfContained"
     | "runsInSlices"
   > & { readonly level: FixedLevel };
 
@@ -90,20 +89,13 @@ export const helpCommand = (container: string, since: string): NodeCommand => ({
   flags: ["loading", "stale"],
 });
 
-/** Replies of these types contain no byte arrays, so they cannot refer to a page. */
-const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil", "nilArray", "double"];
-
 /** Adds the defaults that follow from the flags and the family. A read emits `keymiss` for its missing keys. */
 function defineShardCommand(family: FamilyName, fields: ShardCommand): CommandSpec {
   return createSpec({
     ...fields,
     family,
     ...(fields.flags.includes("readonly") && fields.hasUndeclaredKeys !== true && { events: fields.events ?? MISSES }),
-    ...(FAMILIES[family].isCollection === true && {
-      isOnCollection: true,
-      isReplySelfContained:
-        fields.isReplySelfContained ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
-    }),
+    ...(FAMILIES[family].isCollection === true && { isOnCollection: true }),
   });
 }
 
@@ -146,7 +138,6 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     check: fields.check,
     run: fields.run,
     events: fields.events,
-    isReplySelfContained: fields.isReplySelfContained,
     runsInSlices: fields.runsInSlices,
     isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;

@@ -106,6 +106,7 @@ export {
   mapOf,
   replyBytes,
   replyMemoryBytes,
+  someBulk,
   verbatim,
 } from "./replies.ts";
 export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./reply-errors.ts";

@@ -112,6 +112,14 @@ function* flatEntries(entries: readonly (readonly [Reply, Reply])[]): Generator<
   }
 }
 
+/** Whether any bulk string of the reply passes the test. Packed replies are skipped, because `Packer` owns their bytes. */
+export function someBulk(reply: Reply, test: (bytes: Uint8Array) => boolean): boolean {
+  if (reply.type === "bulk") return test(reply.bytes);
+  if (!isAggregate(reply) || reply instanceof Packed) return false;
+  for (const item of flatItemsOf(reply)) if (someBulk(item, test)) return true;
+  return false;
+}
+
 /** The number of objects that a reply consists of. A packed reply counts as one. */
 export function objectCountOf(reply: Reply): number {
   if (reply instanceof Packed || !isAggregate(reply)) return 1;

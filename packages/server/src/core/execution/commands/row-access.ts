@@ -148,6 +148,8 @@ export interface CollectionPages {
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
   /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, valueId: number, edit: PageEdit): void;
+  /** See `PageStore.onElementView`. */
+  onElementView?(): void;
   /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void;
   /** Returns a value id that has never been used. */

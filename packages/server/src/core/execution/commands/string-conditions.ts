@@ -101,7 +101,6 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     keyUses: ["RM delete"],
     replies: ["integer"],
     events: DELETES,
-    isReplySelfContained: true,
     run(context, slot, args) {
       const condition = { isOnDigest: false, wantsEqual: true, operand: args[1] as Uint8Array };
       return deleteIf(context, slot, args[0] as Uint8Array, condition, WRONG_TYPE);
@@ -124,7 +123,6 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     replies: ["integer"],
     events: DELETES,
     cost: { values: (args) => (args.length > 1 ? ONE_KEY : NO_KEYS) },
-    isReplySelfContained: true,
     check: (args) => (args.length === 1 || args.length === 3 ? undefined : wrongArity("delex")),
     run: deleteExtended,
   },
@@ -141,7 +139,6 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil"],
-    isReplySelfContained: true,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = orAbort(context.get(slot, key));

@@ -124,7 +124,6 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     replies: ["integer"],
     events: emits("append"),
     ...CHECK_VALUE,
-    isReplySelfContained: true,
     run: append,
   },
   {
@@ -193,7 +192,6 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     events: emits("setrange"),
     cost: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) },
     ...checksWithLimit(checkSetRange),
-    isReplySelfContained: true,
     run: setRange,
   },
 ]);

@@ -191,8 +191,7 @@ export interface CommandSpec {
   // --- Validation and execution
 
   /**
-   * The types that a successful reply can have. Tests verify them. For a command on a collection, they also decide the
-   * default of `isReplySelfContained`. The list is empty for a command without keys.
+   * The types that a successful reply can have. Tests verify them. The list is empty for a command without keys.
    */
   readonly replies: readonly ReplyType[];
   /** An estimate for admission control. By default, a command is assumed to read the whole values of all its keys. */
@@ -225,12 +224,6 @@ export interface CommandSpec {
   readonly run?: Handler;
   /** Derives the command's keyspace notifications. Scripts and transactions have none of their own. */
   readonly events?: EventRule;
-  /**
-   * True if the reply does not refer to the bytes of a stored row or page. A reply is sent some time after it is built.
-   * Without this promise, the next write must therefore copy the rows that this command has read, instead of editing
-   * them in place. Even with it, a reply may refer to a value of at least OWN_BUFFER_BYTES_MIN.
-   */
-  readonly isReplySelfContained?: boolean;
   /**
    * True for a write that can pause before its first change (`TransactionSlices`). In a transaction, in a script and on
    * the coordinator it still runs without a pause.

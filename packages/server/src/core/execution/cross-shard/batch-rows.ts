@@ -253,6 +253,12 @@ export class BatchRows implements CommandKeyspace {
     return undefined;
   }
 
+  share(): void {}
+
+  bufferAt(): undefined {
+    return undefined;
+  }
+
   editPageInPlace(): undefined {
     return undefined;
   }

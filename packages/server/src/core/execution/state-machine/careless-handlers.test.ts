@@ -4,9 +4,12 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { EMPTY_BYTES, groupId, latin1Bytes, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { ReplyError } from "../commands/abort.ts";
-import { type CommandContext, commandByName, err, type Handler, integer, OK } from "../commands/index.ts";
+import { openCollection } from "../commands/collections/collection.ts";
+import { InPlaceEditor } from "../commands/collections/in-place-editor.ts";
+import { LIST } from "../commands/collections/types.ts";
+import { array, bulk, type CommandContext, commandByName, err, type Handler, integer, OK } from "../commands/index.ts";
 import { testLua } from "../scripting/testing/lua.ts";
-import { Entries, Replica } from "./testing/replica.ts";
+import { Entries, Replica, SLOT } from "./testing/replica.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -91,4 +94,87 @@ test("a command that has a cache miss after a write does not run again", () => {
     return OK;
   });
   expect(() => coldShard().write(`incr ${KEY}`)).toThrow("before its first write");
+});
+
+describe("a reply with a view of the store's memory", () => {
+  const elements = Array.from({ length: 200 }, (_, at) => `${at}`.padEnd(60, "x"));
+
+  function withList(): Shard {
+    const shard = new Shard();
+    shard.write(`rpush ${KEY} ${elements.join(" ")}`);
+    return shard;
+  }
+
+  // Both commands declare that they reply with an integer.
+  test.each([
+    ["read", "llen"],
+    ["write", "incr"],
+  ] as const)("outlives edits and eviction after a %s", (how, name) => {
+    replaceHandler(name, (context, slot, [key = EMPTY_BYTES]) => {
+      const { tree, row } = openCollection(context, slot, key, LIST);
+      tree.seekAt(0);
+      return array([OK, { type: "map", entries: [[bulk(tree.value), bulk(row?.payload ?? EMPTY_BYTES)]] }]);
+    });
+    const shard = withList();
+    expect(shard[how](`${name} ${KEY}`)).toContain(elements[0]);
+    shard.write(`lpop ${KEY}`);
+    shard.flush();
+    shard.expectRepliesToStay();
+  });
+
+  test("outlives the command's own change of the page", () => {
+    replaceHandler("lpop", (context, slot, [key = EMPTY_BYTES]) => {
+      const list = openCollection(context, slot, key, LIST);
+      list.tree.seekAt(0);
+      const reply = bulk(list.tree.value);
+      list.tree.remove();
+      list.save();
+      return reply;
+    });
+    expect(withList().write(`lpop ${KEY}`)).toBe(`"${elements[0]}"`);
+  });
+
+  const popInPlace =
+    (viewOf: (editor: InPlaceEditor) => Uint8Array): Handler =>
+    (context, slot, [key = EMPTY_BYTES]) => {
+      const editor = new InPlaceEditor(LIST);
+      editor.openForEdit(context, slot, key);
+      editor.tree.seekAt(0);
+      const reply = bulk(viewOf(editor));
+      editor.applyEdit(editor.tree.planRemove()!, -1);
+      return reply;
+    };
+
+  test("outlives the command's own edit on the fast path", () => {
+    replaceHandler(
+      "lpop",
+      popInPlace(({ tree }) => tree.value),
+    );
+    expect(withList().write(`lpop ${KEY}`)).toBe(`"${elements[0]}"`);
+  });
+
+  test("is never sent if it bypasses the cursor and the command has edited the row", () => {
+    replaceHandler(
+      "lpop",
+      popInPlace(({ head }) => head),
+    );
+    expect(() => withList().write(`lpop ${KEY}`)).toThrow("may have overwritten");
+  });
+
+  test("outlives eviction, however many rows the command has read", () => {
+    const shard = new Shard();
+    const keys = Array.from({ length: 1_500 }, (_, at) => `k${at}`);
+    shard.write(...keys.map((key) => `set ${key} ${"v".repeat(600)}`), `mget ${keys.join(" ")}`);
+    shard.flush();
+    shard.expectRepliesToStay();
+  });
+
+  test("is the only reason to keep a freed block intact", () => {
+    const shard = withList();
+    shard.write(`lpop ${KEY}`, `lpush ${KEY} a`, `lmove ${KEY} ${KEY} left right`);
+    shard.read(`lrange ${KEY} 0 5`);
+    const view = shard.keyspace.get(SLOT, latin1Bytes(KEY), false)?.payload;
+    shard.flush();
+    expect(new Set(view)).toEqual(new Set([0xdd]));
+  });
 });

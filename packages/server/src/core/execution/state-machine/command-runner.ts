@@ -58,9 +58,6 @@ export class CommandRunner {
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
     context.isDiskFull = command.isDiskFull;
-    // A reply is sent later, and may point into the bytes of the rows that the command has read. Later writes must then
-    // not edit those rows in place. A self-contained reply, such as the integer that HSET returns, points into no row.
-    context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     // Reset the script state. `false` says that this command comes from the log, and is not a read outside the log.
     scripts.begin(false);
     context.notifier.beginWrite(context);
@@ -68,10 +65,12 @@ export class CommandRunner {
     // The work meter counts work on rows. Parsing many arguments takes time too, so it is added here.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const mayYield = isExec(spec) || spec.runsInSlices === true;
+    if (!mayYield) context.pages.borrowed.begin(spec.replies);
     const reply = mayYield ? this.transactions.run(spec, slot, args) : runCommand(spec, context, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === ABORTED) return context.resultOfAbort();
+    context.pages.borrowed.end(reply);
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;

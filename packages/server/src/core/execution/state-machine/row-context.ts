@@ -186,6 +186,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     // If the command has just read the row, its address saves the store a second lookup. 0 means that it is unknown.
     const address = this.takeLastLookup(slot, key) === undefined ? 0 : this.lastRowAddress;
     this.readyKeys?.written(slot, key);
+    this.pages.borrowed.beforeEdit();
     const buffer = this.keyspace.editRowInPlace(slot, key, edit.lengthAfter, this.version, address);
     if (buffer === undefined) this.#editCopy(slot, key, edit);
     else edit.applyInPlace(buffer);

@@ -147,10 +147,9 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   get(commandSlot: Slot, key: Uint8Array): Row | null | undefined {
     const slot = slotFor(commandSlot, key);
     if (!this.chargeRow() || this.#escalateIfUnavailable(slot, key)) return undefined;
-    // Unless the reply is self-contained, it may hold a view of the row's bytes. `isShared` then tells the store never
-    // to edit those bytes in place.
-    const isShared = !this.pages.isReplySelfContained;
-    const row = this.keyspace.get(slot, key, isShared);
+    const { borrowed } = this.pages;
+    const row = this.keyspace.get(slot, key, !borrowed.isBorrowing);
+    if (row) borrowed.add();
     this.#lastKey = key;
     this.#lastSlot = slot;
     this.#lastRow = row;

@@ -15,6 +15,7 @@ import { CLAIM_PAGE, FIRST_COORDINATOR_VALUE_ID, type PageEdit, type UnlinkedPag
 import type { Keyspace, RowToFetch } from "../../storage/store/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import type { CollectionPages } from "../commands/index.ts";
+import { BorrowedRows } from "./borrowed-rows.ts";
 import { type SlotOwnership } from "./moves/ownership.ts";
 import { type GarbageRows, PageGarbage } from "./page-garbage.ts";
 import { fillPageName, PAGE_NAME_BYTES } from "./page-names.ts";
@@ -44,6 +45,8 @@ export type CommandKeyspace = Pick<
   | "editRowInPlace"
   | "editPageInPlace"
   | "lastAddress"
+  | "share"
+  | "bufferAt"
   | "setFieldExpiry"
   | "accessCountOf"
   | "system"
@@ -85,8 +88,7 @@ export class ShardPages implements CollectionPages {
   level3Paging: Paging = PAGING;
   /** Undefined on the coordinator, which sees all slots. */
   ownership: SlotOwnership | undefined;
-  /** The running command's reply refers to no stored bytes, so the rows that it reads may later be edited in place. */
-  isReplySelfContained = false;
+  readonly borrowed: BorrowedRows;
   readonly garbage: PageGarbage;
   readonly #keyspace: CommandKeyspace;
   readonly #budget: PageBudget;
@@ -112,6 +114,7 @@ export class ShardPages implements CollectionPages {
   constructor(keyspace: CommandKeyspace, budget: PageBudget) {
     this.#keyspace = keyspace;
     this.#budget = budget;
+    this.borrowed = new BorrowedRows(keyspace);
     this.garbage = new PageGarbage(this.#garbageRows());
     const first = keyspace.system(UNSHARED_IDS_ROW);
     if (first !== undefined) this.#firstUnsharedId = new ByteReader(first).u64();
@@ -125,7 +128,7 @@ export class ShardPages implements CollectionPages {
 
   /** Resets the per-command state for the first or a repeated run of a command. */
   begin(): void {
-    this.isReplySelfContained = false;
+    this.borrowed.reset();
     this.#recent.forget();
     this.#randomNumbersDrawn = 0;
     this.#nextIdOfRun = this.#nextValueId;
@@ -182,7 +185,8 @@ export class ShardPages implements CollectionPages {
 
   /** Like `#find`, but charges for the page. Also returns undefined if that exceeds the command's limits. */
   #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
-    const bytes = this.#find(slot, name, !this.isReplySelfContained);
+    const bytes = this.#find(slot, name, !this.borrowed.isBorrowing);
+    if (bytes) this.borrowed.add();
     return !bytes || this.#budget.chargePage(name, bytes.length) ? bytes : undefined;
   }
 
@@ -212,10 +216,15 @@ export class ShardPages implements CollectionPages {
     this.markIdUsed(valueId);
   }
 
+  onElementView(): void {
+    this.borrowed.hasElementView = true;
+  }
+
   editPage(slot: Slot, valueId: number, edit: PageEdit): void {
     this.#budget.beforeWrite();
     const name = this.#pageName(valueId, edit.number);
     const address = this.#recent.addressToEdit(this.#recentSlotOf(slot), valueId, edit.number);
+    this.borrowed.beforeEdit();
     const buffer = this.#keyspace.editPageInPlace(slot, name, edit.lengthAfter, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const page = this.#keyspace.page(slot, name, false);

@@ -110,7 +110,8 @@ export class ShardReader implements StateReader {
     context.seed = seed;
     context.begin(limits, level.current);
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
-    context.pages.isReplySelfContained = spec.isReplySelfContained === true;
+    // A read that returns a single value, as GET does, would share its rows anyway.
+    if (slices === undefined && spec.replies[0] !== "bulk") context.pages.borrowed.begin(spec.replies);
     const hasWorkLimit = workMax < context.limits.workBytesMax;
     if (hasWorkLimit) context.limitWork(workMax);
     const locks = isLinearizable ? this.#state.participant.lockingBatch?.reads.begin() : undefined;
@@ -125,7 +126,10 @@ export class ShardReader implements StateReader {
       this.wasPreempted = false;
       return ABORTED;
     }
-    if (reply !== ABORTED) return reply;
+    if (reply !== ABORTED) {
+      context.pages.borrowed.end(reply);
+      return reply;
+    }
     if (slices?.isSuspended === true) slices.suspend(scripts);
     // A read that has only exceeded the lowered limit `workMax` has not failed. It runs again once it is admitted.
     this.wasPreempted = slices?.isSuspended ?? (hasWorkLimit && context.valuesLeft >= 0 && !context.charge(0));

@@ -61,6 +61,10 @@ export class BufferedPages {
     return this.#store.peekPage(this.#slot, this.#id, number, bytes);
   }
 
+  onElementView(): void {
+    this.#store.onElementView?.();
+  }
+
   #readStored(number: number): Uint8Array | undefined {
     return this.#store.page(this.#slot, this.#id, number);
   }

@@ -447,6 +447,7 @@ export abstract class Cursor<Source extends Pages = Pages> {
   }
 
   get name(): Uint8Array {
+    this.pages.onElementView();
     try {
       return nameAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number, this.pages);
     } catch (error) {
@@ -455,6 +456,11 @@ export abstract class Cursor<Source extends Pages = Pages> {
   }
 
   get value(): Uint8Array {
+    this.pages.onElementView();
+    return this.#readValue();
+  }
+
+  #readValue(): Uint8Array {
     try {
       return valueAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number, this.pages);
     } catch (error) {
@@ -464,7 +470,7 @@ export abstract class Cursor<Source extends Pages = Pages> {
 
   /** The value, in bytes that stay valid when the store edits the page in place or reuses its memory. */
   get stableValue(): Uint8Array {
-    const { value } = this;
+    const value = this.#readValue();
     return value.length < OWN_BUFFER_BYTES_MIN ? copyOf(value) : value;
   }
 

@@ -134,6 +134,10 @@ export class InPlaceCollection implements Pages {
     return this.#pages?.peekPage(this.#slot as Slot, this.#valueId, pageNumber, bytes);
   }
 
+  onElementView(): void {
+    this.#pages?.onElementView?.();
+  }
+
   chargeCopy(bytes: number): void {
     if (this.#pages?.charge(bytes) === false) abortCommand();
   }

@@ -18,6 +18,8 @@ interface PageReader {
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagePrefetcher.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
+  /** Reports that the command takes a view of an element. A store that never edits pages in place lacks this method. */
+  onElementView?(): void;
 }
 
 /** What `BufferedCollection` needs from the store. */
@@ -58,4 +60,4 @@ export interface PagePrefetcher {
 }
 
 /** The pages of one collection, as a cursor sees them. */
-export type Pages = PagePrefetcher & OverflowPages;
+export type Pages = PagePrefetcher & OverflowPages & Required<Pick<PageReader, "onElementView">>;

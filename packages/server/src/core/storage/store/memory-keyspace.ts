@@ -140,6 +140,14 @@ export class MemoryKeyspace implements Keyspace {
     }
   }
 
+  share(address: number): void {
+    this.#rows.share(address);
+  }
+
+  bufferAt(address: number): ArrayBufferLike {
+    return this.#rows.arena.blockAt(address).buffer;
+  }
+
   get lastAddress(): number {
     return this.#rows.lastAddress;
   }

@@ -67,6 +67,7 @@ export function createParts(
     smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
     keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
     spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
+    overwritesFreedBlocks: options.overwritesFreedBlocks === true,
     ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
   });
   const fetches = new Fetches(env, engine, codec, rows, {

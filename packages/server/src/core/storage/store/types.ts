@@ -230,6 +230,10 @@ export interface Keyspace {
    * other lookup or write can change it. See `editRowInPlace`.
    */
   readonly lastAddress: number;
+  /** Has the effect of `isShared` (see `get`) on a row or page that was read without it in the current event. */
+  share(address: number): void;
+  /** Returns the reusable memory that holds such a row or page, or undefined if the keyspace reuses none. */
+  bufferAt(address: number): ArrayBufferLike | undefined;
   /** Writes a page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
   /**
@@ -449,6 +453,8 @@ export interface StoreOptions {
   readonly keyIndexLoadAfterMs?: number;
   /** The size, in 32-bit words, of the blocks of memory that hold rows. Tests use small blocks. */
   readonly blockWords?: number;
+  /** For tests: overwrites a block as soon as it may be reused, so that a remaining view of it shows wrong bytes. */
+  readonly overwritesFreedBlocks?: boolean;
   /** Defaults to SNAPSHOT_CHUNK_BYTES. */
   readonly snapshotChunkBytes?: number;
 }

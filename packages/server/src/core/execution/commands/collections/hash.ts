@@ -230,7 +230,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplySelfContained: true,
     run: getFields,
   },
   {
@@ -247,7 +246,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["map"],
     tips: [UNORDERED],
-    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "both"),
   },
   {
@@ -264,7 +262,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [UNORDERED],
-    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "fields"),
   },
   {
@@ -281,7 +278,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [UNORDERED],
-    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "values"),
   },
   {

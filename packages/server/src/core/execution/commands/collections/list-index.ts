@@ -240,7 +240,6 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplySelfContained: true,
     check: toCheck((args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))]),
     run: range,
   },

@@ -248,7 +248,6 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["set"],
     tips: [UNORDERED],
-    isReplySelfContained: true,
     run: allMembers,
   },
   {

@@ -249,7 +249,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange(GENERIC),
   },
   {
@@ -265,7 +264,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange({ isReverse: true }),
   },
   {
@@ -281,7 +279,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange({ by: "score" }),
   },
   {
@@ -297,7 +294,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange({ by: "score", isReverse: true }),
   },
   {
@@ -313,7 +309,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange({ by: "member", withScores: false }),
   },
   {
@@ -331,7 +326,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplySelfContained: true,
     ...readRange({ by: "member", isReverse: true, withScores: false }),
   },
   {

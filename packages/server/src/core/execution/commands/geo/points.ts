@@ -100,7 +100,6 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplySelfContained: true,
     run: describeMembers(positionReply, NIL_ARRAY),
   },
   {
@@ -116,7 +115,6 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplySelfContained: true,
     run: describeMembers((position) => bulkText(geohashOf(position)), NIL),
   },
   {
@@ -132,7 +130,6 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil"],
-    isReplySelfContained: true,
     check: toCheck(unitOfDistance),
     run: distance,
   },

@@ -15,13 +15,10 @@ const PLACE =
   `<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius ${UNIT} | BYBOX width height ${UNIT} | ` +
   "BYPOLYGON numvertices longitude latitude [longitude latitude ...]>";
 
-const searching = (
-  name: SearchCommand,
-): Pick<ShardCommand, "name" | "complexity" | "level" | "isReplySelfContained" | "check" | "run"> => ({
+const searching = (name: SearchCommand): Pick<ShardCommand, "name" | "complexity" | "level" | "check" | "run"> => ({
   name,
   complexity: "O(log N + M) for a set of N members, of which M are in the geohash cells that cover the area",
   level: 3,
-  isReplySelfContained: true,
   check: toCheck((args) => new Query(name, args)),
   run: (context, slot, args) => withTemporaryMemory(context, () => search(context, slot, new Query(name, args))),
 });

@@ -141,7 +141,6 @@ export const hyperloglogCommands: readonly CommandSpec[] = defineCommands("hyper
     events(command) {
       for (const key of command.args) command.emitMiss(key);
     },
-    isReplySelfContained: true,
     run: count,
   },
   {

@@ -94,7 +94,6 @@ const DUMP = {
   keyUses: ["RO access"],
   replies: ["bulk", "nil"],
   tips: [NONDETERMINISTIC_OUTPUT],
-  isReplySelfContained: true,
   run: dump,
 } as const satisfies Partial<ShardCommand>;
 

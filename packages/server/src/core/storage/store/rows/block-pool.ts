@@ -13,6 +13,9 @@ const BLOCKS_MAX = 2 ** 16;
 /** The size of a CPU cache line. */
 const LINE_WORDS = 16;
 
+/** See `StoreOptions.overwritesFreedBlocks`. */
+const FREED_BYTE = 0xdd;
+
 const blockOf = (address: number): number => address >>> OFFSET_BITS;
 export const wordOf = (address: number): number => (address & ((1 << OFFSET_BITS) - 1)) << 1;
 export const addressOf = (blockNumber: number, word: number): number => (blockNumber << OFFSET_BITS) | (word >> 1);
@@ -58,9 +61,11 @@ export class BlockPool {
   /** The memory of freed blocks. It is not zeroed. */
   readonly #spare: Int32Array[] = [];
   readonly #spareWordsMax: number;
+  readonly #overwritesFreed: boolean;
   count = 0;
 
-  constructor(words: number, spareBytesMax: number = FLUSH_BYTES) {
+  constructor(words: number, spareBytesMax: number = FLUSH_BYTES, overwritesFreed = false) {
+    this.#overwritesFreed = overwritesFreed;
     this.#spareWordsMax = spareBytesMax / 4;
     this.blockWords = words;
   }
@@ -106,7 +111,8 @@ export class BlockPool {
   }
 
   remove(number: number): void {
-    const { isShared, words } = this.#blocks[number] as Block;
+    const { isShared, words, bytes } = this.#blocks[number] as Block;
+    if (!isShared && this.#overwritesFreed) bytes.fill(FREED_BYTE);
     if (!isShared && this.#spare.length * this.blockWords < this.#spareWordsMax) this.#spare.push(words);
     this.#blocks[number] = undefined;
     this.#memory[number] = undefined;

@@ -95,6 +95,7 @@ class Walk {
     this.#random = randomFrom(seed);
     this.#settings = settings;
     this.rows = new MemoryRows({
+      overwritesFreedBlocks: true,
       seeds: [this.#random(2 ** 31), this.#random(2 ** 31)],
       smallValueBytesMax: 100,
       keyIndexBytesMax: settings.keyIndexBytesMax,

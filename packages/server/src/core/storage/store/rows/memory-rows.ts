@@ -74,6 +74,7 @@ export interface MemoryRowsOptions {
   readonly spareBytesMax?: number;
   /** Tests use small blocks. */
   readonly blockWords?: number;
+  readonly overwritesFreedBlocks?: boolean;
 }
 
 /** Visits the row at word `at` of a block (`row-layout.ts`). */
@@ -120,9 +121,9 @@ export class MemoryRows {
   /** The number of lookups that found their row in memory. */
   hits = 0;
 
-  constructor({ seeds, smallValueBytesMax, keyIndexBytesMax, spareBytesMax, blockWords }: MemoryRowsOptions) {
+  constructor({ seeds, smallValueBytesMax, keyIndexBytesMax, spareBytesMax, ...options }: MemoryRowsOptions) {
     this.currentKey = new KeyHash(...seeds);
-    const blocks = new BlockPool(blockWords ?? BLOCK_WORDS, spareBytesMax);
+    const blocks = new BlockPool(options.blockWords ?? BLOCK_WORDS, spareBytesMax, options.overwritesFreedBlocks);
     this.arena = new RowArena(blocks);
     this.prefetcher = new CpuCachePrefetcher(this.#tableMemory, blocks, this.frequencies);
     this.#smallValueBytesMax = smallValueBytesMax;

@@ -105,7 +105,8 @@ export class World {
     engine: Engine = this.engine,
     options: Partial<StoreOptions> = {},
   ): Store {
-    openStore(this.env, engine, { cacheBytesMax, blockWords: PAGE_WORDS_IN_TESTS, ...options }, (store) => {
+    const defaults = { cacheBytesMax, blockWords: PAGE_WORDS_IN_TESTS, overwritesFreedBlocks: true };
+    openStore(this.env, engine, { ...defaults, ...options }, (store) => {
       this.store = store;
     });
     this.runUntilIdle();
