@@ -24,7 +24,6 @@ import {
   LOADING,
   NO_DATABASE_SELECTED,
   parseDatabase,
-  recheckPermission,
   unknownCommandError,
 } from "./checks/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
@@ -39,7 +38,7 @@ import {
 } from "./requests/index.ts";
 import { parseOnce, SessionCommands } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
-import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
+import { ExecRequest, Transactions } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
@@ -96,7 +95,7 @@ export class CommandIntake {
   readonly #sessionCommands: SessionCommands;
   /** The oldest command that has not started. */
   #held: InFlightRequest | LocalCall | undefined;
-  /** The user for whom the held command was checked. Changing a user's ACL rules creates a new `User` object. */
+  /** The user for whom a held local command was checked. Changing a user's ACL rules creates a new `User` object. */
   #userOfHeld: User | undefined;
   /** A local command that has started and will reply asynchronously. No later command starts until it has replied. */
   #pendingLocal: PendingLocalCommand | undefined;
@@ -130,10 +129,10 @@ export class CommandIntake {
 
   /** Whether another command may start, given the commands in flight and the client's unread replies. */
   get mayStart(): boolean {
-    if (this.#pendingLocal !== undefined || this.#isSelectInFlight() || this.#sender.hasEscalated) return false;
-    if (this.#largeCommands.isRunning) return false;
-    const { isBackedUp, readsToRepeat, length } = this.#replies;
-    if (isBackedUp || readsToRepeat > 0 || length >= INFLIGHT_PER_CONNECTION_MAX) return false;
+    if (this.#pendingLocal !== undefined || this.#isSelectInFlight()) return false;
+    if (this.#largeCommands.isRunning || this.#client.requests.hasRequestsToResend) return false;
+    const { isBackedUp, length } = this.#replies;
+    if (isBackedUp || length >= INFLIGHT_PER_CONNECTION_MAX) return false;
     const roomOnNode = INFLIGHT_PER_NODE_MAX - this.#shared.requestsInFlight;
     return length === 0 || length < roomOnNode;
   }
@@ -150,6 +149,7 @@ export class CommandIntake {
 
   /** Discards the held command. */
   dropHeld(): void {
+    if (this.#held instanceof InFlightRequest) this.#held.markRejected();
     this.#held = undefined;
   }
 
@@ -290,7 +290,7 @@ export class CommandIntake {
     const request =
       wrappedScript === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
-        : new RewrittenRequest(client, spec, wrappedScript, slot, group, arrivedUs, client.user);
+        : new RewrittenRequest(client, spec, wrappedScript, slot, group, arrivedUs);
     // COMMANDLOG records requests above a configured size.
     if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
     if (request.isWrite) request.sessionHeader = sessionHeader;
@@ -304,28 +304,17 @@ export class CommandIntake {
   #retryHeld(): boolean {
     const held = this.#held as InFlightRequest | LocalCall;
     this.#held = undefined;
+    if (held instanceof InFlightRequest) return this.#sendOrHold(held);
     const denied = this.#recheckHeld(held);
-    if (denied !== undefined) {
-      // A WATCH is a request that reads the versions of its keys. A rejected one must be cancelled, or a later EXEC
-      // would wait for those versions forever.
-      if (held instanceof WatchRequest) held.cancel();
-      return held instanceof InFlightRequest
-        ? this.#reject(held.clientSpec, held.clientArgs, denied)
-        : this.#reject(held.spec, held.args, denied);
-    }
-    return held instanceof InFlightRequest
-      ? this.#sendOrHoldWithSelect(held)
-      : this.#startLocal(held.spec, held.args, held.sessionHeader);
+    if (denied !== undefined) return this.#reject(held.spec, held.args, denied);
+    return this.#startLocal(held.spec, held.args, held.sessionHeader);
   }
 
-  /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
-  #recheckHeld(held: InFlightRequest | LocalCall): ErrorReply | undefined {
+  /** Returns an error if a held local command that was allowed when it arrived is no longer allowed. */
+  #recheckHeld(held: LocalCall): ErrorReply | undefined {
     const client = this.#client;
     if (client.user !== this.#userOfHeld) {
-      const denied =
-        held instanceof InFlightRequest
-          ? recheckPermission(held, client, this.#shared)
-          : checkPermission(client, this.#shared, held.spec, held.args);
+      const denied = checkPermission(client, this.#shared, held.spec, held.args);
       if (denied !== undefined) return denied;
     }
     // The command may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after that.
@@ -343,16 +332,13 @@ export class CommandIntake {
     this.#shared.monitors.show(this.#client, spec, args, this.#shared.serverInfo.wallMs());
   }
 
-  /** Like `#sendOrHold`, but if the request is an EXEC that contains SELECT, later commands wait for it. */
-  #sendOrHoldWithSelect(request: InFlightRequest): boolean {
-    const isStarted = this.#sendOrHold(request);
-    if (isStarted && request instanceof ExecRequest && request.selects) this.#execWithSelect = request;
-    return isStarted;
-  }
-
   /** Sends the request, or holds it if it must wait. A large request waits for all earlier commands. */
   #sendOrHold(request: InFlightRequest): boolean {
-    return this.#largeCommands.start(request, this.#sender) || this.#hold(request);
+    const result = this.#largeCommands.start(request, this.#sender);
+    if (result === false) return this.#hold(request);
+    if (result !== true) return this.#reject(request.clientSpec, request.clientArgs, result);
+    if (request instanceof ExecRequest && request.selects) this.#execWithSelect = request;
+    return true;
   }
 
   /**
@@ -445,7 +431,7 @@ export class CommandIntake {
     if (result instanceof InFlightRequest) {
       this.#shared.timer.checkRequest(result);
       if (result.isWrite) result.sessionHeader = sessionHeader;
-      return this.#sendOrHoldWithSelect(result);
+      return this.#sendOrHold(result);
     }
     if (result instanceof PendingLocalCommand) return this.#awaitLocalReply(result);
     if (result !== undefined) {

@@ -1,5 +1,5 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { NIL, type Reply } from "../../execution/commands/index.ts";
+import { NIL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import type { PushedMessage } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
@@ -92,6 +92,8 @@ export class Connection extends Client implements ScheduledWork {
     this.closed = true;
     this.#sender.close();
     this.#intake.close();
+    // An escalated write may have waited for a dropped read, which will not be repeated now.
+    if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
     this.replies.streamed.clear();
     if (this.subscriber !== undefined) this.#shared.pubsub.unsubscribeAll(this.subscriber);
     this.#shared.tracking.disable(this);
@@ -129,21 +131,19 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /** A request has its reply. Encodes that reply if it is next in order, and the later replies that waited for it. */
-  override onCompleted(request: InFlightRequest): void {
-    this.#shared.requestsInFlight -= 1;
-    // A read's reply is dropped if it is too large to buffer, or if an earlier read runs again (see `onRetried`). The
-    // read is then repeated later.
-    if (!this.closed && this.replies.dropReplyIfNeeded(request)) return this.#schedule();
+  override onCompleted(request: InFlightRequest, reply: Reply): void {
+    if (!this.closed && this.replies.isTooLargeToBuffer(request, reply))
+      return this.onPostponed(request, replyBytes(reply));
+    request.markAnswered(reply);
     this.#shared.timer.completed(request);
     if (request.group === TO_COORDINATOR) {
       const transaction = request instanceof ExecRequest ? request.events : undefined;
-      this.#shared.commandEvents.onCoordinatorReply(this, request.reply as Reply, transaction);
+      this.#shared.commandEvents.onCoordinatorReply(this, reply, transaction);
     }
     // MONITOR also shows the commands that a script calls. The shard lists them in the reply if `traced` is set.
-    if (request.traced)
-      this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
+    if (request.traced) this.#shared.monitors.showScriptCalls(this, reply, this.#shared.serverInfo.wallMs());
     this.#sender.onCompleted(request);
-    if (this.#sender.hasEscalated) this.#scheduleAndRequestIteration();
+    if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
       // The reply has to wait for an earlier one. But the next command may have waited only for this request to
@@ -161,6 +161,8 @@ export class Connection extends Client implements ScheduledWork {
 
   /** The shard could not run the request. `onIterationEnd` sends it to the coordinator instead. */
   override onEscalated(request: InFlightRequest): void {
+    this.replies.repeatReadsAfter(request);
+    request.markEscalated();
     this.#sender.onEscalated(request);
     this.#scheduleAndRequestIteration();
   }
@@ -170,20 +172,17 @@ export class Connection extends Client implements ScheduledWork {
    * the client sent after it, so those reads must be repeated.
    */
   override onRetried(request: InFlightRequest): void {
-    if (this.closed || request.isWrite) return;
-    // The retry of an earlier read has already scheduled the repetition of this read and of all later ones. No read has
-    // started since then, because the connection waits for the repetitions.
-    if (request.mustRepeat) return;
+    if (request.isWrite || request.unwanted) return;
     this.replies.repeatReadsAfter(request);
     this.#schedule();
   }
 
-  /** The node had no memory for the read's reply, which is `bytes` long. The read is repeated later. */
+  /** A read's reply, which is `bytes` long, is out of date or does not fit into memory. The read is repeated later. */
   override onPostponed(request: InFlightRequest, bytes: number): void {
     // The client has disconnected, so the read need not be repeated.
     if (this.closed) return request.complete(NIL);
-    this.#shared.requestsInFlight -= 1;
-    this.replies.postpone(request, bytes);
+    this.replies.repeatReadsAfter(request);
+    request.markDropped(bytes);
     this.#schedule();
   }
 
@@ -279,7 +278,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#isProcessingInput = false;
     this.#hasWaitingInput = mayHaveMoreInput || this.#intake.hasHeldCommand;
     this.#writeOutput();
-    if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
+    if (this.requests.hasReadsToRepeat && !this.replies.isBackedUp) {
       this.#sender.repeatReads();
       // A repeated read fails at once if the ACL rules no longer allow it, and that error must be written too.
       this.#writeOutput();

@@ -24,6 +24,8 @@
  * - `transactions`: MULTI, EXEC and WATCH
  *
  * Invariants
+ * - An `InFlightRequest` reaches the node only through `RequestSender.send`, whether it is new, held, escalated or
+ *   repeated. It is therefore always sent under the current ACL rules, and never reads older data than a WATCH has.
  * - A connection's commands to one shard take effect in the order in which the client sent them (`requests/index.ts`
  *   explains how).
  * - Everything that the node buffers for a client is bounded: arguments, commands, the partial input of all

@@ -12,6 +12,7 @@ import {
   largeCommandRefusalOf,
   type Reply,
 } from "../../execution/commands/index.ts";
+import type { RequestSender } from "./request-sender.ts";
 import type { InFlightRequest } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
@@ -62,17 +63,17 @@ export class LargeCommands {
     return true;
   }
 
-  /** Calls `sender.start`, unless the request is large and has to wait for earlier ones. */
-  start(request: InFlightRequest, sender: { start(request: InFlightRequest): boolean }): boolean {
+  /** Calls `sender.send`, unless the request is large and has to wait for earlier ones. */
+  start(request: InFlightRequest, sender: Pick<RequestSender, "send">): boolean | ErrorReply {
     if (this.#reservedBytes === 0) {
-      if (!isLargeRequest(request.args, this.#shared.node.largeRequests)) return sender.start(request);
+      if (!isLargeRequest(request.args, this.#shared.node.largeRequests)) return sender.send(request);
       // A large request without a reservation is an EXEC. Its transaction has just released about as much memory. It is
       // too late to reject the EXEC, so it runs even if this reservation fails.
       this.#reserve(request.args);
     }
-    if (!this.#client.replies.isEmpty || !sender.start(request)) return false;
-    this.#running = request;
-    return true;
+    const result = this.#client.replies.isEmpty && sender.send(request);
+    if (result === true) this.#running = request;
+    return result;
   }
 
   /** The current command runs in a handler, which sends its parts to several shards and replies asynchronously. */

@@ -1,5 +1,5 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import type { Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, NIL, type Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { hasOrderedPipelines } from "../../replication/cluster/index.ts";
@@ -7,7 +7,13 @@ import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { recheckPermission } from "./checks/index.ts";
-import { EscalatedRequests, type InFlightRequest, type ShardOrder, TO_COORDINATOR } from "./requests/index.ts";
+import {
+  EscalatedRequests,
+  type InFlightRequest,
+  RequestState,
+  type ShardOrder,
+  TO_COORDINATOR,
+} from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
@@ -42,23 +48,85 @@ export class RequestSender {
     this.#ownerChanges = shared.node.ownerChanges;
     this.#dispatcher = shared.dispatcher;
     this.#order = client.order;
-    this.#escalated = new EscalatedRequests(client.replies, client.order);
+    this.#escalated = new EscalatedRequests(client.replies);
   }
 
-  /** Whether any escalated requests are waiting to be sent to the coordinator. No command may start meanwhile. */
-  get hasEscalated(): boolean {
-    return this.#escalated.count > 0;
-  }
-
-  /** Sends the request, and reserves its position in the reply queue. Returns false if the request must wait. */
-  start(request: InFlightRequest): boolean {
+  /**
+   * Sends a held, escalated or dropped request. This is the only way to the node, so whatever must hold each time that
+   * a request runs is checked here. With `failure`, the request fails instead.
+   *
+   * Returns true if the request is in the reply queue, where it will get its reply. For a held request, the result may
+   * also be false if it must wait, or the error with which the caller must reject it.
+   */
+  send(request: InFlightRequest, failure?: ErrorReply): boolean | ErrorReply {
     const client = this.#client;
-    const { ownerChanges } = this.#node;
-    if (ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
+    const error = failure ?? this.#recheck(request);
+    if (request.state === RequestState.held) {
+      if (error !== undefined) {
+        request.markRejected();
+        return error;
+      }
+      if (!this.#admit(request)) return false;
+      this.#enqueue(request);
+    }
+    this.#route(request);
+    request.markRunning();
+    if (error !== undefined || (client.closed && !request.isWrite)) {
+      request.complete(error ?? NIL);
+      this.#node.requestIteration();
+    } else if (request.group === TO_COORDINATOR) {
+      // A later WAIT must know which shards the client has written to.
+      if (request.isWrite) recordCoordinatedWrite(client, this.#node, this.#dispatcher.shardsUsedBy(request));
+      this.#node.coordinate(request);
+    } else this.#node.execute(request);
+    return true;
+  }
+
+  /**
+   * Returns an error if the request was allowed when it arrived, but no longer is. A client can delay its own requests
+   * for a long time, by not reading its replies.
+   */
+  #recheck(request: InFlightRequest): ErrorReply | undefined {
+    const client = this.#client;
+    if (request.checkedForUser !== client.user) {
+      const denied = recheckPermission(request, client, this.#shared);
+      if (denied !== undefined) return denied;
+      request.checkedForUser = client.user;
+    }
+    // A held request may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after
+    // that. Any other request has started before the subscription.
+    if (request.state !== RequestState.held) return undefined;
+    return client.subscriber?.checkCommand(request.clientSpec, request.clientArgs);
+  }
+
+  /**
+   * Decides where the request runs this time. A repeated read keeps its `group` even if its slot has moved. The node
+   * finds the new owner by the slot, and `group` keeps the read in order with those that were sent together with it.
+   */
+  #route(request: InFlightRequest): void {
+    if (request.state === RequestState.escalated) {
+      request.pipelineId = NO_PIPELINE;
+      this.#order.moveToCoordinator(request);
+    }
+    // READONLY lets a follower answer a read, but the coordinator always reads from leaders. So must a client with a
+    // WATCH that a leader has answered, because EXEC would not notice a stale read.
+    request.allowStale &&= request.group !== TO_COORDINATOR && this.#client.transaction?.hasWatchOnLeader !== true;
+  }
+
+  /** Returns false if a held request must wait. Otherwise admission control has counted it, so it must be sent. */
+  #admit(request: InFlightRequest): boolean {
+    const client = this.#client;
+    if (this.#node.ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
     // With the setting `ordered-pipelines`, a request also waits for the earlier requests to other shards.
     const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
     if (this.#shared.pause.holds(request.isWrite) || !this.#order.mayStart(request, isOrdered)) return false;
-    if (request.isWrite && !this.#dispatcher.admitWrite(request, client)) return false;
+    return !request.isWrite || this.#dispatcher.admitWrite(request, client);
+  }
+
+  /** Gives the request its place in the connection's order, which it keeps however often it is sent. */
+  #enqueue(request: InFlightRequest): void {
+    const client = this.#client;
+    const { ownerChanges } = this.#node;
     // A script that uses keys of other shards is escalated, and so runs later. Commands to those shards must not
     // overtake it, so it is marked as a barrier: while it is in flight, the connection sends nothing to another shard.
     // A write in SHERD.ONCE needs no barrier, because the node promises no order for it. That is up to its client.
@@ -75,8 +143,6 @@ export class RequestSender {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
     }
-    this.#order.started(request);
-    this.#shared.requestsInFlight += 1;
     client.replies.enqueue(request);
     // A script or EXEC calls other commands, which has two consequences:
     // - MONITOR must show the calls of a script. `traced` makes the shard list them in the reply.
@@ -86,8 +152,6 @@ export class RequestSender {
       client.replies.holdMessagesAfter(request);
     }
     if (client.tracker !== undefined) this.#track(client.tracker, request);
-    this.#send(request);
-    return true;
   }
 
   /**
@@ -110,54 +174,27 @@ export class RequestSender {
       request.tracked !== undefined && (request.scriptId !== NOT_A_SCRIPT || request.spec.hasUndeclaredKeys === true);
   }
 
-  #send(request: InFlightRequest): void {
-    // READONLY lets a follower answer a read. That is not allowed while the client has a WATCH that a leader has
-    // answered, because EXEC would not notice a stale read. That may have changed since the request was built.
-    if (request.allowStale && this.#client.transaction?.hasWatchOnLeader === true) request.allowStale = false;
-    if (request.group !== TO_COORDINATOR) return this.#node.execute(request);
-    // A later WAIT must know which shards the client has written to.
-    if (request.isWrite) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
-    this.#node.coordinate(request);
-  }
-
-  /** Repeats the reads whose replies were dropped (`ReplyQueue.dropReplyIfNeeded` says when that happens). */
+  /** Repeats the reads whose replies were dropped. */
   repeatReads(): void {
-    this.#client.replies.repeatReads((request) => {
-      this.#shared.requestsInFlight += 1;
-      this.#sendAgain(request);
-    });
+    this.#client.replies.repeatReads((request) => this.send(request));
   }
 
   /** Sends the escalated requests to the coordinator, once no other request of the client is running. */
   resendEscalated(): void {
-    if (!this.hasEscalated) return;
-    const { count } = this.#escalated;
-    this.#escalated.resend((request) => this.#sendAgain(request));
-    if (this.#escalated.count < count) this.#node.requestIteration();
-  }
-
-  /**
-   * Sends a request again. A read may be repeated long after its ACL check, and then returns current data. It is
-   * therefore checked again, against the current rules.
-   */
-  #sendAgain(request: InFlightRequest): void {
-    const error = request.isWrite ? undefined : recheckPermission(request, this.#client, this.#shared);
-    if (error === undefined) return this.#send(request);
-    request.complete(error);
-    this.#node.requestIteration();
+    const { hasEscalated, hasRequestsAtNode } = this.#client.requests;
+    if (!hasEscalated || hasRequestsAtNode) return;
+    if (this.#escalated.resend((request, failure) => this.send(request, failure))) this.#node.requestIteration();
   }
 
   /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
   onEscalated(request: InFlightRequest): void {
     if (request.isWrite) this.#pipelineId = NO_PIPELINE;
     if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId);
-    this.#escalated.add(request);
   }
 
   onCompleted(request: InFlightRequest): void {
     if (request.scriptId !== NOT_A_SCRIPT && request.group !== TO_COORDINATOR)
       this.#dispatcher.scripts.ranOnShard(request.scriptId, request.reply as Reply);
-    this.#order.completed(request);
     this.#dispatcher.release(request);
   }
 

@@ -73,18 +73,14 @@ export function checkPermission(
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 
-/** Repeats the ACL check of a request, because the rules may have changed since the request was built. */
+/** Repeats the ACL check of a request, after the rules of its user have changed. */
 export function recheckPermission(
   request: InFlightRequest,
   client: Client,
   shared: SharedState,
 ): ErrorReply | undefined {
   // A transaction or a script cannot be checked again, so any change of its user's rules rejects it.
-  const { checkedForUser } = request;
-  if (checkedForUser !== undefined) {
-    if (checkedForUser === client.user) return undefined;
-    return isExec(request.spec) ? RULES_CHANGED : SCRIPT_RULES_CHANGED;
-  }
+  if (request.isBoundToRules) return isExec(request.spec) ? RULES_CHANGED : SCRIPT_RULES_CHANGED;
   // A script that was sent while its user was unrestricted carries no rules, so nothing would check its calls.
   if (request.spec.hasUndeclaredKeys === true && client.user?.unrestricted === false) return SCRIPT_RULES_CHANGED;
   return checkPermission(client, shared, request.clientSpec, request.clientArgs);

@@ -11,6 +11,7 @@ import { NO_PIPELINE, type SessionHeader, type WriterId } from "../../../executi
 import { type CostedRequest, NOT_A_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandClient, type CommandStatistics, recordReply, type TimedRequest } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
+import { AT_NODE, assertTransition, changeIn, type RequestCounts, RequestState, UNANSWERED } from "./request-state.ts";
 
 /**
  * A placeholder for the `group` of a request that goes to the coordinator instead of a shard. It reuses the id of the
@@ -18,6 +19,12 @@ import type { TrackedRead } from "../../tracking/index.ts";
  * yet, so its id cannot be used.
  */
 export const TO_COORDINATOR: GroupId = META_GROUP;
+
+/** The errors that say why a read could not run. Any other error, such as WRONGTYPE, may be the result of a read. */
+const NOT_RUN_KINDS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MOVED", "INDETERMINATE"]);
+
+/** Whether a read's reply may depend on stored data, and can therefore be out of date. */
+export const dependsOnData = (reply: Reply): boolean => reply.type !== "error" || !NOT_RUN_KINDS.has(reply.kind);
 
 /** An item of a connection's reply queue, which is a linked list. `reply` is undefined until the reply has arrived. */
 export class QueuedReply {
@@ -42,18 +49,25 @@ export interface RequestOwner extends CommandClient {
   readonly redirect: boolean;
   /** The client accepts stale reads (READONLY), so any replica may serve them. */
   readonly allowStale: boolean;
-  onCompleted(request: InFlightRequest): void;
+  readonly user: User | undefined;
+  /** A request updates these two when it changes its state. `order` is the client's `ShardOrder`. */
+  readonly requests: RequestCounts;
+  readonly order: { started(request: InFlightRequest): void; completed(request: InFlightRequest): void };
+  onCompleted(request: InFlightRequest, reply: Reply): void;
   /** The shard could not run the request, which must now be sent to the coordinator. */
   onEscalated(request: InFlightRequest): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
-  /** The node had no memory for this read's reply, which is `bytes` long. */
+  /** This read has to be repeated later. Its reply is `bytes` long. */
   onPostponed(request: InFlightRequest, bytes: number): void;
 }
 
 /**
  * A command in flight to a shard. The object is both the `Request` that the node executes and the command's item in the
  * reply queue, which saves an allocation.
+ *
+ * A subclass must not override `complete`. It overrides `onSend`, `replyForClient` and `onRejected`, which do not
+ * depend on the path that the request takes.
  */
 export class InFlightRequest extends QueuedReply implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
@@ -71,8 +85,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   scriptId: number = NOT_A_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
   isBarrier = false;
-  /** The shard has escalated the request, and it has not been sent to the coordinator yet. */
-  isEscalated = false;
+  /** The user for whom the request was last checked. Changing a user's ACL rules creates a new `User` object. */
+  checkedForUser: User | undefined;
   /** The session and sequence number of a write that the client may safely resend. */
   sessionHeader: SessionHeader | undefined = undefined;
   /** The arrival time, on the clock of `CommandTimer`. */
@@ -81,17 +95,14 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   cost = 0;
   /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
   counted = false;
-  /**
-   * An earlier read of the same shard is being retried, and may see a newer state than this read did. This read must
-   * therefore be repeated after the earlier one.
-   */
-  mustRepeat = false;
-  /** The size of the reply that was dropped. It is undefined unless the read waits to be repeated. */
-  droppedReplyBytes: number | undefined;
+  /** The size of the reply that was last dropped. */
+  droppedReplyBytes = 0;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
   traced = false;
   readonly owner: RequestOwner;
+  #state: RequestState = RequestState.held;
 
+  /** The caller must have checked the command against the current ACL rules of `owner`. */
   constructor(
     owner: RequestOwner,
     spec: CommandSpec,
@@ -110,8 +121,17 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.group = group;
     this.isWrite = isWrite;
     this.arrivedUs = arrivedUs;
-    this.droppedReplyBytes = undefined;
+    this.checkedForUser = owner.user;
     this.owner = owner;
+  }
+
+  get state(): RequestState {
+    return this.#state;
+  }
+
+  /** Whether the request has to be sent again before any later one is. */
+  get awaitsResend(): boolean {
+    return this.#state === RequestState.dropped || this.#state === RequestState.escalated;
   }
 
   get client(): number {
@@ -125,7 +145,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
 
   /** Whether the reply would be discarded, so that a read need not run. */
   get unwanted(): boolean {
-    return this.owner.closed || this.mustRepeat;
+    return this.owner.closed || this.#state === RequestState.outdated;
   }
 
   /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
@@ -143,22 +163,14 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     return this.args;
   }
 
-  /** For a script or transaction, the user whose ACL rules were applied when the request was built. */
-  get checkedForUser(): User | undefined {
-    return undefined;
+  /** Whether the request was built for particular ACL rules, so that it cannot be checked against others. */
+  get isBoundToRules(): boolean {
+    return false;
   }
 
-  /** Discards the reply of a read. The request stays in the queue, to be repeated. */
-  dropReply(): void {
-    assert(!this.isWrite && this.reply !== undefined, "only a read can be repeated");
-    this.droppedReplyBytes = replyBytes(this.reply);
-    this.reply = undefined;
-  }
-
-  /** Records that the node had no memory for a reply of this size. The read stays in the queue, to be repeated. */
-  markPostponed(bytes: number): void {
-    assert(!this.isWrite && this.reply === undefined, "only a read without a reply can be postponed");
-    this.droppedReplyBytes = bytes;
+  /** Whether the request may lose its reply and run again. */
+  get isRepeatable(): boolean {
+    return !this.isWrite;
   }
 
   /** Records the reply in the command statistics. */
@@ -166,25 +178,88 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     recordReply(statistics, this.spec, this.reply as Reply, durationUs);
   }
 
-  /** Must be called before the read is repeated. */
-  prepareRepeat(): void {
-    this.droppedReplyBytes = undefined;
-    this.mustRepeat = false;
-  }
+  // --- Calls from the node
 
   retried(): void {
     this.owner.onRetried(this);
   }
 
   postpone(bytes: number): void {
+    assert((this.#state & AT_NODE) !== 0, "only a running read is postponed");
     this.owner.onPostponed(this, bytes);
   }
 
   /** The node calls this with the reply of the shard or of the coordinator. */
   complete(reply: Reply): void {
-    assert(this.reply === undefined, "a request is completed once");
-    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return this.owner.onEscalated(this);
+    assert((this.#state & AT_NODE) !== 0, "a request is completed once each time that it is sent");
+    const { owner } = this;
+    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this);
+    if (this.#state === RequestState.outdated && !owner.closed && dependsOnData(reply))
+      return owner.onPostponed(this, replyBytes(reply));
+    const forClient = this.replyForClient(reply);
+    if (forClient !== undefined) owner.onCompleted(this, forClient);
+  }
+
+  // --- For subclasses
+
+  /** Called each time that the request is sent, after `group` and `allowStale` have been decided. */
+  protected onSend(): void {}
+
+  /** Called if the request will never be sent. */
+  protected onRejected(): void {}
+
+  /**
+   * Turns a result or an error into the client's reply. It is called again if an answered read is repeated. To delay
+   * the reply, return undefined and call `complete` again later.
+   */
+  protected replyForClient(reply: Reply): Reply | undefined {
+    return reply;
+  }
+
+  // --- Transitions
+
+  markRunning(): void {
+    this.#moveTo(RequestState.running);
+    this.onSend();
+  }
+
+  markRejected(): void {
+    assert(this.#state === RequestState.held, "only a held request is rejected");
+    this.#moveTo(RequestState.finished);
+    this.onRejected();
+  }
+
+  markOutdated(): void {
+    this.#moveTo(RequestState.outdated);
+  }
+
+  markEscalated(): void {
+    this.#moveTo(RequestState.escalated);
+  }
+
+  markDropped(bytes: number): void {
+    this.#moveTo(RequestState.dropped);
+    this.droppedReplyBytes = bytes;
+    this.reply = undefined;
+  }
+
+  markAnswered(reply: Reply): void {
     this.reply = reply;
-    this.owner.onCompleted(this);
+    this.#moveTo(RequestState.answered);
+  }
+
+  markEncoded(): void {
+    this.#moveTo(RequestState.finished);
+  }
+
+  #moveTo(to: RequestState): void {
+    const from = this.#state;
+    assertTransition(from, to, this.isWrite);
+    this.#state = to;
+    const { requests, order } = this.owner;
+    requests.onTransition(from, to);
+    const change = changeIn(UNANSWERED, from, to);
+    if (change > 0) order.started(this);
+    else if (change < 0) order.completed(this);
   }
 }

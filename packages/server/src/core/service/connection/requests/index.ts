@@ -13,6 +13,7 @@
  *    `EscalatedRequests` sends such requests to the coordinator in the order of the commands.
  *
  * Invariants
+ * - A request changes its state only as `request-state.ts` allows. All counts of requests follow from those changes.
  * - A client never sees the internal reply with which a shard escalates a request.
  * - The output that is buffered for a client that does not read is bounded. If a read's reply does not fit, the reply
  *   is dropped and the read is repeated later.
@@ -24,5 +25,6 @@ export { EscalatedRequests } from "./escalated-requests.ts";
 export { InFlightRequest, type RequestOwner, TO_COORDINATOR } from "./in-flight-request.ts";
 export { PendingLocalCommand } from "./pending-local-command.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
+export { RequestCounts, RequestState } from "./request-state.ts";
 export { RewrittenRequest } from "./rewritten-request.ts";
 export { ShardOrder } from "./shard-order.ts";

@@ -5,9 +5,9 @@ import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { InFlightRequest, QueuedReply, TO_COORDINATOR } from "./in-flight-request.ts";
+import { dependsOnData, InFlightRequest, QueuedReply, TO_COORDINATOR } from "./in-flight-request.ts";
 import { PendingLocalCommand } from "./pending-local-command.ts";
-import type { ShardOrder } from "./shard-order.ts";
+import { RequestState } from "./request-state.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
 
 const MIB = 1024 * 1024;
@@ -37,8 +37,6 @@ export class ReplyQueue {
   /** The size of the replies that wait for earlier ones, except for large replies. */
   waitingBytes = 0;
   #largeWaitingBytes = 0;
-  /** The number of reads that have to be repeated. No new command starts until it is 0. */
-  readsToRepeat = 0;
   /** The client has too much unread output, or a large reply is being sent. No command starts meanwhile. */
   isBackedUp = false;
   /** The items whose replies have not been encoded, oldest first. */
@@ -57,17 +55,15 @@ export class ReplyQueue {
   readonly #ownMessages: Reply[] = [];
   readonly #socket: ClientSocket;
   readonly #send: (bytes: Uint8Array) => boolean;
-  readonly #order: ShardOrder;
   readonly #largeFromBytes: number;
   readonly #timer: Pick<CommandTimer, "checkReply">;
 
-  constructor(socket: ClientSocket, order: ShardOrder, memory: ReplyMemory, timer: Pick<CommandTimer, "checkReply">) {
+  constructor(socket: ClientSocket, memory: ReplyMemory, timer: Pick<CommandTimer, "checkReply">) {
     this.#timer = timer;
     this.streamed = new StreamedReplies(socket, memory);
     this.#largeFromBytes = memory.limits.largeBytes;
     this.#socket = socket;
     this.#send = (bytes) => socket.write(bytes);
-    this.#order = order;
   }
 
   get isEmpty(): boolean {
@@ -154,36 +150,6 @@ export class ReplyQueue {
   }
 
   /**
-   * Drops the reply of a completed read if an earlier read must run again first, or if the reply is too large to
-   * buffer. Returns true if it has dropped the reply.
-   */
-  dropReplyIfNeeded(request: InFlightRequest): boolean {
-    if (request.mustRepeat) {
-      if (request.reply?.type !== "error") {
-        request.dropReply();
-        return true;
-      }
-      // An error reply contains no data, so it cannot be stale, and the read need not be repeated.
-      request.mustRepeat = false;
-      this.readsToRepeat -= 1;
-    } else if (this.#isTooLargeToBuffer(request)) {
-      this.#repeatLater(request);
-      request.dropReply();
-      return true;
-    }
-    return false;
-  }
-
-  /**
-   * The node had no memory for a read's reply, which is `bytes` long. The read is repeated when all earlier commands
-   * have their replies.
-   */
-  postpone(request: InFlightRequest, bytes: number): void {
-    if (!request.mustRepeat) this.#repeatLater(request);
-    request.markPostponed(bytes);
-  }
-
-  /**
    * Encodes a request's reply, and the later replies that were waiting for it. Returns false, and encodes nothing, if
    * an earlier reply is still missing.
    */
@@ -192,54 +158,46 @@ export class ReplyQueue {
       this.#countWaiting(request.reply as Reply, 1);
       return false;
     }
-    let item: QueuedReply | undefined = request;
-    while (item?.reply !== undefined) {
+    for (let item: QueuedReply | undefined = request; item?.reply !== undefined; item = this.#first) {
       if (item !== request) this.#countWaiting(item.reply, -1);
       const bytes = this.#encode(item.reply);
-      if (item instanceof InFlightRequest) this.#timer.checkReply(item, bytes);
-      // `tracked` is set if the client may cache the reply (CLIENT TRACKING).
+      if (item instanceof InFlightRequest) {
+        item.markEncoded();
+        this.#timer.checkReply(item, bytes);
+      }
+      this.#removeFirst(item);
+      // `tracked` is set if the client may cache the reply (CLIENT TRACKING). The call may disconnect the client, so
+      // the queue must be consistent by now.
       item.tracked?.replied(item.reply);
-      this.length -= 1;
-      if (item === this.#messagesAfter) this.#messagesAfter = undefined;
-      const encoded: QueuedReply = item;
-      item = encoded.next;
-      // Unlink the item. If it is in the garbage collector's old generation, it would keep all later items alive.
-      encoded.next = undefined;
     }
-    this.#first = item;
-    if (item === undefined) this.#last = undefined;
     return true;
   }
 
-  /**
-   * `request` is a read that will run again. Marks the later reads of its shard to be repeated after it, including
-   * those that already have replies.
-   */
-  repeatReadsAfter(request: InFlightRequest): void {
-    for (let item = request.next; item !== undefined; item = item.next) {
-      if (!(item instanceof InFlightRequest) || item.group !== request.group || item.mustRepeat) continue;
-      if (item.reply?.type === "error" || item.isEscalated) continue;
-      assert(!item.isWrite, "a write waits for the reads before it");
-      item.mustRepeat = true;
-      // A read whose reply was dropped for its size is already included in `readsToRepeat`.
-      if (item.droppedReplyBytes === undefined) this.readsToRepeat += 1;
-      if (item.reply === undefined) continue;
-      // The read had already completed. It loses its reply, and counts as in flight again.
-      this.#countWaiting(item.reply, -1);
-      this.#order.started(item);
-      item.dropReply();
-    }
+  #removeFirst(item: QueuedReply): void {
+    this.length -= 1;
+    if (item === this.#messagesAfter) this.#messagesAfter = undefined;
+    this.#first = item.next;
+    if (item.next === undefined) this.#last = undefined;
+    // Unlink the item. If it is in the garbage collector's old generation, it would keep all later items alive.
+    item.next = undefined;
   }
 
   /**
-   * A shard has escalated a read to the coordinator. The later reads of that shard must be repeated after this read.
+   * Call this when a request is going to run again, before its state changes. If it is a read, the later reads of its
+   * shard are marked to be repeated after it, including those that already have replies.
    */
-  onReadEscalated(request: InFlightRequest): void {
-    if (!request.mustRepeat) return this.repeatReadsAfter(request);
-    // This read was already marked to be repeated, and so were the later ones. Its run on the coordinator now serves
-    // as its repetition.
-    request.mustRepeat = false;
-    this.readsToRepeat -= 1;
+  repeatReadsAfter(request: InFlightRequest): void {
+    // The reads after an outdated read were marked together with it, and no read has started since.
+    if (request.isWrite || request.owner.closed || request.state === RequestState.outdated) return;
+    for (let item = request.next; item !== undefined; item = item.next) {
+      if (!(item instanceof InFlightRequest) || item.group !== request.group) continue;
+      assert(!item.isWrite, "a write waits for the reads before it");
+      if (item.state === RequestState.running) item.markOutdated();
+      else if (item.reply !== undefined && dependsOnData(item.reply) && item.isRepeatable) {
+        this.#countWaiting(item.reply, -1);
+        item.markDropped(replyBytes(item.reply));
+      }
+    }
   }
 
   /**
@@ -250,14 +208,13 @@ export class ReplyQueue {
     let bytes = 0;
     let item = this.#first;
     const isCoordinated = item instanceof InFlightRequest && item.group === TO_COORDINATOR;
-    while (item instanceof InFlightRequest && item.droppedReplyBytes !== undefined) {
+    while (item instanceof InFlightRequest && item.state === RequestState.dropped) {
       if ((item.group === TO_COORDINATOR) !== isCoordinated) return;
       bytes += item.droppedReplyBytes;
       if (bytes > CONNECTION_OUTPUT_BYTES_MAX && item !== this.#first) return;
       const { next } = item;
-      this.readsToRepeat -= 1;
-      item.prepareRepeat();
       execute(item);
+      if (item.awaitsResend) return;
       item = next;
     }
   }
@@ -305,15 +262,10 @@ export class ReplyQueue {
     this.enqueue(new QueuedReply(reply));
   }
 
-  #repeatLater(request: InFlightRequest): void {
-    this.readsToRepeat += 1;
-    this.repeatReadsAfter(request);
-  }
-
   /** Whether a reply must be dropped to save memory. A write cannot be repeated, so its reply is always kept. */
-  #isTooLargeToBuffer(request: InFlightRequest): boolean {
-    if (request.isWrite) return false;
-    const bytes = replyBytes(request.reply as Reply);
+  isTooLargeToBuffer(request: InFlightRequest, reply: Reply): boolean {
+    if (!request.isRepeatable) return false;
+    const bytes = replyBytes(reply);
     const isLarge = bytes > this.#largeFromBytes;
     const unsentBytes = this.out.length + this.#pendingBytes;
     // The node's memory limit for large replies (`ReplyMemory`) counts a reply only while it is being streamed. A large

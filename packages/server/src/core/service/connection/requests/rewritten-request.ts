@@ -1,5 +1,4 @@
 import type { GroupId, Slot } from "../../../base/index.ts";
-import type { User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, unwrapRestrictedScript } from "../../../execution/commands/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
@@ -12,9 +11,7 @@ import { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
  */
 export class RewrittenRequest extends InFlightRequest {
   readonly #clientSpec: CommandSpec;
-  readonly #user: User | undefined;
 
-  /** `user` is the user whose ACL rules `command` contains, if any. */
   constructor(
     owner: RequestOwner,
     clientSpec: CommandSpec,
@@ -22,11 +19,9 @@ export class RewrittenRequest extends InFlightRequest {
     slot: Slot,
     group: GroupId,
     arrivedUs: number,
-    user?: User,
   ) {
     super(owner, command.spec, command.args, slot, group, command.spec.flags.includes("write"), arrivedUs);
     this.#clientSpec = clientSpec;
-    this.#user = user;
   }
 
   override get clientSpec(): CommandSpec {
@@ -38,8 +33,9 @@ export class RewrittenRequest extends InFlightRequest {
     return unwrapRestrictedScript(this.spec, this.args)?.args ?? this.args;
   }
 
-  override get checkedForUser(): User | undefined {
-    return this.#user;
+  /** A wrapped script contains the rules. */
+  override get isBoundToRules(): boolean {
+    return this.#clientSpec.hasUndeclaredKeys === true;
   }
 
   override recordStatistics(statistics: CommandStatistics, durationUs: number): void {

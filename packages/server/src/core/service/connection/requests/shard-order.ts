@@ -21,6 +21,11 @@ export class ShardOrder {
   /** The number of barriers in flight, and their shard. Requests to the coordinator count as barriers. */
   #barriers = 0;
   #barrierGroup: GroupId = TO_COORDINATOR;
+  /**
+   * The shard of a read that is a barrier and has its reply, while other reads of that shard are in flight. One of them
+   * may cause it to be repeated, so the barrier stays.
+   */
+  #answeredBarrierGroup: GroupId | undefined;
   readonly #readWindow: ReadWindow = new ReadWindow();
 
   get isIdle(): boolean {
@@ -35,6 +40,7 @@ export class ShardOrder {
     if (hasRequestsElsewhere) {
       if (isOrdered || group === TO_COORDINATOR) return false;
       if (this.#barriers > 0 && group !== this.#barrierGroup) return false;
+      if (group !== (this.#answeredBarrierGroup ?? group)) return false;
     }
     return isWrite ? reads === 0 : writes === 0 && this.#readWindow.mayStart;
   }
@@ -61,6 +67,8 @@ export class ShardOrder {
     const inFlight = isWrite ? this.#writes : this.#reads;
     inFlight[group] = (inFlight[group] ?? 0) + sign;
     this.#total += sign;
+    if (sign < 0 && !isWrite && (isBarrier || group === this.#answeredBarrierGroup))
+      this.#answeredBarrierGroup = inFlight[group] === 0 ? undefined : group;
     if (!isBarrier && group !== TO_COORDINATOR) return;
     this.#barriers += sign;
     if (sign > 0) this.#barrierGroup = group;

@@ -16,6 +16,7 @@ import {
   type ClientSocket,
   type InFlightRequest,
   ReplyQueue,
+  RequestCounts,
   type RequestOwner,
   ShardOrder,
 } from "../requests/index.ts";
@@ -116,6 +117,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   readonly backlog: InputBacklog;
   readonly parser: RequestParser;
   readonly order: ShardOrder = new ShardOrder();
+  readonly requests: RequestCounts;
   readonly replies: ReplyQueue;
   #user: User | undefined;
 
@@ -123,13 +125,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     id: number,
     socket: ClientSocket,
     redirect: boolean,
-    {
-      input,
-      backlogs,
-      replyMemory,
-      timer,
-      node,
-    }: {
+    shared: {
+      requestsInFlight: number;
       readonly node: LimitsSource;
       readonly replyMemory: ReplyMemory;
       readonly timer: CommandTimer;
@@ -140,6 +137,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     openedMs: number,
     nowMs: number,
   ) {
+    const { input, backlogs, replyMemory, timer, node } = shared;
     this.id = id;
     this.socket = socket;
     this.redirect = redirect;
@@ -148,7 +146,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access, node);
-    this.replies = new ReplyQueue(socket, this.order, replyMemory, timer);
+    this.requests = new RequestCounts(shared);
+    this.replies = new ReplyQueue(socket, replyMemory, timer);
     this.user = access.anonymousUser;
   }
 
@@ -243,7 +242,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    * flight have their replies.
    */
   abstract revokeAccess(): void;
-  abstract onCompleted(request: InFlightRequest): void;
+  abstract onCompleted(request: InFlightRequest, reply: Reply): void;
   abstract onEscalated(request: InFlightRequest): void;
   abstract onRetried(request: InFlightRequest): void;
   abstract onPostponed(request: InFlightRequest, bytes: number): void;

@@ -1,11 +1,9 @@
 import type { GroupId, Slot } from "../../../base/index.ts";
-import type { User } from "../../../execution/acl/index.ts";
 import type { AdmissionControl, ScheduledWork } from "../../../execution/admission/index.ts";
 import {
   type CommandSpec,
   databaseChangesOf,
   errorReply,
-  needsCoordinator,
   type Reply,
   scriptCallsOf,
   transactions,
@@ -26,7 +24,6 @@ const ONLY_LOCAL_RAN = errorReply(
 
 /** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */
 export class ExecRequest extends InFlightRequest implements ScheduledWork {
-  readonly #user: User;
   readonly #queue: readonly Queued[];
   /** Admission control. Undefined if the local commands are cheap. */
   readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
@@ -40,7 +37,6 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
 
   constructor(
     owner: RequestOwner,
-    user: User,
     spec: CommandSpec,
     argument: Uint8Array,
     slot: Slot,
@@ -50,34 +46,33 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined,
   ) {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
-    this.#user = user;
     this.#queue = queue;
     this.#admission = admission;
   }
 
-  override get checkedForUser(): User {
-    return this.#user;
+  /** The commands were checked when they were queued. */
+  override get isBoundToRules(): boolean {
+    return true;
   }
 
   /**
    * May be called again if a read-only transaction is repeated. The local commands, such as PUBLISH, run only the first
    * time.
    */
-  override complete(reply: Reply): void {
-    if (needsCoordinator(reply)) return super.complete(reply);
+  protected override replyForClient(reply: Reply): Reply | undefined {
     // Once the local commands have run, an error that clients retry would make them publish twice.
     if (reply.type !== "array" || !this.#matchesQueue(reply.items))
-      return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);
+      return this.#localReplies?.length ? ONLY_LOCAL_RAN : reply;
     // Each transaction's expensive local commands pass admission control separately, because a shard may complete many
     // transactions in one iteration.
     if (this.#admission === undefined) this.#localReplies ??= runLocalCommands(this.#queue);
     else this.#localReplies ??= this.#admission.runIfAdmitted(this, () => runLocalCommands(this.#queue));
     if (this.#localReplies === undefined) {
       this.#shardReply = reply;
-      return;
+      return undefined;
     }
     const calls = this.traced || databaseChangesOf(reply) !== undefined ? scriptCallsOf(reply) : undefined;
-    super.complete(withScriptCalls(mergeReplies(this.#queue, reply.items, this.#localReplies), calls));
+    return withScriptCalls(mergeReplies(this.#queue, reply.items, this.#localReplies), calls);
   }
 
   /**

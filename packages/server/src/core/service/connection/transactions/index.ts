@@ -16,4 +16,3 @@
 
 export { ExecRequest } from "./exec-request.ts";
 export { TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";
-export { WatchRequest } from "./watches.ts";

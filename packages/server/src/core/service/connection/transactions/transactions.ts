@@ -349,14 +349,13 @@ export class Transactions implements TransactionState {
     this.#shared.node.meter.add(handlingWorkOf(multi.encoder.bytes));
     const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases);
     if (argument.length > multi.limits.transactionBytesMax) return transactionTooLarge(multi.limits);
-    const { user, spec: shardSpec, location, queue } = multi;
+    const { spec: shardSpec, location, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
     const commands = shardSpec.commandsIn?.([argument]);
     if (commands !== undefined) commands.costs = multi.costs;
     const arrivedUs = this.#shared.timer.arrivalUs();
     const request = new ExecRequest(
       this.#client,
-      user,
       shardSpec,
       argument,
       location.slot,

@@ -28,7 +28,7 @@ import {
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
 import { executeOrCoordinate, type KeyspaceClient } from "../../keyspace/index.ts";
-import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
+import { InFlightRequest, type RequestOwner, TO_COORDINATOR } from "../requests/index.ts";
 import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
@@ -48,7 +48,7 @@ class WatchedKeys {
   readonly slot: Slot;
   /**
    * The client has sent READONLY, and reads from this node's replica. The versions must come from that replica too, or
-   * they could be newer than the values that the client reads. An escalation clears the flag (`Watches.escalated`).
+   * they could be newer than the values that the client reads. `Watches.reading` may clear the flag.
    */
   allowStale: boolean;
   /** The memory that the keys have reserved from the shared input budget. */
@@ -122,9 +122,10 @@ function readVersions(
 }
 
 /** A WATCH in flight to one shard. The shard replies with the keys' versions, and the client gets OK. */
-export class WatchRequest extends InFlightRequest {
+class WatchRequest extends InFlightRequest {
   readonly #keys: WatchedKeys;
   readonly #watches: Watches;
+  #hasFailed = false;
 
   constructor(owner: RequestOwner, keys: WatchedKeys, group: GroupId, arrivedUs: number, watches: Watches) {
     super(owner, transactions.watch, keys.keys, keys.slot, group, false, arrivedUs);
@@ -136,20 +137,29 @@ export class WatchRequest extends InFlightRequest {
     return WATCH;
   }
 
-  /** Cancels a WATCH that was rejected before it was sent to the shard. */
-  cancel(): void {
+  /** The keys of a failed WATCH are no longer watched, so a repetition must not turn its error into OK. */
+  override get isRepeatable(): boolean {
+    return !this.#hasFailed;
+  }
+
+  protected override onSend(): void {
+    if (this.group === TO_COORDINATOR) coverageProbe("connection: escalated WATCH");
+    this.#watches.reading(this.#keys, this.allowStale);
+  }
+
+  /** A later EXEC must not wait for the versions. */
+  protected override onRejected(): void {
     this.#watches.forget(this.#keys);
   }
 
-  override complete(reply: Reply): void {
-    // An escalated WATCH has not failed. Its keys stay watched, and the coordinator's reply brings their versions.
-    if (needsCoordinator(reply)) {
-      this.#watches.escalated(this.#keys);
-      return super.complete(reply);
+  protected override replyForClient(reply: Reply): Reply {
+    if (reply.type === "array") {
+      this.#watches.completed(this.#keys, reply.items);
+      return OK;
     }
-    if (reply.type === "array") this.#watches.completed(this.#keys, reply.items);
-    else this.cancel();
-    super.complete(reply.type === "array" ? OK : reply);
+    this.#hasFailed = true;
+    this.#watches.forget(this.#keys);
+    return reply;
   }
 }
 
@@ -239,7 +249,7 @@ export class Watches {
     slot: Slot,
     group: GroupId,
     arrivedUs: number,
-  ): WatchRequest | ErrorReply {
+  ): InFlightRequest | ErrorReply {
     if (!this.#input.reserve(bytesOf(keys))) return INPUT_MEMORY_FULL;
     return new WatchRequest(owner, this.#addPart(keys, slot, owner.allowStale), group, arrivedUs, this);
   }
@@ -276,7 +286,7 @@ export class Watches {
         if (failure !== undefined) for (const failed of parts) this.forget(failed);
         asyncReply.complete(failure ?? OK);
       };
-      readVersions(node, part, complete, () => this.escalated(part));
+      readVersions(node, part, complete, () => this.reading(part, false));
     }
     return asyncReply;
   }
@@ -292,10 +302,15 @@ export class Watches {
     return part;
   }
 
-  /** The versions will come from the coordinator, which reads from leaders even if the client has sent READONLY. */
-  escalated(part: WatchedKeys): void {
-    coverageProbe("connection: escalated WATCH");
-    if (!part.allowStale || !this.#inFlight.has(part)) return;
+  /**
+   * The versions are being read, perhaps not for the first time. Without `allowStale` they come from a leader, even if
+   * the client has sent READONLY.
+   */
+  reading(part: WatchedKeys, allowStale: boolean): void {
+    // UNWATCH may have arrived meanwhile. A part that is still watched is near the end.
+    if (this.#parts.lastIndexOf(part) < 0) return;
+    this.#inFlight.add(part);
+    if (allowStale || !part.allowStale) return;
     part.allowStale = false;
     this.partsOnLeaders += 1;
   }
