@@ -43,20 +43,21 @@ const TESTS_OF_ROUTES = [
 /** Returns true if the request must take the detour now. */
 type Divert = (request: Request) => request is InFlightRequest;
 
-/** Replaces a method until the mocks are restored. `replacement` gets the original call, the object and the arguments. */
-function intercept<Name extends string, Args extends unknown[], Result, Self>(
-  prototype: Self & Record<Name, (...args: Args) => Result>,
+const undo: (() => unknown)[] = [];
+
+/** Replaces a method until `undo` is run. `replacement` gets the original call, the object and the arguments. */
+function intercept<Name extends string, Self extends Record<Name, (...args: never[]) => unknown>>(
+  prototype: Self,
   name: Name,
-  replacement: (original: () => Result, self: Self, ...args: Args) => Result,
+  replacement: (original: () => ReturnType<Self[Name]>, self: Self, ...args: Parameters<Self[Name]>) => unknown,
 ): void {
   const method = prototype[name];
-  function replaced(this: Self, ...args: Args): Result {
-    return replacement(() => method.apply(this, args), this, ...args);
+  function replaced(this: Self, ...args: Parameters<Self[Name]>): unknown {
+    return replacement(() => method.apply(this, args) as ReturnType<Self[Name]>, this, ...args);
   }
   Object.assign(prototype, { [name]: replaced });
   undo.push(() => Object.assign(prototype, { [name]: method }));
 }
-const undo: (() => unknown)[] = [];
 
 const DETOURS: Record<string, (divert: Divert) => void> = {
   held: (divert) =>
