@@ -93,5 +93,5 @@ test("corrupt replicas are no majority, even if their rows are equal", () => {
 });
 
 test("the hash of level 4 does not change", () => {
-  expect(digestOf([primary("sum", "25"), system("level", "4")]).hash).toMatchInlineSnapshot();
+  expect(digestOf([primary("sum", "25"), system("level", "4")]).hash).toMatchInlineSnapshot(`3963626781385642`);
 });

@@ -10,7 +10,7 @@ import { RECORDED_COMMANDS } from "./recorded-commands.ts";
 const NOT_RECORDED = `acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|users client commandlog
   cluster|count-failure-reports cluster|replicas cluster|slaves config|get config|resetstat config|rewrite lastsave
   latency module monitor replconf role sentinel sherd.events sherd.expiry|status sherd.lastbackup sherd.scripts
-  sherd.snapshot slowlog sync`.split(/\s+/);
+  sherd.snapshot sherd.verify|list sherd.verify|start slowlog sync`.split(/\s+/);
 
 test("every administrative command is either recorded or known to need no event", () => {
   const decided = new Set([...RECORDED_COMMANDS.keys(), ...NOT_RECORDED].flatMap((name) => commandsOf(name) ?? []));
