@@ -16,6 +16,12 @@ groups:
         annotations:
           summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has stopped
           description: The replica's data is corrupt, or it cannot apply a log entry. Run `sherd status` for details.
+      - alert: SherdCommandFails
+        expr: sherd_replica_failed_command == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has stopped before a failing command
+          description: The replica is rebuilt if another one has applied the command. Otherwise the shard is down until you run `sherd cluster resume`. `sherd status` names the command.
       - alert: SherdReplicaDamaged
         expr: sherd_replica_damaged == 1
         for: 15m

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError } from "commander";
-import { type GroupId, SherdError } from "../core/base/index.ts";
+import { type GroupId, META_GROUP, SherdError } from "../core/base/index.ts";
 import type { FailedCommand } from "../core/replication/replica/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, type NodeSummary } from "../daemon/status-summary.ts";
 import { confirm } from "./confirm.ts";
@@ -27,6 +27,8 @@ interface StoppedShard {
 }
 
 const POLL_MS = 200;
+const META_ADVICE =
+  " Nobody can log in while the meta group is stopped. Delete failed-0-*.json in each data directory, and restart the nodes.";
 
 export function registerResume(cluster: Command): void {
   addStatusOptions(cluster.command("resume"))
@@ -101,7 +103,8 @@ async function retry(shard: StoppedShard, options: ResumeOptions): Promise<strin
   const [first, ...rest] = shard.nodes;
   print(`Trying the command again on ${first.name}. If it fails, that node exits and must be restarted.`);
   const answer = await unlessDown(send(first, "RETRY", shard, options));
-  if (answer !== undefined && "refusal" in answer) return `Nothing was changed: ${answer.refusal}.`;
+  if (answer !== undefined && "refusal" in answer)
+    return `Nothing was changed: ${answer.refusal}.${shard.group === META_GROUP ? META_ADVICE : ""}`;
   const outcome = await poll(options, async () => {
     const replica = (await groupNow(shard, options))?.replicas.find(({ node }) => node === first.name);
     return (

@@ -7,7 +7,7 @@ import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import { Launcher } from "../faults/index.ts";
 import { Appenders, Commits, slotOfTag } from "../lost-quorum/index.ts";
-import { PlantedMistake, replaceMethods, type Sabotage, type SimHost, type SimProcess } from "../node/index.ts";
+import { PlantedException, replaceMethods, type Sabotage, type SimHost, type SimProcess } from "../node/index.ts";
 import { shardOf } from "../plan.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -105,7 +105,7 @@ export class FaultyCluster {
       const reply = (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);
       const isFaulty = this.faulty.some(({ name }) => name === process.name);
       if (!isFaulty || !args.some((arg) => latin1(arg) === POISON)) return reply;
-      if (this.effect === "throw") throw new PlantedMistake("planted mistake");
+      if (this.effect === "throw") throw new PlantedException("planted mistake");
       process.crashAtRequest(1, "process", "");
       process.request("a command");
       return reply;
@@ -152,8 +152,8 @@ export class FaultyCluster {
   }
 
   /** `isReached` may send commands. */
-  readonly until = (what: string, isReached: () => boolean): void => {
-    const untilMs = this.world.nowMs + STEP_MS_MAX;
+  readonly until = (what: string, isReached: () => boolean, msMax: number = STEP_MS_MAX): void => {
+    const untilMs = this.world.nowMs + msMax;
     while (!isReached()) {
       this.runFor(POLL_MS);
       if (this.world.nowMs <= untilMs) continue;

@@ -4,7 +4,7 @@ import { skippedFileOf } from "sherd/core/node";
 import { membersOf } from "sherd/core/replication/cluster";
 import { MessageTag } from "sherd/core/replication/messages";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
-import { PlantedMistake, type SimHost } from "../node/index.ts";
+import { PlantedException, type SimHost } from "../node/index.ts";
 import { Recovery } from "../recovery.ts";
 import { Violation, type World } from "../world/index.ts";
 import { FaultyCluster, type Options, POISON } from "./faulty-cluster.ts";
@@ -15,6 +15,7 @@ const KEY = "{a}text";
 const BEFORE = "before ";
 /** A request that waits for a leader takes three seconds. */
 const QUICK_MS = 1_000;
+const STOP_MS_MAX = 30_000;
 const TRANSACTION: readonly Argv[] = [["multi"], ["copy", KEY, "{a}copy"], ["copy", KEY, "{b}copy"], ["exec"]];
 
 function check(isMet: boolean, invariant: string, seen?: Seen): void {
@@ -40,7 +41,7 @@ function poison(run: FaultyCluster, faulty: readonly SimHost[]): void {
 /** Returns the LSN. */
 function awaitStop(run: FaultyCluster, hosts: readonly SimHost[] = run.running): number {
   const lsns = (): number[] => hosts.flatMap((host) => run.replicaAt(host)?.commandStop?.failed.lsn ?? []);
-  run.until("the replicas stop", () => lsns().length === hosts.length);
+  run.until("the replicas stop", () => lsns().length === hosts.length, STOP_MS_MAX);
   return lsns()[0] as number;
 }
 
@@ -204,7 +205,7 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
         const machine = run.replicaAt(host)?.stateMachine;
         return machine?.applied.lsn === lsn && machine.lockingBatch?.prepared !== undefined;
       });
-      if (isInShard) throw new PlantedMistake("planted mistake");
+      if (isInShard) throw new PlantedException("planted mistake");
       return finish.call(this, message, lsn);
     };
     let lsn: number;

@@ -34,8 +34,8 @@ import type { SimHostOptions } from "./host.ts";
 import { LevelChecker } from "./level-checker.ts";
 import { observeCommands, observeLinks } from "./observe.ts";
 import { observeRaft } from "./observed-raft.ts";
-import type { SimProcess } from "./process.ts";
-import { PlantedException, type Sabotaged } from "./sabotage.ts";
+import { PlantedException, type SimProcess } from "./process.ts";
+import { type Sabotaged } from "./sabotage.ts";
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {

@@ -12,9 +12,8 @@
 export { drawComparisonLimits } from "./comparisons.ts";
 export { SimHost, type Sizes } from "./host.ts";
 export { replaceMethods } from "./observed-raft.ts";
-export { type CrashKind, PlantedMistake, type SimProcess } from "./process.ts";
+export { type CrashKind, PlantedException, type SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
-export { PlantedException } from "./sabotage.ts";
 export {
   ESCALATED,
   LSNS_PER_ENTRY,

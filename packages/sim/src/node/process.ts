@@ -15,8 +15,8 @@ class Crash extends Error {
   override readonly name = "Crash";
 }
 
-/** An exception that a run throws on purpose. Any other exception in a command fails the run. */
-export class PlantedMistake extends TypeError {}
+/** An exception that a run throws on purpose. Any other exception fails the run. */
+export class PlantedException extends TypeError {}
 
 export interface ProcessHost {
   /** Releases the resources of the process: its links, and its disk and engine requests. */
@@ -127,7 +127,7 @@ export class SimProcess {
 
   fatal(error: SherdError | Error): never {
     if (error instanceof SherdError && error.code === "SHERD_APPLY_FAILED") {
-      if (!(error.cause instanceof PlantedMistake)) throw error.cause;
+      if (!(error.cause instanceof PlantedException)) throw error.cause;
     } else if (!this.#host.mayEnd(error)) {
       throw new Violation("a node exits only because of an injected fault", `${this.name}: ${error.message}`, {
         cause: error,

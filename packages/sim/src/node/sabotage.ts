@@ -38,6 +38,3 @@ export interface Sabotage {
   /** Changes the rows that the host's next process finds. Applies only to the in-memory engine. */
   image?(rows: ReadonlyMap<string, Uint8Array>, host: string): ReadonlyMap<string, Uint8Array>;
 }
-
-/** The only exception that a simulated node may turn into an error reply. Any other one fails the run. */
-export class PlantedException extends TypeError {}

@@ -150,7 +150,8 @@ export class ReplicaReconciler {
     const { group, keyspace } = replica;
     this.#inProgress.add(group);
     if (replica.corruption !== undefined) {
-      this.corruptReplicasRemoved += 1;
+      // The count raises an alert about the disk, which is not to blame for a failed command.
+      if (replica.corruption.code !== "SHERD_REPLICA_DISCARDED") this.corruptReplicasRemoved += 1;
       const text = `a replica that has discarded its rows is rebuilt from the others (${replica.corruption.code})`;
       recordEvent(env, { kind: "replica-rebuilt", group, text });
     }

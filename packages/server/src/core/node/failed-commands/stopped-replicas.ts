@@ -53,6 +53,7 @@ interface StopState {
   readonly sinceMs: number;
   readonly isClientCommand: boolean;
   leaderSeenMs: number;
+  mayLead?: boolean;
   /** When a leader was first known to have applied the command. */
   passedSinceMs?: number | undefined;
   /** The pending skip at the previous tick, and the same once the Raft core has processed all earlier messages. */
@@ -138,14 +139,19 @@ export class StoppedReplicas {
     state.pendingSkip = pending;
     if (replica.leader !== NO_REPLICA) state.leaderSeenMs = nowMs;
     const isNeeded = replica.role === Role.leader || nowMs - state.leaderSeenMs >= CAMPAIGN_AFTER_MS;
-    raft.setVoteOnly(group, pending !== undefined || !isNeeded || !this.hasSuccessor(replica));
+    const mayLead = pending === undefined && isNeeded && this.hasSuccessor(replica);
+    // Repeating the call would restart the time after which a vote-only leader steps down.
+    if (mayLead !== (state.mayLead ?? false)) raft.setVoteOnly(group, !mayLead);
+    state.mayLead = mayLead;
     raft.wake(group);
     if (pending !== undefined) return;
     if (isSkipped(map.current, group, stop.failed.lsn) && stop.record.isSkipTried !== true)
       return this.#skip(replica, stop);
     const hasPassed = this.hasLeaderApplied(replica, stop);
     if (hasPassed) state.passedSinceMs ??= nowMs;
-    if (hasPassed && nowMs - (state.passedSinceMs ?? nowMs) >= REBUILD_AFTER_MS)
+    const isDue =
+      nowMs - (state.passedSinceMs ?? nowMs) >= REBUILD_AFTER_MS || replica.backlogBytes > BACKLOG_BYTES_MAX;
+    if (hasPassed && isDue)
       return this.#discard(replica, `${describe(stop)} failed here, but the leader has applied it`);
     if (stop.failed.cause === "death" && nowMs - state.sinceMs >= this.#retryAfterMs(replica, stop))
       this.#resume(replica, stop, "because the process may have been killed from outside");

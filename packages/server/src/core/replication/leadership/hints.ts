@@ -268,6 +268,8 @@ export class LeaderHints {
         replica.release();
       }
       if (replica.serves) return;
+      // A replica that has stopped at a command may not follow the leader, but must learn that the leader has passed it.
+      if (replica.commandStop !== undefined) replica.minMatchIndex = hint.minMatchIndex;
     }
     const knownTerm: Term | undefined = this.#leaders.get(hint.group)?.term;
     if (knownTerm !== undefined && knownTerm > hint.term) return;

@@ -55,6 +55,7 @@ export const RECORDED_COMMANDS: ReadonlyMap<string, Recording> = new Map<string,
   // The argument of APPLY is a cluster map, which has the hashes of passwords.
   ["cluster|recover", { kind: "recovery", when: ([step]) => step !== "survey", shown: (args) => args.slice(0, 1) }],
   ["sherd.verify|acknowledge", { kind: "mismatch-acknowledged" }],
+  ["cluster|resume", { kind: "recovery", when: ([step]) => step !== "outcome" }],
   ["sherd.expiry|resume", { kind: "expiry" }],
   ["sherd.expiry|suspend", { kind: "expiry" }],
   ["debug", { kind: "expiry", when: ([name]) => name === "set-active-expire" }],
