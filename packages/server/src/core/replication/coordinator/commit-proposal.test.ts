@@ -1,7 +1,12 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { OK, type Reply, wholeKeyspace } from "../../execution/commands/index.ts";
 import {
-  admitEffect,
+  INDETERMINATE,
+  isUnloggedError,
+  noEffectError,
+  type Reply,
+  wholeKeyspace,
+} from "../../execution/commands/index.ts";
+import {
   anyMayTakeEffect,
   DONE,
   pairsOf,
@@ -28,7 +33,7 @@ describe.each(["before", "after"])("the leadership is lost %s the second proposa
     };
     const replica = { requests: { submitWrite: (request: Request) => proposed.push(request) } };
     const queued = { spec: wholeKeyspace.flushall, request: { complete: (reply: Reply) => replies.push(reply) } };
-    const result = { reply: OK, effects: [] };
+    const result = { reply: noEffectError("CLUSTERDOWN", "a shard has stopped"), effects: [] };
     const proposal = new CommitProposal(
       deps as never,
       replica as never,
@@ -43,7 +48,9 @@ describe.each(["before", "after"])("the leadership is lost %s the second proposa
       else proposed[at]?.complete(reply);
     }
     if (when === "after") proposal.leadershipLost();
-    const expected = anyMayTakeEffect(endings.slice(0, proposed.length)) ? [[true], []] : [[], [queued]];
-    expect([admitEffect(replies), rerouted]).toEqual(expected);
+    const made = endings.slice(0, proposed.length);
+    const reply = made.includes(DONE) ? result.reply : INDETERMINATE;
+    expect([replies, rerouted]).toEqual(anyMayTakeEffect(made) ? [[reply], []] : [[], [queued]]);
+    expect(replies.some(isUnloggedError)).toBe(false);
   });
 });

@@ -2,6 +2,7 @@ import { coverageProbe, slot as toSlot } from "../../base/index.ts";
 import {
   type ErrorReply,
   INDETERMINATE,
+  isUnloggedError,
   isWrite,
   Outcome,
   type Reply,
@@ -85,7 +86,9 @@ export class CommitProposal {
     const scripts = this.#deps.scripts();
     this.isCommitted = true;
     for (const [at, { request }] of this.#requests.entries()) {
-      const { reply, effects } = this.#results[at] as RequestResult;
+      const { reply: result, effects } = this.#results[at] as RequestResult;
+      // The commit record has stored the reply, even if it began as a refusal, such as that of a stopped shard.
+      const reply = isUnloggedError(result) ? { ...result } : result;
       let changes: Set<string> | undefined;
       for (const effect of effects) {
         if (effect.type === "databaseChange") changes = (changes ?? new Set<string>()).add(effect.change);
