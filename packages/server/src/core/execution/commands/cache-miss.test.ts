@@ -149,14 +149,15 @@ const OTHER_COMMANDS = [
 ].map((line) => line.split(" "));
 
 test("every command aborts without effect after a cache miss", () => {
-  const sequences = [
-    ...GENERATORS.map((one) => fc.sample(one, { numRuns: scaled(150) })),
-    ...[groupsOfConsumers, deletingWithPolicies].flatMap((one) => fc.sample(one, { numRuns: scaled(4) })),
-    OTHER_COMMANDS,
-  ];
+  // The seed 1 is known to produce every command. It adds those that SHERD_PROPERTY_SEED leaves out.
+  const seeds = new Set([fc.readConfigureGlobal().seed ?? 1, 1]);
+  const sequences = [...seeds].flatMap((seed) => [
+    ...GENERATORS.map((one) => fc.sample(one, { seed, numRuns: scaled(150) })),
+    ...[groupsOfConsumers, deletingWithPolicies].flatMap((one) => fc.sample(one, { seed, numRuns: scaled(4) })),
+  ]);
   const calls = new Map<CommandSpec, number>();
   const variedCalls = new Map<CommandSpec, number>();
-  for (const commands of sequences) {
+  for (const commands of [...sequences, OTHER_COMMANDS]) {
     const rows = new ColdRows();
     for (const command of commands) {
       const [name, ...args] = command.map(latin1Bytes);

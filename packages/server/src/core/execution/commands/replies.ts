@@ -112,7 +112,7 @@ function* flatEntries(entries: readonly (readonly [Reply, Reply])[]): Generator<
   }
 }
 
-/** Whether any bulk string of the reply passes the test. Packed replies are skipped, because `Packer` owns their bytes. */
+/** Whether any bulk string of the reply passes the test. Packed replies are skipped. */
 export function someBulk(reply: Reply, test: (bytes: Uint8Array) => boolean): boolean {
   if (reply.type === "bulk") return test(reply.bytes);
   if (!isAggregate(reply) || reply instanceof Packed) return false;

@@ -11,9 +11,9 @@ type Memory = Pick<Keyspace, "lastAddress" | "share" | "bufferAt">;
 const mayHaveBytes = (type: ReplyType): boolean => !REPLIES_WITHOUT_BYTES.includes(type);
 
 /**
- * Keeps replies valid until they are sent. A lookup returns a view of the store's memory, which the store edits in place
- * and reuses unless the row is *shared*. Sharing makes the next write copy the row, so a command only *borrows* its rows
- * and pages, and they are shared if its reply turns out to need that. Without `begin`, each lookup shares its row.
+ * Keeps replies valid until they are sent. A lookup returns a view of the store's memory, which the store edits in
+ * place and reuses unless the row is *shared*. Sharing makes the next write copy the row, so a command only *borrows*
+ * its rows and pages, and they are shared if its reply refers to one. Without `begin`, each lookup shares its row.
  */
 export class BorrowedRows {
   isBorrowing = false;
@@ -53,7 +53,7 @@ export class BorrowedRows {
     this.isBorrowing = this.#count < BORROWED_ROWS_MAX;
   }
 
-  /** Call this before an edit in place, which would change the elements that a command such as SPOP is about to return. */
+  /** Call this before an edit in place, which would change the elements that a command such as SPOP returns. */
   beforeEdit(): void {
     if (this.hasElementView && this.#replyTypes.some(mayHaveBytes)) this.#shareAll();
     else this.#hasEdited = true;

@@ -347,8 +347,8 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   }
 
   /**
-   * Returns ABORTED if the aborted command must run again after a fetch. An abort without a cache miss, for example at a
-   * limit, would only repeat itself, so it becomes an error reply.
+   * Returns ABORTED if the aborted command must run again after a fetch. An abort without a cache miss, for example at
+   * a limit, would only repeat itself, so it becomes an error reply.
    */
   resultOfAbort(): RunResult {
     if (!this.hasCacheMiss) return this.abortError();
