@@ -38,7 +38,7 @@ export function register(program: Command): void {
       10_000,
     )
     .option("--seed <number>", "repeat the operations of an earlier check (default: random)", parseSeed)
-    .option("--data <directory>", "instead, verify the values in the data directory of a stopped node")
+    .option("--data <directory>", "instead, verify the values and the log in the data directory of a stopped node")
     // These two options have no effect. They are accepted so that existing scripts keep working.
     .addOption(new Option("--resp-port <number>").argParser(parsePort).hideHelp())
     .addOption(new Option("--assume-empty").hideHelp())
@@ -47,7 +47,8 @@ export function register(program: Command): void {
 
 async function run(options: CheckOptions): Promise<ExitCode> {
   if (options.data === undefined) return check(options);
-  return (await checkData(options.data)) ? EXIT.ok : EXIT.no;
+  const { checkLogs } = await import("./stopped/index.ts");
+  return (await checkData(options.data, checkLogs)) ? EXIT.ok : EXIT.no;
 }
 
 async function check(options: CheckOptions): Promise<ExitCode> {

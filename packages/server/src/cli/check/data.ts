@@ -9,7 +9,7 @@ import { platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
 import { Findings } from "./findings.ts";
 import { checkValueIds } from "./shared-ids.ts";
-import { StoredValues } from "./stored-values.ts";
+import { StoredValues, type ValuesChecked } from "./stored-values.ts";
 
 /** An error that would stop a node also stops the check. */
 const env: Env = platformEnv({
@@ -22,10 +22,21 @@ const env: Env = platformEnv({
 });
 
 /**
- * Verifies the values in a node's data directory, as of its last flush, and prints the problems. Returns true if there
- * are none.
+ * Verifies the values in a node's data directory, as of its last flush, and then its log with `checkLogs`. Prints the
+ * problems, and returns true if there are none.
  */
-export async function checkData(directory: string): Promise<boolean> {
+export async function checkData(
+  directory: string,
+  checkLogs: (directory: string) => Promise<string[]>,
+): Promise<boolean> {
+  const findings = new Findings((line) => process.stdout.write(line));
+  const checked = await checkStore(directory, findings);
+  for (const problem of await checkLogs(directory)) findings.addLogProblem(problem);
+  process.stdout.write(findings.summary(checked));
+  return findings.isOk;
+}
+
+async function checkStore(directory: string, findings: Findings): Promise<ValuesChecked> {
   const { store } = dataPaths(directory);
   if (!existsSync(store)) throw await usingDirectory(directory, () => notDataDirectory(directory));
   const lock = await lockDirectory(directory).catch((cause: unknown) => {
@@ -37,7 +48,7 @@ export async function checkData(directory: string): Promise<boolean> {
     // A check must not compact or rewrite the tables that it examines.
     const engine: Engine = await openLevelEngine(env, { path: store, startPauseMs: Number.POSITIVE_INFINITY });
     try {
-      return await checkRows(new StoredRows(env, engine));
+      return await checkRows(new StoredRows(env, engine), findings);
     } finally {
       await new Promise<void>((resolve) => engine.close(resolve));
     }
@@ -46,11 +57,9 @@ export async function checkData(directory: string): Promise<boolean> {
   }
 }
 
-async function checkRows(rows: StoredRows): Promise<boolean> {
-  const findings = new Findings((line) => process.stdout.write(line));
+async function checkRows(rows: StoredRows, findings: Findings): Promise<ValuesChecked> {
   const values = new StoredValues(rows, (problem) => findings.add(problem));
   await values.run();
   await checkValueIds(rows, (problem) => findings.add(problem));
-  process.stdout.write(findings.summary(values.checked));
-  return findings.isOk;
+  return values.checked;
 }

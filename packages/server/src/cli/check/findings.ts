@@ -14,13 +14,14 @@ export class Findings {
   readonly #corruptKeys: Set<string> = new Set();
   #keysAtRisk = 0;
   #otherProblems = 0;
+  #logProblems = 0;
 
   constructor(write: (line: string) => void) {
     this.#write = write;
   }
 
   get isOk(): boolean {
-    return this.#lines.corrupt + this.#lines["at risk"] === 0;
+    return this.#lines.corrupt + this.#lines["at risk"] + this.#logProblems === 0;
   }
 
   /** If a key is both corrupt and at risk, the caller must add the corruption first. The risk is then not reported. */
@@ -38,12 +39,18 @@ export class Findings {
     this.#write(`${label}: ${key === undefined ? where : `key ${describeBytes(key)} (${where})`}: ${what}\n`);
   }
 
+  addLogProblem(problem: string): void {
+    this.#logProblems += 1;
+    this.#write(`cannot apply: ${problem}\n`);
+  }
+
   summary({ keys, values, pages }: ValuesChecked): string {
     const checked = `${countOf(keys, "key")}, ${formatNumber(values)} of them with ${countOf(pages, "page")}`;
     if (this.isOk) return `ok: ${checked}\n`;
     const found = [countOf(this.#corruptKeys.size, "corrupt key")];
     if (this.#keysAtRisk > 0)
       found.push(`${countOf(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
+    if (this.#logProblems > 0) found.push(`${countOf(this.#logProblems, "replica")} whose log cannot be applied`);
     if (this.#otherProblems > 0) found.push(countOf(this.#otherProblems, "other problem"));
     return `${found.join(", ")}; checked ${checked}\n`;
   }

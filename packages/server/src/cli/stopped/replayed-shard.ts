@@ -2,23 +2,49 @@ import { index, SherdError, slot as toSlot } from "../../core/base/index.ts";
 import { type CommandSpec, commandByOpcode, type Reply } from "../../core/execution/commands/index.ts";
 import type { ScriptDependencies } from "../../core/execution/scripting/index.ts";
 import {
+  type ApplyResult,
   type BatchId,
+  type CommandGate,
   DESCRIBE_SHARD,
   EntryEncoder,
   FINISH,
   FINISH_CODEC,
+  LSNS_PER_ENTRY,
   type ReplySink,
   SHARD_DESCRIPTION_CODEC,
   type ShardDescription,
   ShardStateMachine,
 } from "../../core/execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../core/raft/index.ts";
-import { readAllKeys } from "../../core/replication/replica/index.ts";
+import { type ClusterMap, isSkipped } from "../../core/replication/cluster/index.ts";
+import {
+  type ApplyFailure,
+  applyFailuresFileOf,
+  readAllKeys,
+  stopsReplica,
+} from "../../core/replication/replica/index.ts";
 import type { Pins, ScannedKey } from "../../core/storage/store/index.ts";
+import { entriesFrom, hasCommands } from "./logged-commands.ts";
 import type { StoppedReplica } from "./stopped-node.ts";
 
-/** The entries that are read from the log at once. An entry can have megabytes. */
-const READ_ENTRIES = 16;
+/** The command before which a replay ends. */
+export interface Stop {
+  readonly lsn: number;
+  /** Completes a sentence whose subject is the command. */
+  readonly cause: string;
+  /** Committing the shard's prepared cross-shard batch throws. */
+  readonly cannotCommit?: true;
+}
+
+/** Thrown to discard all scratch stores, and to replay the logs again. */
+export class StartOver extends Error {
+  readonly failure: { readonly replica: StoppedReplica; readonly stop: Stop } | undefined;
+
+  constructor(failure?: StartOver["failure"]) {
+    super("the replay starts over");
+    this.failure = failure;
+  }
+}
 
 /** The state machine of a stopped replica, on its node's scratch store. */
 export class ReplayedShard {
@@ -26,36 +52,72 @@ export class ReplayedShard {
   readonly machine: ShardStateMachine;
   /** Why the state lacks the end of the log, if it does. */
   problem: string | undefined;
+  stop: Stop | undefined;
+  /** The commands before which the node has stopped this replica, unless they have been skipped since. */
+  readonly recordedFailures: readonly ApplyFailure[];
+  readonly #gate: CommandGate;
+  /** The state machine may be half changed. */
+  #hasThrown = false;
   /** Ends the wait for rows that turn out to be corrupt. */
   #onCorruption: (error: SherdError) => void = () => {};
 
-  constructor(replica: StoppedReplica, scripts: ScriptDependencies) {
+  constructor(replica: StoppedReplica, scripts: ScriptDependencies, map: ClusterMap, stop: Stop | undefined) {
     const { node, keyspace } = replica;
     this.replica = replica;
     this.problem = replica.logProblem;
+    const skips = (lsn: number): boolean => isSkipped(map, keyspace.group, lsn);
+    this.recordedFailures = node
+      .failuresOf(keyspace)
+      .filter((one) => stopsReplica(one) && one.lsn >= replica.rowsLsn && one.lsn < this.endLsn && !skips(one.lsn));
+    // A recorded exception is tried again, because this release may have the fix. A death would end this process too.
+    const death = this.recordedFailures.find(({ error }) => error === undefined);
+    const cause = `has repeatedly ended its process (to try it again, delete ${applyFailuresFileOf(keyspace)})`;
+    this.stop = stop ?? (death && { lsn: death.lsn, cause });
+    this.#gate = (lsn) => {
+      if (this.#stopsAt(lsn)) return "stop";
+      return skips(lsn) ? "skip" : "run";
+    };
     this.machine = new ShardStateMachine(node.env, keyspace, commandByOpcode, undefined, undefined, scripts);
     keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: true,
-      onFreeze: () => this.machine.saveSystemRows(),
+      onFreeze: () => {
+        if (!this.#hasThrown) this.machine.saveSystemRows();
+      },
       onDurable: () => {},
       onFlushedToTables: () => {},
       onCorruption: (error) => this.#onCorruption(error),
     });
   }
 
+  /** The LSN after the log's last entry. */
+  get endLsn(): number {
+    return (this.replica.last.index + 1) * LSNS_PER_ENTRY;
+  }
+
+  #stopsAt(lsn: number): boolean {
+    return this.stop !== undefined && lsn >= this.stop.lsn;
+  }
+
   /**
-   * Applies all entries of the log, also those that are not known to be committed, because they may be acknowledged.
+   * Applies the log up to `stop`, also the entries that are not known to be committed, because they may be acknowledged.
+   * Throws `StartOver` if a command throws.
    */
-  async replay(isStopped: () => boolean): Promise<void> {
-    const { node, keyspace, last } = this.replica;
+  async replay(isInterrupted: () => boolean): Promise<void> {
     const { applied } = this.machine;
-    await this.#runAndRecordProblem(async () => {
-      while (applied.index < last.index && !isStopped()) {
-        const end = index(Math.min(applied.index + READ_ENTRIES, last.index) + 1);
-        for (const entry of node.log.readNow(keyspace.group, index(applied.index + 1), end)) await this.#apply(entry);
+    let entryLsn = applied.lsn;
+    const applyAll = async (): Promise<void> => {
+      for (const entry of entriesFrom(this.replica, applied.lsn)) {
+        if (this.#stopsAt(applied.lsn) || isInterrupted()) return;
+        entryLsn = applied.lsn;
+        await this.#apply(entry, undefined, this.#gate);
       }
-    });
+    };
+    // If stopping before the command has not helped, the exception comes from the work around the entry's commands.
+    await this.#runAndRecordProblem(applyAll, (cause) => ({
+      lsn: this.#stopsAt(applied.lsn) ? entryLsn : applied.lsn,
+      cause,
+    }));
   }
 
   async describe(): Promise<ShardDescription> {
@@ -64,17 +126,19 @@ export class ReplayedShard {
 
   /** Does nothing after a problem, because a keyspace with corrupt rows completes no further fetch. */
   async commit(batch: BatchId): Promise<void> {
-    if (this.problem !== undefined) return;
-    await this.#runAndRecordProblem(async () => {
-      await this.#run(FINISH, [FINISH_CODEC.encode({ upTo: batch, committed: batch })]);
-    });
+    if (this.problem !== undefined || this.stop?.cannotCommit === true) return;
+    await this.#runAndRecordProblem(
+      () => this.#run(FINISH, [FINISH_CODEC.encode({ upTo: batch, committed: batch })]),
+      (cause) => ({ lsn: this.endLsn, cause, ...this.stop, cannotCommit: true }),
+    );
   }
 
-  /** The state after the last complete command is still worth exporting. */
-  async #runAndRecordProblem(work: () => Promise<void>): Promise<void> {
+  /** The state after the last complete command is still worth exporting. `stopFor` says how to avoid an exception. */
+  async #runAndRecordProblem(work: () => Promise<unknown>, stopFor: (cause: string) => Stop): Promise<void> {
     try {
       await work();
     } catch (error) {
+      if (this.#hasThrown) throw new StartOver({ replica: this.replica, stop: stopFor(`throws ${String(error)}`) });
       if (!(error instanceof SherdError)) throw error;
       this.problem ??= error.detail;
     }
@@ -96,11 +160,11 @@ export class ReplayedShard {
     return result;
   }
 
-  async #apply(entry: Entry, replies?: ReplySink): Promise<void> {
+  async #apply(entry: Entry, replies?: ReplySink, gate?: CommandGate): Promise<void> {
     const { node, keyspace } = this.replica;
     const { applied } = this.machine;
     if (node.store.full) await new Promise<void>((done) => node.store.flush(done));
-    if (entry.kind !== EntryKind.normal || entry.data.length === 0) {
+    if (!hasCommands(entry)) {
       applied.advance(entry.index, entry.term);
       return keyspace.setAppliedIndex(entry.index);
     }
@@ -108,10 +172,16 @@ export class ReplayedShard {
     const pinned: Pins[] = [];
     for (;;) {
       const { lsn } = applied;
-      const result = this.machine.apply(entry, replies);
+      let result: ApplyResult;
+      try {
+        result = this.machine.apply(entry, replies, undefined, gate);
+      } catch (error) {
+        this.#hasThrown = !(error instanceof SherdError && error.code === "SHERD_ENTRY_UNREADABLE");
+        throw error;
+      }
       keyspace.setAppliedIndex(applied.index);
       if (applied.lsn > lsn) for (const pins of pinned.splice(0)) pins.release();
-      if (result.kind === "applied") return;
+      if (result.kind === "applied" || gate?.(applied.lsn) === "stop") return;
       if (result.kind !== "cacheMiss") continue;
       const { rows, databaseToList } = result;
       if (databaseToList !== undefined) await this.#readKeys(databaseToList);

@@ -6,7 +6,7 @@ import type { Engine, Env } from "../../core/env/index.ts";
 import { AppliedState } from "../../core/execution/state-machine/index.ts";
 import { mapOfWholeLog } from "../../core/node/index.ts";
 import { type ClusterMap, SavedMap } from "../../core/replication/cluster/index.ts";
-import { recoverGroup } from "../../core/replication/replica/index.ts";
+import { type ApplyFailure, readApplyFailures, recoverGroup } from "../../core/replication/replica/index.ts";
 import { type Keyspace, openStore, type Store, StoredRows } from "../../core/storage/store/index.ts";
 import { type ReadOnlyLog, readLog } from "../../core/storage/wal/index.ts";
 import { engineLimits, storeLimits } from "../../daemon/budget-wiring.ts";
@@ -26,6 +26,8 @@ const IS_TABLE = /\.(ldb|sst)$/;
 export interface StoppedReplica {
   readonly node: StoppedNode;
   readonly keyspace: Keyspace;
+  /** The LSN of the first command that the stored rows lack. */
+  readonly rowsLsn: number;
   /** The last entry that can be applied to the rows. */
   readonly last: Pick<AppliedState, "index" | "term">;
   /** Why the entries after the rows cannot be applied, if that is so. */
@@ -99,7 +101,9 @@ export class StoppedNode {
     return this.store.keyspaces.flatMap((keyspace) => {
       if (keyspace.corruption !== undefined) return [];
       const applied = AppliedState.read((name) => keyspace.system(name));
-      return applied.index === 0 ? [] : [{ node: this, keyspace, ...this.#endOf(keyspace, applied) }];
+      return applied.index === 0
+        ? []
+        : [{ node: this, keyspace, rowsLsn: applied.lsn, ...this.#endOf(keyspace, applied) }];
     });
   }
 
@@ -109,6 +113,11 @@ export class StoppedNode {
   problemOf(group: GroupId): string | undefined {
     const keyspace = this.store.keyspaces.find((one) => one.group === group);
     return keyspace?.corruption?.detail ?? this.replicas.find((one) => one.keyspace === keyspace)?.logProblem;
+  }
+
+  /** The commands that the replica has failed to apply. Releases before 0.4.0 have not recorded them. */
+  failuresOf(keyspace: Keyspace): readonly ApplyFailure[] {
+    return readApplyFailures(openPlatformDisk(this.path, this.env), keyspace);
   }
 
   #endOf({ group }: Keyspace, applied: AppliedState): Pick<StoppedReplica, "last" | "logProblem"> {
