@@ -89,7 +89,7 @@ test("commands are recorded once by every route and node, and survive a restart 
   expect(cluster.log("node-3")).toMatch(/"event":"swapdb","user":"admin","address":"127.*"done".*"SWAPDB 0 1"/);
   const partial = await sherdEvents(cluster, "--kind", "flushdb", "--count", "1");
   expect(partial).toMatchObject({ code: 1, err: expect.stringContaining("node-3") });
-  expect(partial.out).toMatch(/^TIME.*\n\S+ +node-2 +flushdb +admin +\S+ +done +FLUSHDB SYNC \(database 0\)\n$/);
+  expect(partial.out).toMatch(/^TIME.*\n\S+ +node-2 +- +flushdb +admin +\S+ +done +FLUSHDB SYNC \(database 0\)\n$/);
   await cluster.start("node-3");
   await expect.poll(() => eventsOf(cluster), { timeout: 30_000 }).toEqual(events);
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);

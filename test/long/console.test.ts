@@ -1,4 +1,5 @@
 /** Drives the console in Chromium. SHERD_TEST_MEMBERS sets the size of the large values. */
+
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -13,6 +14,7 @@ import { allGroupsOf } from "../../packages/server/src/daemon/status-summary.ts"
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { checkLayout, expectText, launchChromium, openPage } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { FailingCluster } from "../harness/failing-cluster.ts";
 import { flagsOf } from "../harness/tls-cluster.ts";
 import { ADMIN, dial, startWithUsers } from "../harness/users.ts";
 
@@ -537,4 +539,41 @@ test("a hundred shards are visible at once, and a lost node is declared replaced
   await press(page, "Replace node-2");
   await confirm(page, "Replace");
   await expectText(card(page, "Nodes"), "replacing");
+});
+
+test("a stopped shard is shown with its cause and its remedy, until the command is skipped", async () => {
+  const failing = await FailingCluster.start(1, { command: "append", key: "poison", effect: "throw" });
+  await failing.awaitReply(/OK/, "SET", "a", "kept");
+  await failing.call("APPEND", "a", "poison");
+  await failing.awaitReady(1);
+  const page = await open(failing.cluster);
+  await expectText(card(page, "Health"), /Shard 2 has stopped, because APPEND.*--skip.*TypeError: planted mistake/s);
+  expect(await card(page, "Health").innerText()).not.toContain("election");
+  await checkLayout(page, "stopped-shard");
+  await go(page, "Cluster");
+  await expectText(card(page, "Shards"), "stopped");
+  expect(await failing.sherd("cluster", "resume", "--skip", "--yes")).toMatchObject({ code: 0 });
+  await go(page, "Events");
+  await expectText(card(page, "Events"), /CLUSTER RESUME SKIP.*has stopped before APPEND/s);
+  await expectText(page.getByRole("banner"), "Healthy");
+  await checkLayout(page, "events-stopped-shard");
+});
+
+test("a mismatch is shown until it is acknowledged, and so is the last check of the replicas", async () => {
+  const mistake = { command: "incrby", key: "balance", effect: "wrong-sum" } as const;
+  const failing = await FailingCluster.start(3, mistake, ["node-1", "node-2"]);
+  await failing.call("INCRBY", "balance", "25");
+  expect(await failing.sherd("cluster", "verify")).toMatchObject({ code: 1 });
+  await failing.awaitReady(0);
+  const page = await open(failing.cluster);
+  await expectText(card(page, "Health"), /found that shard \d had differing rows on node-3.*--acknowledge/s);
+  await expectText(page.locator(".tiles"), "1 mismatch");
+  await checkLayout(page, "mismatch");
+  expect(await failing.sherd("cluster", "verify", "--acknowledge")).toMatchObject({ code: 0 });
+  expect(await failing.sherd("cluster", "verify")).toMatchObject({ code: 0 });
+  await expectText(page.locator(".tiles"), /Replica check\s+\d+ s ago\s+no open mismatch/);
+  await expectText(card(page, "Health"), "is healthy");
+  await go(page, "Events");
+  await expectText(card(page, "Events"), /SHERD.VERIFY ACKNOWLEDGE.*had differing rows/s);
+  await checkLayout(page, "events-mismatch");
 });

@@ -57,13 +57,10 @@ function fieldsOf(pairs: readonly RespValue[]): Fields {
 function textOf(events: readonly Fields[]): string[] {
   if (events.length === 0) return ["No events."];
   const rows = events.map(({ time, node, kind, user, address, outcome, shard, text, count, error }) => [
-    ...[time, node, kind, user, address, outcome].map((cell) => `${cell ?? "-"}`),
-    [
-      shard === undefined ? "" : shard === META_GROUP ? "cluster map: " : `shard ${shard}: `,
-      text,
-      count === 1 ? "" : ` (${count} times)`,
-      error === undefined ? "" : `: ${error}`,
-    ].join(""),
+    ...[time, node, shard === META_GROUP ? "meta" : shard, kind, user, address, outcome].map(
+      (cell) => `${cell ?? "-"}`,
+    ),
+    [text, count === 1 ? "" : ` (${count} times)`, error === undefined ? "" : `: ${error}`].join(""),
   ]);
-  return table([["TIME", "NODE", "KIND", "USER", "ADDRESS", "OUTCOME", "EVENT"], ...rows]);
+  return table([["TIME", "NODE", "SHARD", "KIND", "USER", "ADDRESS", "OUTCOME", "EVENT"], ...rows]);
 }

@@ -19,7 +19,7 @@ function cellOf({ leader, replicas }: GroupSummary, { name, state }: NodeSummary
   const replica = replicas.find(({ node }) => node === name);
   if (replica === undefined) return undefined;
   if (state === "unreachable") return { kind: "down", text: "down" };
-  if (replica.stopped !== undefined) return { kind: "down", text: "stopped" };
+  if ((replica.stopped ?? replica.failedCommand) !== undefined) return { kind: "down", text: "stopped" };
   if (replica.damaged !== undefined) return { kind: "down", text: "corrupt" };
   if (leader === name) return { kind: "leader", text: "leader" };
   if (leader === undefined) return { kind: "lagging", text: "no leader" };

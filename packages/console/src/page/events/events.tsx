@@ -7,7 +7,7 @@ import { Badge, Card, Empty, Failure, Pager, Prose, Table } from "../common/part
 const POLL_MS = 3_000;
 const PAGE_ROWS = 50;
 const TONES = { done: "good", refused: "notice", unknown: "warning" } as const;
-const COLUMNS = ["Time", "Event", "Outcome", "User", "Address", "Node"];
+const COLUMNS = ["Time", "Event", "Outcome", "User", "Address", "Node", "Shard"];
 
 /** An empty `kind` selects all events. */
 export function Events({ kind }: { readonly kind: string }) {
@@ -48,7 +48,7 @@ function EventList({ kind }: { readonly kind: string }) {
       {events.length === 0 ? (
         <Empty>No events.</Empty>
       ) : (
-        <Table label="Events" columns={COLUMNS} minor={[3, 4, 5, 6]}>
+        <Table label="Events" columns={COLUMNS} minor={[3, 4, 5, 6, 7]}>
           {events.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS).map((event) => (
             <Row event={event} />
           ))}
@@ -72,11 +72,11 @@ function EventList({ kind }: { readonly kind: string }) {
 
 function Row({ event }: { readonly event: EventsView["events"][number] }) {
   const { atMs, firstAtMs, group, text, error, outcome, user, address, node } = event;
+  const shard = group === 0 ? "meta" : group;
   return (
     <tr class="event">
       <td title={new Date(atMs).toISOString()}>{dateAndTime(atMs)}</td>
       <td class="text">
-        {group !== undefined && (group === 0 ? "Cluster map: " : `Shard ${group}: `)}
         <span class={outcome && "mono"}>{text}</span>
         {event.count > 1 && (
           <p class="muted">
@@ -84,12 +84,15 @@ function Row({ event }: { readonly event: EventsView["events"][number] }) {
           </p>
         )}
         {error && <p class="muted">{error}</p>}
-        <p class="muted summary">{[outcome, user, address, node].filter(Boolean).join(" · ")}</p>
+        <p class="muted summary">
+          {[outcome, user, address, node, shard && `shard ${shard}`].filter(Boolean).join(" · ")}
+        </p>
       </td>
       <td>{outcome && <Badge tone={TONES[outcome]}>{outcome}</Badge>}</td>
       <td class="bytes">{user}</td>
       <td class="mono">{address}</td>
       <td>{node}</td>
+      <td>{shard}</td>
     </tr>
   );
 }

@@ -48,6 +48,15 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
   );
 }
 
+/** Returns the age of the last check that has covered all replicas, and a note. */
+function lastCheckOf({ comparison, nowMs }: ClusterView): readonly [string, string] {
+  if (comparison === undefined) return ["None", "needs format level 4"];
+  const { lastCompleteAtMs: atMs, mismatches } = comparison;
+  const age = atMs === undefined ? "None" : `${duration(nowMs - atMs)} ago`;
+  if (mismatches.length > 0) return [age, counted(mismatches.length, "mismatch", "mismatches")];
+  return [age, atMs === undefined ? "is complete yet" : "no open mismatch"];
+}
+
 function Tiles({ cluster }: { readonly cluster: ClusterView }) {
   const { nodes, groups, databases, details, lastBackupAtMs, nowMs } = cluster;
   const shards = groups.filter(({ slots }) => slots.length > 0);
@@ -61,6 +70,7 @@ function Tiles({ cluster }: { readonly cluster: ClusterView }) {
     lastBackupAtMs === undefined
       ? ["Last backup", "None", "see `sherd backup`"]
       : ["Last backup", `${duration(nowMs - lastBackupAtMs)} ago`, new Date(lastBackupAtMs).toLocaleString()],
+    ["Replica check", ...lastCheckOf(cluster)],
   ] as const;
   return (
     <dl class="tiles">

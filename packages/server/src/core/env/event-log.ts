@@ -36,10 +36,10 @@ export interface NewEvent {
   /** The command, or one sentence on what has happened. It must contain no secret. Long texts are truncated. */
   readonly text: string;
   readonly group?: GroupId | undefined;
+  /** The error that the client got, or the code of the cause. */
+  readonly error?: string | undefined;
   /** The remaining fields are set if a client's command has caused the event. */
   readonly outcome?: EventOutcome | undefined;
-  /** The error that the client got. */
-  readonly error?: string | undefined;
   readonly user?: string | undefined;
   readonly address?: string | undefined;
 }

@@ -1,4 +1,5 @@
 import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
+import { describeMismatch } from "../../core/replication/cluster/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../status-summary.ts";
 import type { Finding } from "./api.ts";
 
@@ -46,7 +47,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
 
 /** Returns what is wrong with the cluster or in progress in it, most severe first. */
 export function findingsOf(status: ClusterStatus): Finding[] {
-  const findings = [...quorumFindings(status), ...nodeFindings(status)];
+  const findings = [...quorumFindings(status), ...nodeFindings(status), ...mismatchFindings(status)];
   if (needsUpgradeTo(LEVEL_NEWEST, status)) {
     const advice = "Start this release on every node, then run `sherd cluster upgrade --finish`.";
     findings.push({ severity: "warning", text: "The upgrade is not finished.", advice });
@@ -65,7 +66,8 @@ function quorumFindings(status: ClusterStatus): Finding[] {
     2 * replicas.filter(({ node, stopped }) => !down.has(node) && stopped === undefined).length > replicas.length;
   const leaderless = allGroupsOf(status).filter(({ leader }) => leader === undefined);
   const lost = leaderless.filter((group) => !hasQuorum(group));
-  const electing = leaderless.filter(hasQuorum);
+  // No election helps a shard that has stopped at a command. The nodes report that problem themselves.
+  const electing = leaderless.filter((group) => hasQuorum(group) && !group.replicas.some((one) => one.failedCommand));
   const findings: Finding[] = [];
   if (lost.length > 0) {
     const start = down.size === 0 ? "Restart the nodes with stopped replicas." : `Start ${listed([...down])}.`;
@@ -83,16 +85,18 @@ function quorumFindings(status: ClusterStatus): Finding[] {
 }
 
 /** A problem that several nodes report is one finding. */
-function nodeFindings({ nodes, ok }: ClusterStatus): Finding[] {
+function nodeFindings({ nodes, ok, comparison }: ClusterStatus): Finding[] {
   const reporters = new Map<string, { readonly kind: string; readonly names: string[] }>();
   for (const { name, problems } of nodes) {
     for (const { kind, text } of problems) {
       if (kind === "no-leader" && !ok) continue;
+      if (kind === "replica-mismatch" && comparison !== undefined) continue;
       reporters.set(text, { kind, names: [...(reporters.get(text)?.names ?? []), name] });
     }
   }
   return [...reporters].map(([text, { kind, names }]) => {
     const [severity, advice] = PROBLEMS[kind] ?? ["warning"];
+    if (kind === "shard-stopped") return { severity, text: `${text}.`, advice };
     const several = names.length > 1;
     const sentence =
       kind === "unreachable"
@@ -100,6 +104,17 @@ function nodeFindings({ nodes, ok }: ClusterStatus): Finding[] {
         : `${listed(names)}: ${text}.`;
     return { severity, text: sentence, advice };
   });
+}
+
+/** Without a majority the replicas still differ, so what clients read depends on the leader. */
+function mismatchFindings({ comparison }: ClusterStatus): Finding[] {
+  const distinct = new Map(comparison?.mismatches.map((one) => [describeMismatch(one), one.outcome]));
+  return [...distinct].map(([what, outcome]) => ({
+    severity: outcome === "undecided" ? "critical" : "warning",
+    text: `A check of the replicas found that ${what}.`,
+    advice:
+      "The cause is a bug or bad hardware. `sherd cluster verify --list` shows the keys, and `--acknowledge` removes this message.",
+  }));
 }
 
 function describeGroups(groups: readonly GroupSummary[], { coordinator }: ClusterStatus): string {

@@ -9,6 +9,7 @@ import {
   index as toIndex,
   term as toTerm,
 } from "../../base/index.ts";
+import { recordEvent } from "../../env/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
@@ -348,7 +349,8 @@ export class Replica implements ReplicaView, StateEvents {
 
   #becomeVoteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
-    this.#node.env.log("error", "a replica is corrupt: it votes, but does not serve", { group, code, detail, advice });
+    const text = "a replica is corrupt: it votes, but does not serve";
+    recordEvent(this.#node.env, { kind: "replica-corrupt", group, text, error: code }, { code, detail, advice });
     this.failures.forgetThrough(Number.POSITIVE_INFINITY);
     this.#node.raft.setVoteOnly(group, true);
   }
@@ -386,7 +388,8 @@ export class Replica implements ReplicaView, StateEvents {
   /** Stops this replica. The node's other replicas continue. */
   stop(error: SherdError): void {
     if (this.stopped !== undefined) return;
-    this.#node.env.log("error", "replica stopped", { group: this.group, code: error.code, detail: error.message });
+    const event = { kind: "replica-stopped", group: this.group, text: "replica stopped", error: error.code } as const;
+    recordEvent(this.#node.env, event, { code: error.code, detail: error.message });
     this.#close(error);
   }
 
