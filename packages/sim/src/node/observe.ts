@@ -162,6 +162,18 @@ function rowNotes(context: CommandContext, rows: string[], changes: RowChange[])
   return { notePut, noteDelete };
 }
 
+function noteChanges(
+  context: CommandContext,
+  moved: Parameters<CommandContext["change"]>[0],
+  { notePut, noteDelete }: RowNotes,
+): void {
+  for (const { slot, key, row } of moved) {
+    const at = slotFor(slot, key);
+    if (row === null) noteDelete(at, context.latin1(key), context.exists(slot, key) === true);
+    else notePut(at, context.latin1(key), row);
+  }
+}
+
 function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
   const { notePut, noteDelete } = rowNotes(context, rows, changes);
   /** The row that was read last, which is the one that `editRow` changes. */
@@ -200,11 +212,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       return deleted;
     },
     change(moved) {
-      for (const { slot, key, row } of moved) {
-        const at = slotFor(slot, key);
-        if (row === null) noteDelete(at, context.latin1(key), context.exists(slot, key) === true);
-        else notePut(at, context.latin1(key), row);
-      }
+      noteChanges(context, moved, { notePut, noteDelete });
       context.change(moved);
     },
     isUnexpired: (expiresAtMs, at) => context.isUnexpired(expiresAtMs, at),

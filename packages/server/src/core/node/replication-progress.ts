@@ -1,10 +1,15 @@
 import { ByteWriter, type GroupId, groupId, type Slot, u32At } from "../base/index.ts";
-import { type CommandSpec, defineInternalCommand, integer, type Reply } from "../execution/commands/index.ts";
+import {
+  abortCommand,
+  type CommandSpec,
+  defineInternalCommand,
+  integer,
+  type Reply,
+} from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ShardInfo } from "../replication/cluster/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
-import { abortCommand } from "../storage/btree/index.ts";
 
 /** The replication progress of a shard, as its leader sees it. */
 export interface ReplicationProgress {

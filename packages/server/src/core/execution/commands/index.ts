@@ -19,6 +19,7 @@
  * INFO, are declared here too, but their handlers are in `service/`.
  */
 
+export { abortCommand } from "../../storage/btree/index.ts";
 export { runHandler } from "./abort.ts";
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
 export { Packer } from "./collections/packer.ts";

@@ -12,10 +12,10 @@ import {
   u32At,
   withDatabaseNumber,
 } from "../../base/index.ts";
-import { abortCommand } from "../../storage/btree/index.ts";
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
   ABORTED,
+  abortCommand,
   arityFits,
   array,
   bulk,

@@ -8,10 +8,10 @@ import {
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
-import { abortCommand } from "../../storage/btree/index.ts";
 import { parseUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
+  abortCommand,
   array,
   bulk,
   type CommandContext,
