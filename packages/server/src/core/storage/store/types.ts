@@ -19,6 +19,7 @@ import type {
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
 
+export type { StoreOptions } from "./options.ts";
 export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
 
 export interface RowKey {
@@ -428,35 +429,6 @@ export interface Store {
   readonly stats: StoreStats;
   /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
-}
-
-export interface StoreOptions {
-  /** The size of the row cache, including its overhead. Pinned rows can exceed it. See `Store.limitCache`. */
-  readonly cacheBytesMax: number;
-  /**
-   * These three default to MEMTABLE_BYTES_MAX, FLUSH_BYTES and FLUSH_AGE_MS. The simulator sets them and the following
-   * limits so low that short runs reach them.
-   */
-  readonly memtableBytesMax?: number;
-  readonly flushBytes?: number;
-  readonly flushAgeMs?: number;
-  /** These three default to FETCHED_BYTES_MAX, ENGINE_READ_BYTES and SMALL_VALUE_BYTES_MAX. */
-  readonly fetchedBytesMax?: number;
-  readonly engineReadBytes?: number;
-  readonly smallValueBytesMax?: number;
-  /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
-  readonly keyIndexBytesMax?: number;
-  /**
-   * How long the store waits after opening before it loads the key index. Without the delay, the loading would compete
-   * for the engine with the replay of the write-ahead log. Defaults to 0.
-   */
-  readonly keyIndexLoadAfterMs?: number;
-  /** The size, in 32-bit words, of the blocks of memory that hold rows. Tests use small blocks. */
-  readonly blockWords?: number;
-  /** For tests: overwrites a block as soon as it may be reused, so that a remaining view of it shows wrong bytes. */
-  readonly overwritesFreedBlocks?: boolean;
-  /** Defaults to SNAPSHOT_CHUNK_BYTES. */
-  readonly snapshotChunkBytes?: number;
 }
 
 export interface StoreStats {
