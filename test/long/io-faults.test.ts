@@ -1,4 +1,4 @@
 import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
 import { testTransfers } from "../harness/io-faults/scenarios.ts";
 
-testTransfers(scaled(20), true);
+testTransfers(scaled(15), true);

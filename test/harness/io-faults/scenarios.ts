@@ -82,7 +82,8 @@ async function exportTo(name: string, options: string[], calls = /./, keys = KEY
   await runner.failEachCall({
     args,
     calls,
-    always: /(HELLO|FUNCTION LIST) #0, ERR|^write(Sync)? #0, short/,
+    cost: options.includes("--data") ? 8 : 1,
+    always: /(HELLO|FUNCTION LIST) #0, ERR|^write(Sync)? #0, short|^write #1, error/,
     prepare: () => writeFileSync(file, earlier),
     async check({ code }) {
       expect(readdirSync(runner.directory).filter((one) => one.endsWith(".new"))).toEqual([]);
@@ -305,7 +306,7 @@ function testFollowing(): void {
     runner.failEachCall({
       args: args("--follow"),
       calls,
-      cost: 4,
+      cost: 6,
       prepare,
       meanwhile,
       async check({ code }) {
@@ -320,7 +321,7 @@ function testFollowing(): void {
     runner.failEachCall({
       args: args("--finish"),
       calls,
-      cost: 4,
+      cost: 6,
       async prepare() {
         await prepare();
         await follow();

@@ -167,6 +167,8 @@ function writerTo(output: Writable, name: string): WriteBytes {
   output.on("error", () => {});
   return (bytes) =>
     new Promise((resolve, reject) => {
+      // A stream that has failed and stays open never answers another write.
+      if (output.errored) return reject(namedError(name, output.errored));
       output.write(bytes, (error) => (error ? reject(namedError(name, output.errored ?? error)) : resolve()));
     });
 }
