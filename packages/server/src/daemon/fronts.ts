@@ -68,7 +68,7 @@ export async function openFronts(
   const connections: Connections = new Connections(node, {
     ...facts,
     transfers,
-    readEvents: (query, done) => void events.collect(query).then(done),
+    readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
     respPortMode: config.respPortMode,
     tls: tls.clients !== undefined,
     budget,

@@ -61,10 +61,15 @@ function Tiles({ cluster }: { readonly cluster: ClusterView }) {
   const { nodes, groups, databases, details, lastBackupAtMs, nowMs } = cluster;
   const shards = groups.filter(({ slots }) => slots.length > 0);
   const isMeasured = shards.every(({ bytes }) => bytes !== undefined);
+  const inDatabases = `in ${counted(databases.filter((keys) => keys > 0).length || 1, "database")}`;
   const tiles = [
     ["Nodes", `${nodes.filter(({ state }) => state === "ready").length} of ${nodes.length}`, "ready"],
     ["Shards", `${shards.filter(({ leader }) => leader !== undefined).length} of ${shards.length}`, "with a leader"],
-    ["Keys", count(sum(databases)), `in ${counted(databases.filter((keys) => keys > 0).length || 1, "database")}`],
+    [
+      "Keys",
+      count(sum(databases)),
+      shards.every(({ leader }) => leader !== undefined) ? inDatabases : "may be incomplete",
+    ],
     ["Data", size(isMeasured ? sum(shards.map(({ bytes }) => bytes)) : undefined), "in one copy"],
     ["Clients", count(sum(Object.values(details).map(({ clients }) => clients))), "connected"],
     lastBackupAtMs === undefined
