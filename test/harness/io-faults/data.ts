@@ -31,8 +31,8 @@ export async function fill(server: Server): Promise<void> {
     "HSET b field value",
     `RPUSH list ${Array.from({ length: 1_001 }, (_, at) => at).join(" ")}`,
     "XADD stream 1-1 field value",
-    ...["SELECT 3", "SET c 3", "ZADD d 1 one", "SELECT 0"],
   );
+  await send(server, "SELECT 3", "SET c 3", "ZADD d 1 one", "SELECT 0");
   await server.connection.call(["FUNCTION", "LOAD", LIBRARY]);
   await server.connection.call(["SCRIPT", "LOAD", SCRIPT]);
 }
@@ -61,7 +61,8 @@ export async function exportedIn(path: string): Promise<{ keys: string[]; extras
       });
     }
     const stream = new ByteStream(input.open());
-    const { scripts, functions } = await readRdb(stream, path, { take }).finally(() => stream.close());
+    const { scripts, functions } = await readRdb(stream, path, { take });
+    await stream.close();
     return extras.push(...scripts, ...functions);
   });
   return { keys, extras: extras.map(textOf) };

@@ -2,9 +2,9 @@ import fs from "node:fs";
 import { type FaultPlan, type Method, replace } from "./plan.ts";
 
 const CALLS = [
-  ...["open", "read", "readFile", "write", "writev", "writeFile", "fsync", "close", "rename", "link", "unlink"],
-  ...["rm", "stat", "readdir", "mkdir", "mkdtemp", "copyFile", "symlink"],
-];
+  ["open", "read", "readFile", "write", "writev", "writeFile", "fsync", "close", "rename", "link", "unlink"],
+  ["rm", "stat", "readdir", "mkdir", "mkdtemp", "copyFile", "symlink"],
+].flat();
 
 const failure = (syscall: string): Error =>
   Object.assign(new Error(`EIO: injected fault, ${syscall}`), { code: "EIO", errno: -5, syscall });

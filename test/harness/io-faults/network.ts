@@ -66,7 +66,8 @@ function relay(plan: FaultPlan, serverName: string, client: Socket, server: Sock
   const cut = (kind: Kind, bytes: Buffer = Buffer.alloc(0)): void => {
     isCut = true;
     client.write(bytes.subarray(0, bytes.length >> 1), () => {
-      if (!client.destroyed) kind.startsWith("reset") ? client.resetAndDestroy() : client.end();
+      if (kind.startsWith("reset") && !client.destroyed) client.resetAndDestroy();
+      else client.end();
     });
   };
   const forward = (): void => {
