@@ -1,4 +1,5 @@
 import { groupId, latin1, latin1Bytes, utf8 } from "sherd/core/base";
+import type { Engine } from "sherd/core/env";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import type { CheckProgress } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
@@ -6,7 +7,7 @@ import { comparisonOf, type Mismatch, requestCheck } from "sherd/core/replicatio
 import type { Replica } from "sherd/core/replication/replica";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
-import { NO_CHECKS, type Sabotage, type SimHost } from "../node/index.ts";
+import { NO_CHECKS, replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { slotOf } from "../workload/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
@@ -34,6 +35,8 @@ export class MismatchRun {
   readonly random: Random;
   /** By the node's name, what it takes a command's last argument for if that is "25". */
   readonly mistakes: Map<string, string> = new Map();
+  /** The nodes that flip a bit when they next write the key "flipped" to their engine. */
+  readonly flipsBit: Set<string> = new Set();
   operations = 0;
   readonly #world: World;
 
@@ -69,6 +72,7 @@ export class MismatchRun {
       engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
       sabotage: {
         ...sabotage,
+        engine: (opened, { process }) => this.#withFlippedBits(opened, process.name),
         commands:
           (commandOf, _, { process }) =>
           (opcode) =>
@@ -91,6 +95,18 @@ export class MismatchRun {
         return run(context, slot, wrong === undefined ? args : args.with(-1, latin1Bytes(wrong)));
       },
     };
+  }
+
+  #withFlippedBits(engine: Engine, node: string): Engine {
+    const flips = (key: Uint8Array): boolean => latin1(key).endsWith("flipped") && this.flipsBit.delete(node);
+    return replaceMethods(engine, {
+      batch() {
+        const batch = engine.batch();
+        return replaceMethods(batch, {
+          put: (key, value) => batch.put(key, flips(key) ? value.with(-5, (value.at(-5) as number) ^ 1) : value),
+        });
+      },
+    });
   }
 
   get leader(): SimHost {

@@ -23,6 +23,7 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
   { what: "a key that one replica lacks is named", play: missingKey },
   { what: "a crash during the repair does not prevent it", play: crashDuringRepair },
   { what: "a difference that is overwritten is reported, and nothing is rebuilt", play: overwritten },
+  { what: "a wrong checksum is repaired, unless most replicas have one", play: wrongChecksums },
 ];
 
 /** Returns the number of operations. */
@@ -195,4 +196,19 @@ function overwritten(run: MismatchRun): void {
   run.await("a check ends", () => run.progress.completeAtMs > 0);
   expectListed(run, "transient", [wrong], []);
   expectEqual("only a confirmed difference is repaired", idsOf(run), ids);
+}
+
+function wrongChecksums(run: MismatchRun): void {
+  const flipOn = (hosts: readonly SimHost[]): void => {
+    for (const { name } of hosts) run.flipsBit.add(name);
+    run.send("set", "flipped", "25");
+    run.verify();
+  };
+  const wrong = run.random.pick(run.hosts);
+  flipOn([wrong]);
+  expectListed(run, "rebuilt", [wrong], ['key "flipped" in database 0']);
+  expectRepaired(run, "get", "flipped");
+  const ids = idsOf(run);
+  flipOn(run.hosts);
+  expectEqual("nothing changes without a majority", [idsOf(run), run.mismatches[1]?.outcome], [ids, "undecided"]);
 }
