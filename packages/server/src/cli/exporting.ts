@@ -85,9 +85,7 @@ export async function writeSource(
     options.onBytes?.(bytes);
   };
   const fill = async (sink: Sink): Promise<void> => {
-    const coverage = await source.read(withProgress(sink, progress));
-    // The source of stopped nodes returns none. It names its missing slots as left out.
-    if (coverage !== undefined) data.mustCover(coverage);
+    data.mustCover(await source.read(withProgress(sink, progress)));
   };
   return data
     .writeExport(file, fill, {

@@ -26,7 +26,7 @@ export interface ExportSource {
   /** The caller calls this whenever it has written some bytes. */
   keepAlive?(): void;
   /** Rejects with SHERD_SNAPSHOT_LOST if the export has to start again with a new source. */
-  read(sink: Sink): Promise<Coverage> | Promise<void>;
+  read(sink: Sink): Promise<Coverage>;
   close(): Promise<void>;
 }
 

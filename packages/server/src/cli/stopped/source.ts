@@ -4,6 +4,8 @@ import { ScriptTexts, StoredLibraries } from "../../core/execution/scripting/ind
 import { allShardsOf, type ClusterMap, isFenced } from "../../core/replication/cluster/index.ts";
 import { type SlotRepair } from "../../core/replication/recovery/index.ts";
 import {
+  type Coverage,
+  covering,
   describeFunctions,
   describeScripts,
   describeSuspension,
@@ -79,8 +81,12 @@ async function sourceOf(
           sink,
           `shard ${group}'s part of cross-shard transactions that other shards have already stored, which are therefore NOT whole`,
         );
-      await readAll(shards, repair, Math.max(Date.now(), lastMs), { take, leaveOut: (key) => sink.leaveOut(key) });
+      const coverage = await readAll(shards, repair, Math.max(Date.now(), lastMs), {
+        take,
+        leaveOut: (key) => sink.leaveOut(key),
+      });
       for (const node of nodes) node.checkStillStopped();
+      return coverage;
     },
   };
 }
@@ -118,7 +124,8 @@ function* unreadableWrites(nodes: readonly StoppedNode[], chosen: Shards, map: C
   }
 }
 
-async function readAll(shards: Shards, { claims, emptied }: SlotRepair, nowMs: number, sink: Sink): Promise<void> {
+async function readAll(shards: Shards, { claims, emptied }: SlotRepair, nowMs: number, sink: Sink): Promise<Coverage> {
+  const completed: Coverage[] = [];
   if (emptied.length > 0) {
     const slots = emptied.map(describeRange).join(",");
     await leaveOutUnknown(sink, `all keys of the slots ${slots}, of which no given directory has a complete copy`);
@@ -128,6 +135,9 @@ async function readAll(shards: Shards, { claims, emptied }: SlotRepair, nowMs: n
       const ranges = claims.filter((claim) => claim.group === group && !claim.isEmptied);
       const timeMs = hasDatabase(shard.machine.keyspace.suspended, database) ? 0 : nowMs;
       if (ranges.length > 0) await readStoredKeys(shard, { database, ranges, timeMs }, sink);
+      completed.push(covering(database, ranges));
     }
+    completed.push(covering(database, emptied));
   }
+  return completed.flat();
 }
