@@ -2,6 +2,7 @@ import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "n
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
+import { sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/external-programs.ts";
@@ -33,9 +34,9 @@ test("a script that throws stops its shard, and takes effect once after a rollin
   expect(await failing.sherd("cluster", "resume")).toEqual(exits(0, "Shard 2 serves again"));
   await failing.awaitReply(/^kept poison$/, "GET", "a");
   await failing.awaitReady(0);
-  const { output } = await failing.sherd("events");
+  const { output } = await sherd("events", "--port", `${failing.cluster.firstNode.respPort}`);
   expect(output).toContain("replica-resumed");
-  expect(output).not.toContain("replica-corrupt");
+  expect(output).not.toContain("replica-rebuilt");
 });
 
 test("a command that kills the process is found and can be skipped, also on replay", async () => {

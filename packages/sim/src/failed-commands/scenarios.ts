@@ -198,8 +198,10 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
   "a step of two-phase commit fails": (run) => {
     run.clients.stop();
     run.until("idle clients", () => run.clients.areIdle);
+    // All replicas apply the `finish` of the last batch first, so that they stop at the same one.
+    run.runFor(1_000);
     const { prototype } = ParticipantFeature;
-    const { finish } = prototype;
+    const finish = Reflect.get(prototype, "finish");
     prototype.finish = function (message, lsn) {
       const isInShard = run.hosts.some((host) => {
         const machine = run.replicaAt(host)?.stateMachine;
