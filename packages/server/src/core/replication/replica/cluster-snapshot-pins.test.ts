@@ -32,7 +32,12 @@ function newReplica() {
       for (const done of state.flushes.splice(0)) {
         state.open += 1;
         const close = (): void => void (state.open -= 1);
-        done({ keys: (_database, _slots, _after, found) => found({ rows: [], complete: true }), pages() {}, close });
+        done({
+          keys: (_database, _slots, _after, found) => found({ rows: [], complete: true }),
+          pages() {},
+          raw() {},
+          close,
+        });
       }
     },
     read(counter: number): string[] {
