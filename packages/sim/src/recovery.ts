@@ -255,6 +255,8 @@ export class Recovery {
 
   /** Has all rows compared, as `sherd cluster verify` does. Background checks end, so that the replicas come to rest. */
   verify(): void {
+    // A replica that is still catching up would be left out.
+    this.awaitEqualReplicas();
     const nodes = () => this.#intactHosts().flatMap(({ node }) => node ?? []);
     this.#until("a check can be requested", this.#world.nowMs, "the change of the map", () => {
       if (nodes().every(({ map }) => comparisonOf(map).request > 0)) return true;
