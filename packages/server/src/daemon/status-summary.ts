@@ -182,22 +182,7 @@ export function summarize(
     summary(META_GROUP, [], map.metaReplicas),
     ...allShardsOf(map).map((shard) => summary(shard.group, shard.slots, shard.replicas)),
   ];
-  const nodes = [...map.nodes.values()].map((info): NodeSummary => {
-    const reply = replies.get(info.id);
-    const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
-    return {
-      id: info.id,
-      name: info.name,
-      addresses: info.addresses,
-      zone: info.zone,
-      state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
-      leaving: leavingOf(map, info.id, replicas),
-      replicas,
-      leads: leads.get(info.id) ?? 0,
-      levels: reply?.levels,
-      problems: reply === undefined ? [unreachable(noReplyReasons.get(info.id))] : problemsOf(reply, replies),
-    };
-  });
+  const nodes = summarizeNodes(map, groups, leads, replies, noReplyReasons);
   const ok = groups.every((group) => group.leader !== undefined);
   // Replicas cannot move at format level 1.
   const rebalancing =
@@ -214,6 +199,31 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
   };
+}
+
+function summarizeNodes(
+  map: ClusterMap,
+  groups: readonly GroupSummary[],
+  leads: ReadonlyMap<NodeId, number>,
+  replies: ReadonlyMap<NodeId, NodeReport>,
+  noReplyReasons: ReadonlyMap<NodeId, string>,
+): NodeSummary[] {
+  return [...map.nodes.values()].map((info): NodeSummary => {
+    const reply = replies.get(info.id);
+    const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
+    return {
+      id: info.id,
+      name: info.name,
+      addresses: info.addresses,
+      zone: info.zone,
+      state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
+      leaving: leavingOf(map, info.id, replicas),
+      replicas,
+      leads: leads.get(info.id) ?? 0,
+      levels: reply?.levels,
+      problems: reply === undefined ? [unreachable(noReplyReasons.get(info.id))] : problemsOf(reply, replies),
+    };
+  });
 }
 
 const latestCheck = (replicas: readonly (ReplicaReport | undefined)[]): CheckStatus | undefined =>

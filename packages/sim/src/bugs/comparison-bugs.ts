@@ -57,6 +57,6 @@ export const comparisonBugs: readonly Bug[] = [
       })),
     profile: "fault-free",
     startsNew: true,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
 ];

@@ -13,6 +13,7 @@ import {
 } from "sherd/core/base";
 import { type ApplyMarker, type Disk, type Network } from "sherd/core/env";
 import { commandByOpcode } from "sherd/core/execution/commands";
+import type { ShardLimits } from "sherd/core/execution/state-machine";
 import { type Node, openNode, TickClock } from "sherd/core/node";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
 import {
@@ -219,19 +220,7 @@ export class Boot {
         mayContain: (error) => error instanceof PlantedException,
         applyMarker: this.#options.applyMarker,
         bootstrapped,
-        shardLimits: {
-          sessions: sizes.sessions,
-          clientSessions: sizes.clientSessions,
-          // A shard then forgets a pipeline whose writes are still in flight.
-          escalatedPipelinesMax: sizes.command === undefined ? undefined : 1,
-          command: sizes.command,
-          paging: sizes.paging,
-          replies: sizes.replies,
-          clockCheckBytes: sizes.clockCheckBytes,
-          cpuPrefetchShardKeysMin: 0,
-          // Commands read rows synchronously from their first restart on, or in some processes from their third.
-          blockingReadsFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
-        },
+        shardLimits: this.#shardLimits(),
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
@@ -246,6 +235,23 @@ export class Boot {
         throw error;
       },
     );
+  }
+
+  #shardLimits(): ShardLimits {
+    const { sizes } = this.#options;
+    return {
+      sessions: sizes.sessions,
+      clientSessions: sizes.clientSessions,
+      // A shard then forgets a pipeline whose writes are still in flight.
+      escalatedPipelinesMax: sizes.command === undefined ? undefined : 1,
+      command: sizes.command,
+      paging: sizes.paging,
+      replies: sizes.replies,
+      clockCheckBytes: sizes.clockCheckBytes,
+      cpuPrefetchShardKeysMin: 0,
+      // Commands read rows synchronously from their first restart on, or in some processes from their third.
+      blockingReadsFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
+    };
   }
 
   #ready(node: Node, peers: Peers, env: SimEnv, store: Store, events: LateEvents, bootstrapped: boolean): void {

@@ -222,11 +222,9 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const scheduler = new ReplicaScheduler(env);
   const host: ReplicaHost = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
   const reconciler = new ReplicaReconciler({ ...cluster, host });
-  const tasks = {
-    coordinatorSetup: new CoordinatorSetup(cluster),
-    emptyShards: new EmptyShardRemover(cluster, options.emptyShardMs),
-  };
-  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, ...tasks });
+  const coordinatorSetup = new CoordinatorSetup(cluster);
+  const emptyShards = new EmptyShardRemover(cluster, options.emptyShardMs);
+  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup, emptyShards });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };
