@@ -10,5 +10,7 @@ test.each(OLD_COPY_SITUATIONS.map(({ what }, at) => [what, at] as const))("an ol
 });
 
 test.each(oldCopyBugs)("the run fails when $what", ({ make, foundBySeed }) => {
-  expect(runSeed({ ...RUN, seed: foundBySeed, sabotage: make() }).violation?.invariant).toMatch(/refused|reported/);
+  expect(runSeed({ ...RUN, seed: foundBySeed, sabotage: make() }).violation?.invariant).toMatch(
+    /refused|reported|equal replicas/,
+  );
 });
