@@ -202,13 +202,14 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     run.runFor(1_000);
     const { prototype } = ParticipantFeature;
     const finish = Reflect.get(prototype, "finish");
+    const countPrepared = (): number =>
+      run.hosts.filter((host) => run.replicaAt(host)?.stateMachine.lockingBatch?.prepared).length;
     prototype.finish = function (message, lsn) {
-      const isInShard = run.hosts.some((host) => {
-        const machine = run.replicaAt(host)?.stateMachine;
-        return machine?.applied.lsn === lsn && machine.lockingBatch?.prepared !== undefined;
-      });
-      if (isInShard) throw new PlantedException("planted mistake");
-      return finish.call(this, message, lsn);
+      const before = countPrepared();
+      const reply = finish.call(this, message, lsn);
+      // The count changes only if the replica belongs to the faulty shard.
+      if (countPrepared() < before) throw new PlantedException("planted mistake");
+      return reply;
     };
     let lsn: number;
     try {

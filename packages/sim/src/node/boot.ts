@@ -192,7 +192,6 @@ export class Boot {
     const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels }, events);
     const faulty = faultyLinks(peers, network, world, random.stream("messages"), run);
     const links = observeLinks(faulty, process, world.coverage, watcher);
-    const ready = (node: Node): void => this.#ready(node, peers, env, store, events, bootstrapped);
     openNode(
       {
         self,
@@ -230,7 +229,7 @@ export class Boot {
         // Commands are short here, so a node counts as busy much sooner.
         busyLimits: { noticeMs: 10, clockCheckBytes: 8_192 },
       },
-      ready,
+      (node) => this.#ready(node, peers, env, store, events, bootstrapped),
       (error) => {
         throw error;
       },
