@@ -3,7 +3,7 @@
 import type { GroupId } from "../../base/index.ts";
 
 /** The map keeps this many mismatches. A further one replaces the oldest. */
-export const MISMATCHES_MAX = 32;
+const MISMATCHES_MAX = 32;
 
 /**
  * - `rebuilt`: a majority agreed, and the other replicas were told to discard their rows.
