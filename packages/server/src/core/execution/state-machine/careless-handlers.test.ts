@@ -9,6 +9,7 @@ import { InPlaceEditor } from "../commands/collections/in-place-editor.ts";
 import { LIST } from "../commands/collections/types.ts";
 import { array, bulk, type CommandContext, commandByName, err, type Handler, integer, OK } from "../commands/index.ts";
 import { testLua } from "../scripting/testing/lua.ts";
+import { PageGarbage } from "./page-garbage.ts";
 import { Entries, Replica, SLOT } from "./testing/replica.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -94,6 +95,51 @@ test("a command that has a cache miss after a write does not run again", () => {
     return OK;
   });
   expect(() => coldShard().write(`incr ${KEY}`)).toThrow("before its first write");
+});
+
+describe("a log operation", () => {
+  /** Replaces the garbage collection step. The queue has one item, which is not in memory. */
+  function withStep(step: (garbage: PageGarbage) => unknown): Shard {
+    const shard = new Shard();
+    shard.write(`rpush ${KEY}${` ${"x".repeat(60)}`.repeat(200)}`, `del ${KEY}`);
+    shard.flush();
+    vi.spyOn(PageGarbage.prototype, "runStep").mockImplementation(function (this: PageGarbage) {
+      step(this);
+      return true;
+    });
+    return shard;
+  }
+
+  test("cannot reply after a cache miss", () => {
+    const counts: number[] = [];
+    withStep((garbage) => counts.push(garbage.items().length)).write("clear");
+    expect(counts).toEqual([0, 1]);
+  });
+
+  test("cannot write after a cache miss", () => {
+    const shard = withStep((garbage) => garbage.items().length > 0 || garbage.emptyItem(0, 0));
+    const putPage = vi.spyOn(shard.keyspace, "putPage");
+    shard.write("clear");
+    expect(putPage).not.toHaveBeenCalled();
+  });
+
+  test("does not run again if it has a cache miss after a write", () => {
+    const shard = withStep((garbage) => {
+      garbage.add({ slot: SLOT, valueId: 1, pages: [] });
+      garbage.items();
+    });
+    expect(() => shard.write("clear")).toThrow("before its first write");
+  });
+
+  test("is not aborted by the cache miss of an earlier read", () => {
+    const shard = coldShard();
+    const { reads } = shard.machine;
+    reads.run(commandByName(latin1Bytes("get"))!, SLOT, [latin1Bytes(KEY)], 0, Number.POSITIVE_INFINITY, 1);
+    expect(reads.missingRows).toHaveLength(1);
+    vi.spyOn(shard.keyspace, "fetch").mockImplementation(() => expect.fail("SWAPDB needs no rows"));
+    shard.write("swap 0 1");
+    expect(shard.read(`exists ${KEY}`)).toBe("0");
+  });
 });
 
 describe("a reply with a view of the store's memory", () => {

@@ -1,9 +1,18 @@
 import { assert, type Index, rulesAt } from "../../base/index.ts";
-import { ABORTED, type CommandSpec, isExec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
+import {
+  ABORTED,
+  type CommandSpec,
+  isExec,
+  type Reply,
+  runCommand,
+  runHandler,
+  VALUES_TOO_LARGE,
+} from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
 import type { DecodedCommand } from "./entry.ts";
+import type { OperationHandler } from "./feature.ts";
 import { Level1Check } from "./level-1/check.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
@@ -17,7 +26,7 @@ const ARGUMENT_WORK_BYTES = 4_096;
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
 /**
- * Runs the clients' commands of a Raft entry. For each command it resets `context`, the `RowContext` through which
+ * Runs the commands and log operations of a Raft entry. For each it resets `context`, the `RowContext` through which
  * handlers read and write rows, and then calls the command's handler.
  */
 export class CommandRunner {
@@ -74,6 +83,15 @@ export class CommandRunner {
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
+  }
+
+  /** Runs a log operation. As in `run`, the result is ABORTED after a cache miss, whatever the handler has replied. */
+  runOperation(operation: OperationHandler, command: DecodedCommand, lsn: number): Reply | typeof ABORTED {
+    const { context, limits } = this.#state;
+    // Even an operation without lookups needs this reset, because the context may hold the cache misses of a read.
+    context.begin(limits);
+    const reply = runHandler(() => operation(command, lsn), context, command.slot, command.args);
+    return reply === ABORTED ? context.resultOfAbort() : reply;
   }
 
   /** Runs a command by the rules of format level 1, the first version of the log and storage formats. */

@@ -2,7 +2,7 @@ import { type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
-import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
+import type { CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { DecodedCommand } from "./entry.ts";
@@ -36,10 +36,10 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 
 /**
  * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that
- * are not in memory, it must return ABORTED before it changes anything, and it is called again when they have been
+ * are not in memory, it must call `abortCommand` before it changes anything, and it is called again when they have been
  * fetched.
  */
-export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply | typeof ABORTED;
+export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply;
 
 /**
  * A check that runs before every command and operation of an entry. It is on the hot path, so it must not allocate for

@@ -1,6 +1,7 @@
 import type { Slot } from "../../base/index.ts";
 import {
   ABORTED,
+  abortCommand,
   type CommandContext,
   type CommandSpec,
   type EventSink,
@@ -60,14 +61,11 @@ export class KeyNotifier {
   }
 
   /** Runs a log operation that changes one key, and sends its events. */
-  runOperation(
-    context: RecordingContext,
-    operation: Required<Pick<CommandSpec, "run" | "events">>,
-    slot: Slot,
-  ): Reply | typeof ABORTED {
+  runOperation(context: RecordingContext, operation: Required<Pick<CommandSpec, "run" | "events">>, slot: Slot): Reply {
     this.beginWrite(context);
     const reply = runCommand({ ...operation, keys: NO_KEYS, keyUses: [] }, context, slot, []);
-    if (reply !== ABORTED) this.send(context);
+    if (reply === ABORTED) abortCommand();
+    this.send(context);
     return reply;
   }
 

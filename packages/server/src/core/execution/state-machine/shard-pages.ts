@@ -240,7 +240,10 @@ export class ShardPages implements CollectionPages {
   #garbageRows(): GarbageRows {
     return {
       readItem: (slot, name, isCharged) => (isCharged ? this.#read(slot, name) : this.#find(slot, name, false)),
-      putItem: (slot, name, bytes) => this.#keyspace.putPage(slot, name, bytes),
+      putItem: (slot, name, bytes) => {
+        this.#budget.beforeWrite();
+        this.#keyspace.putPage(slot, name, bytes);
+      },
       readPage: (slot, valueId, page) => {
         const bytes = this.#read(slot, this.#pageName(valueId, page));
         if (bytes === null) this.#assertMayBeLost(valueId);

@@ -329,7 +329,8 @@ export class ShardStateMachine implements StateMachine {
     const position = this.applied.commandsApplied;
     this.#runner.workBytes += COMMAND_BASE_WORK_BYTES;
     const operation = this.#features.operationOf(command.opcode);
-    if (operation !== undefined) return operation(command, entry.index * LSNS_PER_ENTRY + position);
+    if (operation !== undefined)
+      return this.#runner.runOperation(operation, command, entry.index * LSNS_PER_ENTRY + position);
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 

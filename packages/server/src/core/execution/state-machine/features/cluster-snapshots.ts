@@ -1,5 +1,5 @@
 import { DATABASES } from "../../../base/index.ts";
-import { ABORTED, bulk, OK, type Reply } from "../../commands/index.ts";
+import { bulk, OK, type Reply } from "../../commands/index.ts";
 import {
   type ClusterSnapshotStep,
   SHARD_SNAPSHOT_CODEC,
@@ -49,16 +49,16 @@ export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
     );
   }
 
-  #apply(step: ClusterSnapshotStep): Reply | typeof ABORTED {
+  #apply(step: ClusterSnapshotStep): Reply {
     const reply = step.action === SnapshotAction.take ? this.#lock(step) : OK;
-    if (reply !== ABORTED && reply.type !== "error") this.#steps.push(step);
+    if (reply.type !== "error") this.#steps.push(step);
     return reply;
   }
 
-  #lock({ id }: ClusterSnapshotStep): Reply | typeof ABORTED {
+  #lock({ id }: ClusterSnapshotStep): Reply {
     const lock: Lock = { batch: id, keys: [], isWholeShard: true, listed: [] };
     const reply = this.#participant.lock(lock, LOCK_CODEC.encode(lock));
-    if (reply === ABORTED || reply.type === "error") return reply;
+    if (reply.type === "error") return reply;
     const { keyspace, context, counts, databases, ownership } = this.#state;
     const keyCounts = Array.from({ length: DATABASES }, (_, database) =>
       counts.keysIn(databases.physicalNumberOf(database)),

@@ -2,7 +2,6 @@ import { ByteReader } from "../../../base/index.ts";
 import { abortCommand, nextExpiryOf } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
-  ABORTED,
   deleteExpiredFields,
   EXPIRED_FIELDS,
   NEEDS_COORDINATOR,
@@ -23,14 +22,13 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
  * does not own. They refuse locked keys, which a later sweep finds again.
  */
 export function expiryFeature(state: CommandState): ShardFeature<"time" | "expireKey" | "expireFields"> {
-  const { context, limits } = state;
+  const { context } = state;
   return {
     operations: {
       time: () => OK,
       expireKey({ slot, args }) {
         if (state.ownership.excludes(slot)) return OK;
         if (state.participant.lockingBatch?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
-        context.begin(limits);
         const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : abortCommand());
         // No event rule is needed, because removing an expired row always emits `expired`.
         return context.notifier.runOperation(context, { run, events: NO_EVENTS }, slot);
@@ -39,11 +37,9 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
         if (state.ownership.excludes(slot)) return OK;
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
         context.version = lsn;
-        context.begin(limits);
         context.locks = state.participant.lockingBatch;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
-        const reply = context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
-        return reply === ABORTED ? context.resultOfAbort() : reply;
+        return context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
       },
     },
     leaderJobs: (node, replica) => expiryJobs(state, node, replica),

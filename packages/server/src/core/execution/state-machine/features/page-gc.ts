@@ -1,5 +1,5 @@
 import { coverageProbe } from "../../../base/index.ts";
-import { ABORTED, OK } from "../../commands/index.ts";
+import { abortCommand, OK } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import {
   InternalRequest,
@@ -23,7 +23,7 @@ export const pageGcFeature = ({ context, participant }: ShardState): ShardFeatur
       // its pages to stay unchanged.
       if (participant.lockingBatch?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
-      return context.pages.garbage.runStep() ? OK : ABORTED;
+      return context.pages.garbage.runStep() ? OK : abortCommand();
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),

@@ -1,6 +1,6 @@
 import { coverageProbe, DATABASES, handlingWorkOf, slot as toSlot, twoPhaseCommitWorkOf } from "../../../base/index.ts";
 import type { ScannedKey } from "../../../storage/store/index.ts";
-import { ABORTED, bulk, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
+import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
@@ -26,7 +26,6 @@ import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
 
 type Operation = "lock" | "prepare" | "prepareDenyOom" | "finish";
-type Result = Reply | typeof ABORTED;
 
 const OUTDATED = errorReply("CONFLICT", "the batch has been finished, or another one holds locks");
 const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
@@ -66,7 +65,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
   };
 
-  #onPrepare({ args }: DecodedCommand): Result {
+  #onPrepare({ args }: DecodedCommand): Reply {
     const bytes = (args[0] as Uint8Array).slice();
     this.#state.context.meter.add(handlingWorkOf(bytes.length));
     return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
@@ -95,14 +94,13 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     this.#state.participant.writeChanges(put, remove);
   }
 
-  lock(lock: Lock, bytes: Uint8Array): Result {
-    const { context, counts, databases, limits } = this.#state;
+  lock(lock: Lock, bytes: Uint8Array): Reply {
+    const { context, counts, databases } = this.#state;
     if (!this.mayJoin(lock.batch)) return OUTDATED;
-    context.begin(limits);
     const lists: (readonly ScannedKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (context.databaseToList !== undefined) return ABORTED;
+      if (context.databaseToList !== undefined) abortCommand();
       lists.push(keys ?? null);
     }
     const lockingBatch = this.#join(lock.batch);
@@ -121,12 +119,12 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     );
   }
 
-  prepare(prepare: Prepare, bytes: Uint8Array): Result {
+  prepare(prepare: Prepare, bytes: Uint8Array): Reply {
     if (!this.mayJoin(prepare.batch)) return NO;
     if (this.#state.participant.lockingBatch?.prepared !== undefined) return YES;
     this.#state.context.meter.add(twoPhaseCommitWorkOf(prepare.reads.length));
     const isUnchanged = this.areUnchanged(prepare.reads);
-    if (isUnchanged === undefined) return ABORTED;
+    if (isUnchanged === undefined) abortCommand();
     if (!isUnchanged || this.mayHaveExpired(prepare) || !this.#moves.mayHandOver(prepare.changes)) {
       coverageProbe("participant: votes no");
       return NO;
@@ -138,15 +136,14 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return YES;
   }
 
-  finish({ upTo, committed, otherCommits = [] }: Finish, lsn: number): Result {
-    const { context, limits, participant } = this.#state;
+  finish({ upTo, committed, otherCommits = [] }: Finish, lsn: number): Reply {
+    const { context, participant } = this.#state;
     const { lockingBatch } = participant;
     if (lockingBatch !== undefined && compareBatchIds(lockingBatch.id, upTo) <= 0) {
       if (lockingBatch.prepared !== undefined && compareBatchIds(lockingBatch.id, committed) === 0) {
         const { changes } = lockingBatch.prepared;
-        context.begin(limits);
         context.meter.add(twoPhaseCommitWorkOf(changes.rows.length));
-        if (!applyChanges(this.#state, changes, lsn)) return ABORTED;
+        if (!applyChanges(this.#state, changes, lsn)) abortCommand();
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
         context.notifier.committed(changes);
@@ -186,8 +183,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
    * all keys even after it has found a changed one, so that the result does not depend on the cache.
    */
   areUnchanged(reads: readonly KeyVersion[]): boolean | undefined {
-    const { context, databases, keyspace, limits } = this.#state;
-    context.begin(limits);
+    const { context, databases, keyspace } = this.#state;
     let isUnchanged = true;
     for (const { slot: logicalSlot, key, version } of reads) {
       const slot = databases.physicalSlotOf(logicalSlot);

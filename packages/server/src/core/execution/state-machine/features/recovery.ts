@@ -1,5 +1,5 @@
 import { coverageProbe, databaseOf, isInRange } from "../../../base/index.ts";
-import { ABORTED, bulk, errorReply, OK, type Reply } from "../../commands/index.ts";
+import { abortCommand, bulk, errorReply, OK, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
@@ -49,12 +49,11 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
     return { finished, applied, otherCommits, prepared, ...slotFields, ...libraryFields };
   }
 
-  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof ABORTED {
-    const { context, counts, limits, ownership, participant } = this.#state;
+  reassign({ finished, version, owned, libraries }: Reassignment): Reply {
+    const { context, counts, ownership, participant } = this.#state;
     const isUnchanged = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
     if (!isUnchanged || participant.lockingBatch !== undefined) return CHANGED;
-    context.begin(limits);
-    if (!this.emptyGcItemsOutside(owned)) return ABORTED;
+    if (!this.emptyGcItemsOutside(owned)) abortCommand();
     coverageProbe("recovery: slots reassigned");
     ownership.reassign(owned);
     if (libraries !== undefined) this.#state.libraries.update(libraries);

@@ -8,7 +8,7 @@ import {
   withDatabaseNumber,
 } from "../../../base/index.ts";
 import type { RowToFetch } from "../../../storage/store/index.ts";
-import { ABORTED, bulk, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
+import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
@@ -71,7 +71,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     return owned.length === 0 && foreign.length === 0 && this.#state.participant.lockingBatch === undefined;
   }
 
-  #onImport({ args }: DecodedCommand, lsn: number): Reply | typeof ABORTED {
+  #onImport({ args }: DecodedCommand, lsn: number): Reply {
     return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
       withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, lsn)),
     );
@@ -95,8 +95,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   // --- Imports, which also carry out the cleanup
 
-  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply | typeof ABORTED {
-    const { context, limits, participant } = this.#state;
+  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply {
+    const { participant } = this.#state;
     const { ownership } = this;
     // Once the shard has voted for a handover, its rows must not change until the handover has finished.
     if (participant.lockingBatch?.prepared?.changes.acquisition !== undefined) return NOT_IMPORTING;
@@ -107,9 +107,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
       return NOT_IMPORTING;
     }
     if (step.chunk === progress.chunks + 1) {
-      context.begin(limits);
       const rows = { ...NO_CHANGES, rows: changes.rows, values: changes.values };
-      if (!applyChanges(this.#state, rows, lsn)) return ABORTED;
+      if (!applyChanges(this.#state, rows, lsn)) abortCommand();
       ownership.countChunk(progress);
       if (step.isCleanup && step.isFinal) ownership.endCleanup(progress.range);
     }

@@ -1,5 +1,5 @@
 import { ShortInput } from "../../../base/index.ts";
-import { type ABORTED, err, type Reply } from "../../commands/index.ts";
+import { err, type Reply } from "../../commands/index.ts";
 import type { Codec } from "./wire.ts";
 
 const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes run incompatible versions");
@@ -8,11 +8,11 @@ const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes
  * Decodes an argument and handles the message. A malformed one gets an error reply, because an entry that cannot be
  * applied would stop every replica.
  */
-export function withDecoded<Message>(
+export function withDecoded<Message, Result>(
   codec: Codec<Message>,
   bytes: Uint8Array,
-  handle: (message: Message) => Reply | typeof ABORTED,
-): Reply | typeof ABORTED {
+  handle: (message: Message) => Result,
+): Reply | Result {
   const message = tryDecode(codec, bytes);
   return message === undefined ? MALFORMED : handle(message);
 }
