@@ -70,3 +70,13 @@ test.each(["LOADING", "NOPERM"])("%s for ASKING does not hide that the write aft
   client = await connect({ addresses: store.addresses });
   expect(await client.increment("k")).toBe(1);
 });
+
+test("a rejected MULTI does not hide the unknown outcome of the write after it", async () => {
+  store = await FakeStore.start();
+  store.plain = true;
+  const errors: Record<string, string> = { MULTI: "NOPERM", INCRBY: "INDETERMINATE", EXEC: "ERR" };
+  store.fault = ([name = ""]) => errors[name] && `-${errors[name]} no\r\n`;
+  client = await connect({ addresses: store.addresses });
+  const result = client.transaction((transaction) => transaction.increment("k"));
+  await expect(result).rejects.toMatchObject({ mayHaveHappened: true });
+});

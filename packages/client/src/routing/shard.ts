@@ -48,7 +48,9 @@ const groupResult = (results: readonly CommandResult[]): CommandResult =>
  * ran the other commands one by one and outside the session. Returns MULTI's error if any of them may have succeeded.
  */
 const errorOfIgnoredMulti = ([multi, ...others]: readonly CommandResult[]): RespError | undefined =>
-  multi instanceof RespError && others.some((result) => !(result instanceof RespError)) ? multi : undefined;
+  multi instanceof RespError && others.some((result) => !(result instanceof RespError) || isOutcomeUnknown(result))
+    ? multi
+    : undefined;
 
 /**
  * Sends and retries the calls to one shard. Normally a call is sent as soon as it is submitted. After a failure, the
