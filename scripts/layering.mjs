@@ -278,11 +278,24 @@ function uncheckedErrorsIn(file) {
   });
 }
 
+const SENDS_OR_COMPLETES = /\bnode\.(?:execute|coordinate)\(|\.markRunning\(|\boverride complete\(/g;
+
+/** Reports code of a connection that would skip the checks in `RequestSender.send` or `InFlightRequest.complete`. */
+function uncheckedRequestsIn(file) {
+  const name = relative(server, file);
+  if (!name.startsWith("core/service/connection/") || name.endsWith("/request-sender.ts")) return [];
+  const text = readFileSync(file, "utf8");
+  return Array.from(text.matchAll(SENDS_OR_COMPLETES), ({ index }) => {
+    const line = text.slice(0, index).split("\n").length;
+    return `${relative(root, file)}:${line}: use RequestSender.send, or override replyForClient (docs/inside/adding.md)`;
+  });
+}
+
 const problems = [];
 const graph = new Map();
 for (const file of [...sources(server), ...sources(page)]) {
   if (isTest(file)) continue;
-  problems.push(...levelComparisonsIn(file), ...uncheckedErrorsIn(file));
+  problems.push(...levelComparisonsIn(file), ...uncheckedErrorsIn(file), ...uncheckedRequestsIn(file));
   const targets = importsOf(file);
   for (const target of targets) {
     const problem = problemOf(file, target);
