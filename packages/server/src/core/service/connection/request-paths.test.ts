@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { err, errorReply, isWrite, NEEDS_COORDINATOR, OK } from "../../execution/commands/index.ts";
+import { encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
 import type { InFlightRequest } from "./requests/index.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
@@ -194,4 +195,37 @@ test("in any order of detours, failures and changes, every command gets one repl
     expect([connections.requestsInFlight, connections.input.reservedBytes]).toEqual([0, 0]);
   });
   fc.assert(property, { numRuns: scaled(150) });
+});
+
+test.each([
+  ["loses the key", ["ACL", "SETUSER", "alice", "resetkeys"], [expect.stringContaining("NOPERM")]],
+  ["is deleted", ["ACL", "DELUSER", "alice"], [expect.stringContaining("NOAUTH")]],
+  ["is disconnected", ["CLIENT", "KILL", "USER", "alice"], []],
+])("an escalated BLPOP pops nothing and releases its offer after its user %s", (_, change, replies) => {
+  const { node, client, admin } = asAlice();
+  client.send("BLPOP", "a", "0");
+  node.answer();
+  node.waiting.shift()?.complete(encodeKeyOffer({ at: 0, countMax: 1 }));
+  admin.ask(...change);
+  escalate(node);
+  node.iterate();
+  expect([node.waiting.map(({ spec }) => spec.name), client.take()]).toEqual([[KEY_WAIT.name], replies]);
+});
+
+test("XREAD with $ reads no entries if its user loses the key while the last ID is looked up", () => {
+  const { node, client, admin } = asAlice();
+  client.send("XREAD", "BLOCK", "0", "STREAMS", "a", "$");
+  admin.ask("ACL", "SETUSER", "alice", "resetkeys");
+  node.answer();
+  node.iterate();
+  expect([node.waiting.length, client.take()]).toEqual([0, [expect.stringContaining("NOPERM")]]);
+});
+
+test.each(WRITES)("an escalated write still runs after another user has changed: %j", (...commands) => {
+  const { node, client, admin } = asAlice("~a");
+  client.pipeline(...commands);
+  escalate(node);
+  admin.ask("ACL", "SETUSER", "bob", "on");
+  node.iterate();
+  expect(node.waiting.map((request) => node.coordinated.has(request))).toEqual([true]);
 });

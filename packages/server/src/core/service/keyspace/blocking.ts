@@ -86,7 +86,7 @@ class BlockedClient implements Poller {
   begin(): void {
     const { before } = this.#blocking;
     if (before === undefined) return this.#attempt(this.#args);
-    this.#execute(before.spec, before.args, (reply) => {
+    this.#execute(before.spec, before.args, undefined, (reply) => {
       if (this.#isOver) return;
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
@@ -114,7 +114,7 @@ class BlockedClient implements Poller {
   }
 
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
-    this.#execute(this.#spec, args, (reply, isCoordinated) => {
+    this.#execute(this.#spec, args, offer, (reply, isCoordinated) => {
       const isReplaced = this.#meansReplacedKey(reply);
       this.#hasCheckedTypes = true;
       // The replaced key may be another one than the offered key.
@@ -144,7 +144,7 @@ class BlockedClient implements Poller {
     const { keys } = this.#blocking;
     const destination = keysOf(this.#spec, this.#args)[keys.length];
     if (destination === undefined || keys.some((key) => bytesEqual(key, destination))) return this.#wait();
-    this.#execute(LLEN, [destination], (reply) => {
+    this.#execute(LLEN, [destination], undefined, (reply) => {
       if (this.#isOver) return;
       if (reply.type === "error") this.#finish(reply);
       else this.#wait();
@@ -173,24 +173,38 @@ class BlockedClient implements Poller {
     else for (const group of shards) this.client.recordWrite?.(group);
   }
 
-  #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply, isCoordinated: boolean) => void): void {
+  /**
+   * Every command of the blocked client is sent here. None is sent, and `done` is not called, once the client has
+   * disconnected or has been unblocked, which also happens when its user loses a permission.
+   */
+  #execute(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    offer: Offer | undefined,
+    done: (reply: Reply, isCoordinated: boolean) => void,
+  ): void {
     const { node } = this.#all;
     const { redirect, allowStale, database = 0 } = this.client;
     const { slot, spansShards } = locate(keysOf(spec, args), node);
-    let isCoordinated = false;
-    const coordinate = (): void => {
-      isCoordinated = true;
-      node.coordinate(request);
+    let isCoordinated = spansShards;
+    const send = (): void => {
+      if (this.#isOver) return offer?.release();
+      if (this.#unblocked !== undefined) {
+        offer?.release();
+        return this.#finish(this.#unblocked);
+      }
+      this.#isInFlight = true;
+      if (isCoordinated) node.coordinate(request);
+      else node.execute(request);
     };
     const complete = (reply: Reply): void => {
-      if (needsCoordinator(reply)) return coordinate();
       this.#isInFlight = false;
-      done(reply, isCoordinated);
+      if (!needsCoordinator(reply)) return done(reply, isCoordinated);
+      isCoordinated = true;
+      send();
     };
     const request = { spec, args, slot: withDatabaseNumber(database, slot), redirect, allowStale, complete };
-    this.#isInFlight = true;
-    if (spansShards) coordinate();
-    else node.execute(request);
+    send();
   }
 
   get #hasTimedOut(): boolean {
