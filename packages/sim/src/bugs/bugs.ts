@@ -305,6 +305,8 @@ export const bugs: readonly Bug[] = [
     what: "keys expire by the local clock of the replica's host",
     make: () => expiryByLocalClock,
     profile: "clocks",
+    commandNames: ["psetex", "pexpire", "append", "incr"],
+    startsNew: true,
     foundBySeed: 2n,
   },
   {
@@ -350,7 +352,9 @@ export const bugs: readonly Bug[] = [
     what: "a transaction is applied only in part",
     make: () => transactionHalfDone,
     profile: "fault-free",
-    foundBySeed: 8n,
+    commandNames: ["multi", "set"],
+    startsNew: true,
+    foundBySeed: 2n,
   },
   {
     name: "transaction-seen-early",

@@ -1,4 +1,5 @@
-import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import type { CommandSpec } from "sherd/core/execution/commands";
+import type { RowMetadata } from "sherd/core/storage/store";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** Keys expire by the local clock of the host that applies the entry, which differs between replicas. */
@@ -14,50 +15,12 @@ export const expiryByLocalClock: Sabotage = {
 
 function withLocalClock(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): NonNullable<CommandSpec["run"]> {
   return (context, slot, args) => {
-    const view: CommandContext = {
-      nowMs: context.nowMs,
-      version: context.version,
-      level: context.level,
-      get(...args) {
-        const row = context.get(...args);
-        return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
-      },
-      metadata(...args) {
-        const row = context.metadata(...args);
-        return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
-      },
-      exists: (...args) => {
-        const exists = context.exists(...args);
-        return exists === true && context.lengthOf(...args) !== undefined && view.metadata(...args) === null
-          ? false
-          : exists;
-      },
-      put: (...args) => context.put(...args),
-      delete(...args) {
-        const ended = context.lengthOf(...args) !== undefined && view.metadata(...args) === null;
-        return context.delete(...args) && !ended;
-      },
-      change: (changes) => context.change(changes),
-      isUnexpired: (expiresAtMs) => expiresAtMs === 0 || expiresAtMs > wallMs(),
-      expiryCutoffMs: (at) => context.expiryCutoffMs(at),
-      pages: context.pages,
-      accessCountOf: (key) => context.accessCountOf(key),
-      slotIn: (database, slot) => context.slotIn(database, slot),
-      lastSwapOf: (slot) => context.lastSwapOf(slot),
-      latin1: (bytes) => context.latin1(bytes),
-      keysOf: (slot) => context.keysOf(slot),
-      keyCount: (slot) => context.keyCount(slot),
-      lengthOf: (...args) => context.lengthOf(...args),
-      charge: (bytes) => context.charge(bytes),
-      replyBytesMax: context.replyBytesMax,
-      get missCount() {
-        return context.missCount;
-      },
-      get workLeft() {
-        return context.workLeft;
-      },
-      scripts: context.scripts,
-    };
+    const unlessExpired = <Found extends RowMetadata>(row: Found | null | undefined): Found | null | undefined =>
+      row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
+    const view = replaceMethods(context, {
+      get: (...lookup) => unlessExpired(context.get(...lookup)),
+      metadata: (...lookup) => unlessExpired(context.metadata(...lookup)),
+    });
     return run(view, slot, args);
   };
 }

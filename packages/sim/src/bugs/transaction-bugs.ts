@@ -40,41 +40,7 @@ function withoutWatched(argument: Uint8Array): Uint8Array {
 /** A transaction writes only the first of its keys. */
 export const transactionHalfDone: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
-    let written: string | undefined;
-    const once = (key: Uint8Array): boolean => {
-      written ??= context.latin1(key);
-      return written === context.latin1(key);
-    };
-    const half: CommandContext = {
-      nowMs: context.nowMs,
-      version: context.version,
-      level: context.level,
-      get: (...args) => context.get(...args),
-      metadata: (...args) => context.metadata(...args),
-      exists: (...args) => context.exists(...args),
-      put: (at, key, row) => (once(key) ? context.put(at, key, row) : undefined),
-      delete: (at, key) => once(key) && context.delete(at, key),
-      change: (changes) => context.change(changes.filter(({ key }) => once(key))),
-      isUnexpired: (expiresAtMs, at) => context.isUnexpired(expiresAtMs, at),
-      expiryCutoffMs: (at) => context.expiryCutoffMs(at),
-      pages: context.pages,
-      accessCountOf: (key) => context.accessCountOf(key),
-      slotIn: (database, slot) => context.slotIn(database, slot),
-      lastSwapOf: (slot) => context.lastSwapOf(slot),
-      latin1: (bytes) => context.latin1(bytes),
-      keysOf: (slot) => context.keysOf(slot),
-      keyCount: (slot) => context.keyCount(slot),
-      lengthOf: (...args) => context.lengthOf(...args),
-      charge: (bytes) => context.charge(bytes),
-      replyBytesMax: context.replyBytesMax,
-      get missCount() {
-        return context.missCount;
-      },
-      get workLeft() {
-        return context.workLeft;
-      },
-      scripts: context.scripts,
-    };
+    const half = replaceMethods(context, { change: (changes) => context.change(changes.slice(0, 1)) });
     return run(half, slot, args);
   }),
 };
