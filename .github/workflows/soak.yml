@@ -48,7 +48,7 @@ jobs:
         with:
           path: tmp/soak/round.json
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
-      - if: ${{ failure() }}
+      - if: ${{ failure() || cancelled() }} # A timeout cancels the job.
         uses: actions/upload-artifact@v4
         with:
           name: soak-logs

@@ -9,7 +9,8 @@ const TITLES: Record<Kind, string> = {
 };
 const COMMANDS: Record<Kind, (name: string) => string> = {
   suite: (name) => `npm run long -- test/long/${name}.test.ts`,
-  properties: (name) => `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit`,
+  properties: (name) =>
+    `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit --project=slow-e2e packages/ io-faults`,
   seed: (name) => commandOfSeed(Number(name)),
   bug: (name) => `npm run long -- bugs -t 'bug ${name}$'`,
 };
