@@ -94,4 +94,14 @@ test("commands are recorded once by every route and node, and survive a restart 
   await expect.poll(() => eventsOf(cluster), { timeout: 30_000 }).toEqual(events);
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
   expect((await sherdEvents(cluster)).out).toContain("ACL SETUSER alice");
+
+  // Without a quorum, this command is still in flight when its node is killed.
+  const inFlight = Promise.allSettled([ask(admin, "SWAPDB", "9", "10")]);
+  await expect.poll(() => cluster.log("node-1")).toMatch(/"user":"admin".*"started".*"SWAPDB 9 10"/);
+  await cluster.kill("node-1");
+  await inFlight;
+  const started = cluster.names.flatMap((name) => cluster.log(name).match(/"outcome":"started".*/g) ?? []).join();
+  for (const event of OF_EVERY_ROUTE.filter((one) => one.startsWith("admin done ")))
+    expect(started).toContain(`"${event.replace("admin done ", "")}"`);
+  expect(started).toContain('"ACL SETUSER alice (redacted)"');
 });

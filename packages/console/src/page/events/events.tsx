@@ -6,7 +6,7 @@ import { Badge, Card, Empty, Failure, Pager, Prose, Table } from "../common/part
 
 const POLL_MS = 3_000;
 const PAGE_ROWS = 50;
-const TONES = { done: "good", refused: "notice", unknown: "warning" } as const;
+const TONES = { done: "good", refused: "notice", unknown: "warning", started: "notice" } as const;
 const COLUMNS = ["Time", "Event", "Outcome", "User", "Address", "Node", "Shard"];
 
 /** An empty `kind` selects all events. */

@@ -27,8 +27,11 @@ export const EVENT_LEVELS = {
 
 export type EventKind = keyof typeof EVENT_LEVELS;
 
-/** `refused` means that the command had no effect, and `unknown` that it may have had one. */
-export type EventOutcome = "done" | "refused" | "unknown";
+/**
+ * `refused` means that the command had no effect, and `unknown` that it may have had one. A `started` event goes only
+ * to the diagnostic log, where it remains if the outcome is never recorded.
+ */
+export type EventOutcome = "done" | "refused" | "unknown" | "started";
 
 /** Something that an operator may later need to look up. The event log adds the time and the node. */
 export interface NewEvent {

@@ -94,7 +94,11 @@ export class Calls {
       return reply;
     };
     if ("type" in work) return recorded(work);
-    return { ...work, run: (complete) => work.run((reply) => complete(recorded(reply))) };
+    const run: Work["run"] = (complete) => {
+      this.#events.onStart(senderOf(user(), peer), command.spec, command.args);
+      return work.run((reply) => complete(recorded(reply)));
+    };
+    return { ...work, run };
   }
 
   /**

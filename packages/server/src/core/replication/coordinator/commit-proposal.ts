@@ -1,4 +1,5 @@
 import { coverageProbe, slot as toSlot } from "../../base/index.ts";
+import { type EventKind, type NewEvent, recordEvent } from "../../env/index.ts";
 import {
   type ErrorReply,
   INDETERMINATE,
@@ -16,6 +17,13 @@ import type { QueuedRequest } from "./request-queue.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
 const NO_SLOT = toSlot(0);
+
+/** `change` has the form of `ScriptCalls.databaseChanges`. */
+function startEventOf(change: string): NewEvent {
+  const [database, kind, ...args] = change.split(" ") as [string, EventKind, ...string[]];
+  const note = kind === "flushdb" ? `(database ${database}, in a script)` : "(in a script)";
+  return { kind, text: [kind.toUpperCase(), ...args, note].join(" "), outcome: "started" };
+}
 
 /**
  * Proposes the commit record of a prepared batch to the coordinator's own Raft group, and replies to the batch's
@@ -53,6 +61,10 @@ export class CommitProposal {
       sessionHeader === undefined ? [] : [{ sessionHeader, slot, reply: (results[at] as RequestResult).reply }],
     );
     this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
+    // The client's node learns of these changes only from the reply, which may be lost.
+    for (const { effects } of results)
+      for (const effect of effects)
+        if (effect.type === "databaseChange") recordEvent(deps.env, startEventOf(effect.change));
   }
 
   /** Proposes the record, unless a proposal is in flight. Call this on every tick until it is committed or rejected. */

@@ -57,6 +57,16 @@ export class CommandEvents {
     this.#node = node;
   }
 
+  /** Call this before the command runs, so that it leaves a trace even if this node is killed before the reply. */
+  onStart(sender: CommandSender, spec: CommandSpec, args: readonly Uint8Array[]): void {
+    const command = describe(spec, args, sender.database);
+    if (command !== undefined) this.#record(sender, command, undefined);
+  }
+
+  onTransactionStart(sender: CommandSender, { commands }: TransactionEvents): void {
+    for (const command of commands) this.#record(sender, command, undefined);
+  }
+
   /** An `AsyncReply` is recorded when it completes, even if the client has disconnected by then. */
   onCommand(sender: CommandSender, spec: CommandSpec, args: readonly Uint8Array[], result: Reply | AsyncReply): void {
     const command = describe(spec, args, sender.database);
@@ -81,9 +91,16 @@ export class CommandEvents {
     }
   }
 
-  #record({ user, socket }: Omit<CommandSender, "database">, command: DescribedCommand, reply: Reply): void {
+  #record(
+    { user, socket }: Omit<CommandSender, "database">,
+    command: DescribedCommand,
+    reply: Reply | undefined,
+  ): void {
     const { kind, text, textIfRefused } = command;
     const event = { kind, text, user: user && utf8(latin1Bytes(user.name)), address: socket.remoteAddress };
+    // The arguments of a command that only starts have not been validated, so a secret could be in any place.
+    if (reply === undefined)
+      return this.#node.recordEvent({ ...event, text: textIfRefused ?? text, outcome: "started" });
     if (reply.type !== "error") return this.#node.recordEvent({ ...event, outcome: "done" });
     const attempt = new Outcome("write");
     attempt.onSent();

@@ -28,7 +28,8 @@ interface EventList {
 }
 
 /** Refusals have their own lists, so that a client without permissions cannot push out what was done. */
-const listNameOf = ({ kind, outcome }: NewEvent): string => (outcome === "refused" ? `${kind}-refused` : kind);
+const listNameOf = ({ kind, outcome }: NewEvent): string =>
+  outcome === "refused" || outcome === "started" ? `${kind}-${outcome}` : kind;
 
 const COMPARED_FIELDS = ["text", "group", "outcome", "error", "user", "address"] as const;
 
@@ -65,10 +66,11 @@ export class EventLog implements EventRecorder {
       error: given.error && printable(given.error, FIELD_CHARACTERS_MAX),
       user: given.user && printable(given.user, FIELD_CHARACTERS_MAX),
     };
+    const list = this.#listOf(event);
+    if (event.outcome === "started") return this.#writeLine(list, event, details);
     this.#lastSequence += 1;
     const sequence = this.#lastSequence;
     const atMs = Math.floor(this.#env.wallMs());
-    const list = this.#listOf(event);
     const last = list.events.at(-1);
     const isRepeated =
       last !== undefined &&

@@ -77,6 +77,7 @@ export class LocalCommands {
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
+    this.#shared.commandEvents.onStart(client, spec, args);
     const result = this.#run(spec, args, client);
     this.#shared.commandEvents.onCommand(client, spec, args, result);
     const command = { spec, args, owner: client };

@@ -366,6 +366,7 @@ export class Transactions implements TransactionState {
     );
     request.selects = multi.selects;
     request.events = multi.events;
+    if (multi.events !== undefined) this.#shared.commandEvents.onTransactionStart(this.#client, multi.events);
     request.scriptId = multi.scriptId;
     return request;
   }
