@@ -25,6 +25,8 @@ export interface MismatchStatus {
   readonly isCorruption: boolean;
   /** The file in which each compared node has saved its version of the rows, relative to its data directory. */
   readonly file?: string | undefined;
+  /** The number of older, unacknowledged mismatches for which the list had no room. Only its oldest entry has this. */
+  readonly dropped?: number;
 }
 
 export interface Mismatch extends MismatchStatus {
@@ -52,16 +54,24 @@ export const requestCheck =
   (nowMs: number): ChangeComparison =>
   (record) => ({ ...record, request: Math.max(record.request + 1, Math.floor(nowMs)) });
 
-/** Each check finds an undecided mismatch again, so it is listed only once. */
+/** Each check finds an undecided mismatch again, so it is listed only once, with the file that is deleted last. */
 export const addMismatch =
   (found: Omit<Mismatch, "id">): ChangeComparison =>
   (record, id) => {
     const identityOf = ({ group, outcome, nodes, rows }: typeof found): string =>
       JSON.stringify([group, outcome, nodes, rows]);
-    if (found.outcome === "undecided" && record.mismatches.some((one) => identityOf(one) === identityOf(found)))
-      return record;
-    return { ...record, mismatches: [...record.mismatches, { id, ...found }].slice(-MISMATCHES_MAX) };
+    const { mismatches } = record;
+    const known = mismatches.find((one) => one.outcome === "undecided" && identityOf(one) === identityOf(found));
+    if (known === undefined) return { ...record, mismatches: withinLimit([...mismatches, { id, ...found }]) };
+    if (known.file === found.file) return record;
+    return { ...record, mismatches: mismatches.map((one) => (one === known ? { ...one, file: found.file } : one)) };
   };
+
+function withinLimit(mismatches: readonly Mismatch[]): readonly Mismatch[] {
+  const [oldest, next, ...rest] = mismatches;
+  if (mismatches.length <= MISMATCHES_MAX || next === undefined) return mismatches;
+  return [{ ...next, dropped: (oldest?.dropped ?? 0) + 1 }, ...rest];
+}
 
 export const acknowledgeMismatches =
   (ids: readonly number[]): ChangeComparison =>
@@ -72,7 +82,13 @@ export const acknowledgeMismatches =
 
 export const toMismatchStatus = ({ rows: _rows, ...status }: Mismatch): MismatchStatus => status;
 
-export function describeMismatch({ group, outcome, nodes, isCorruption }: Omit<MismatchStatus, "id">): string {
+export function describeMismatch(mismatch: Omit<MismatchStatus, "id">): string {
+  const { dropped } = mismatch;
+  const note = dropped === undefined ? "" : ` (older mismatches dropped from the full list: ${dropped})`;
+  return describeOutcome(mismatch) + note;
+}
+
+function describeOutcome({ group, outcome, nodes, isCorruption }: Omit<MismatchStatus, "id">): string {
   const what = `shard ${group} had ${isCorruption ? "corrupt" : "differing"} rows on ${nodes.join(", ")}`;
   if (outcome === "rebuilt") return `${what}, so it is rebuilt there from the majority`;
   if (outcome === "undecided") return `${what}; no majority of its replicas agreed, so nothing was changed`;

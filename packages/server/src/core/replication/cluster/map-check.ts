@@ -40,6 +40,7 @@ export const isComparisonRecord: Check = objectWith({
   mismatches: listOf(
     objectWith({
       id: isCount,
+      dropped: optional(isCount),
       group: isCount,
       atMs: isCount,
       outcome: (outcome) => MISMATCH_OUTCOMES.some((known) => known === outcome),
