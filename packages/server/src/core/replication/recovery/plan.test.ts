@@ -1,6 +1,16 @@
 import { expect, test } from "vitest";
 import { bootCounter, clusterId, groupId, index, nodeId, replicaId, term, utf8, utf8Bytes } from "../../base/index.ts";
-import { type ClusterMap, decodeMap, emptyMap, encodeMap, membersOf, type NodeInfo } from "../cluster/index.ts";
+import { LSNS_PER_ENTRY } from "../../execution/state-machine/index.ts";
+import {
+  type ClusterMap,
+  decodeMap,
+  emptyMap,
+  encodeMap,
+  isFenced,
+  isSkipped,
+  membersOf,
+  type NodeInfo,
+} from "../cluster/index.ts";
 import { planRecovery, type RecoveryPlan } from "./plan.ts";
 import { recoverCluster } from "./procedure.ts";
 import { encodeSurvey, type NodeSurvey, QUORUM_NOT_LOST, type ReplicaSurvey } from "./survey.ts";
@@ -80,6 +90,36 @@ test("a corrupt replica is never chosen, and a group without rows starts empty",
   const corrupt = { ...at(6, 99), hasRows: false };
   expect(shardPlanText(plan(survey(0, corrupt), survey(1)))).toBe("forced 12");
   expect(shardPlanText(plan(survey(0, corrupt)))).toBe("empty undefined");
+});
+
+const SKIPPED_LSN = 15 * LSNS_PER_ENTRY + 1;
+/** The first node's replica was absent when the command was skipped. */
+const AFTER_SKIP: Partial<NodeSurvey> = {
+  map: {
+    ...MAP,
+    skips: [{ id: 18, group: SHARD, lsn: SKIPPED_LSN, state: "decided", kept: [], fenced: [replicaId(11)] }],
+  },
+};
+
+test("a fenced replica does not count towards a quorum", () => {
+  expect(shardPlanText(plan(survey(0, { hasRows: false }, AFTER_SKIP), survey(1), survey(2)))).toBe("forced 12");
+});
+
+test("a fenced replica is chosen only if no other has rows", () => {
+  expect(shardPlanText(plan(survey(0, at(5, 90), AFTER_SKIP), survey(1)))).toBe("forced 12");
+});
+
+test("a fenced replica that was chosen is not fenced again by the next recovery", () => {
+  const { map } = plan(survey(0, {}, AFTER_SKIP));
+  const confState = { ...(survey(0).replicas[1] as ReplicaSurvey).confState, voters: [replicaId(11)] };
+  const next = plan(survey(0, { confState }, { map }));
+  expect(shardPlanText(next)).toBe("intact 11");
+  expect([map, next.map].map((one) => isFenced(one, replicaId(11)))).toEqual([false, false]);
+});
+
+test("a skip is dropped if its LSN will be used for another command", () => {
+  const maps = [at(5, 15), at(5, 14), { hasRows: false }].map((shard) => plan(survey(0, shard, AFTER_SKIP)).map);
+  expect(maps.map((map) => isSkipped(map, SHARD, SKIPPED_LSN))).toEqual([true, false, false]);
 });
 
 test("a group keeps its members if the survivors can elect a leader", () => {

@@ -1,10 +1,12 @@
 import { type ClusterId, type GroupId, META_GROUP, type NodeId, type ReplicaId } from "../../base/index.ts";
-import { type AppliedPosition, RECOVERIES_MAX } from "../../execution/state-machine/index.ts";
+import { type AppliedPosition, LSNS_PER_ENTRY, RECOVERIES_MAX } from "../../execution/state-machine/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import {
   type ClusterMap,
+  type CommandSkip,
   changeMembers,
   editMap,
+  isFenced,
   isRemoved,
   type MembersChange,
   MembershipDraft,
@@ -84,13 +86,15 @@ const survivorsOf = (surveys: readonly NodeSurvey[], group: GroupId): Survivor[]
 
 /**
  * A replica that the map has removed is about to be deleted, so it does not count as a voter. It may still be chosen to
- * continue, because its rows are better than none.
+ * continue, because its rows are better than none. The same holds for a fenced replica, whose messages are ignored.
  */
 function planGroup(surveys: readonly NodeSurvey[], map: ClusterMap, group: GroupId): GroupPlan {
   const replicas = survivorsOf(surveys, group);
-  const survivor = mostAdvanced(replicas.filter(({ hasRows }) => hasRows));
+  const unfenced = replicas.filter(({ replica }) => !isFenced(map, replica));
+  const survivor =
+    mostAdvanced(unfenced.filter(({ hasRows }) => hasRows)) ?? mostAdvanced(replicas.filter(({ hasRows }) => hasRows));
   if (survivor === undefined) return { group, kind: "empty" };
-  const members = replicas.filter(({ node, replica }) => !isRemoved(map, node, group, replica));
+  const members = unfenced.filter(({ node, replica }) => !isRemoved(map, node, group, replica));
   return { group, kind: canElectLeader(members) ? "intact" : "forced", survivor };
 }
 
@@ -172,7 +176,21 @@ export function planRecovery(
     emptied: before.recovery?.isRunning === true ? before.recovery.emptied : [],
   };
   const diverged = groups.flatMap(({ group }) => survivorsOf(surveys, group)).filter((one) => one.hasDiverged === true);
-  return { before, map: { ...changeMembers(base, change, version), recovery }, lost, groups, diverged };
+  const skips = before.skips?.flatMap((skip) => skipAfterRecovery(skip, groups) ?? []);
+  const map = { ...changeMembers(base, change, version), recovery, ...(skips !== undefined && { skips }) };
+  return { before, map, lost, groups, diverged };
+}
+
+/**
+ * A group that loses the entry of a skipped command uses its LSN again, so the skip is dropped. A replica that goes on
+ * alone is no longer fenced.
+ */
+function skipAfterRecovery(skip: CommandSkip, groups: readonly GroupPlan[]): CommandSkip | undefined {
+  const plan = groups.find(({ group }) => group === skip.group);
+  if (plan === undefined || plan.kind === "intact") return skip;
+  const { survivor } = plan;
+  if (survivor === undefined || survivor.last.index < Math.floor(skip.lsn / LSNS_PER_ENTRY)) return undefined;
+  return { ...skip, fenced: skip.fenced.filter((replica) => replica !== survivor.replica) };
 }
 
 /** The coordinator completes a recovery, so a cluster that has none yet gets one. */
