@@ -7,6 +7,7 @@ import { FAILED_COMMANDS } from "./index.ts";
 test.each([
   ["a replica that has applied a skipped command is fenced and rebuilt", 2n],
   ["a command that a committed transaction follows is not skipped", 3n],
+  ["stopped replicas are rebuilt one at a time", 5n],
   ["a step of two-phase commit is not skipped", 7n],
 ])("%s", (_name, seed) => {
   const options = { seed, steps: 0, nodes: 3, shards: 3, engine: "memory", profile: FAILED_COMMANDS } as const;

@@ -181,6 +181,14 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     poison(run, run.running);
     awaitStop(run);
     run.switchOn(healthy);
+    run.until("the stopped replicas are rebuilt", () => {
+      const copies = run.hosts
+        .flatMap((host) => run.replicaAt(host) ?? [])
+        .filter(({ corruption, applied }) => corruption === undefined && applied > 0);
+      const downCount = run.hosts.filter(({ node }) => node === undefined).length;
+      check(copies.length + downCount >= 2, "a rebuild leaves more than one copy");
+      return copies.length === run.hosts.length && copies.every(({ serves }) => serves);
+    });
     return true;
   },
   "the process dies without an exception": (run) => {

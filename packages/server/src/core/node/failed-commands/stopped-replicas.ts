@@ -16,7 +16,7 @@ import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { SkipOrder } from "./skip-plan.ts";
 import { encodeSkippedCommand, skippedFileOf } from "./skipped-file.ts";
-import type { StopReports } from "./stop-reports.ts";
+import { mayPass, type StopReports } from "./stop-reports.ts";
 
 /** A rebuild waits this long, because `sherd cluster resume` retries on one replica just before it does on the others. */
 const REBUILD_AFTER_MS = 5_000;
@@ -54,7 +54,7 @@ interface StopState {
   readonly isClientCommand: boolean;
   leaderSeenMs: number;
   mayLead?: boolean;
-  /** When a leader was first known to have applied the command. */
+  /** When a leader was first known to have applied the command, with no other rebuild to wait for. */
   passedSinceMs?: number | undefined;
   /** The pending skip at the previous tick, and the same once the Raft core has processed all earlier messages. */
   pendingSkip?: number | undefined;
@@ -148,7 +148,9 @@ export class StoppedReplicas {
     if (isSkipped(map.current, group, stop.failed.lsn) && stop.record.isSkipTried !== true)
       return this.#skip(replica, stop);
     const hasPassed = this.hasLeaderApplied(replica, stop);
-    if (hasPassed) state.passedSinceMs ??= nowMs;
+    if (this.#awaitsOtherRebuild(replica, stop)) state.passedSinceMs = undefined;
+    else if (hasPassed) state.passedSinceMs ??= nowMs;
+    // A replica with a full backlog cannot wait for its turn, because the other rebuild may need it for a quorum.
     const isDue =
       nowMs - (state.passedSinceMs ?? nowMs) >= REBUILD_AFTER_MS || replica.backlogBytes > BACKLOG_BYTES_MAX;
     if (hasPassed && isDue)
@@ -175,6 +177,13 @@ export class StoppedReplicas {
       const leads = hints.hasActiveLeader(group) && hints.reachableLeader(group) === node;
       return leads && !stopReports.isReporting(node) && minMatchIndex >= entry.index;
     });
+  }
+
+  /** Stopped replicas are rebuilt in the order of their ids, so that the leader does not have the only copy. */
+  #awaitsOtherRebuild({ group, id }: Replica, { failed }: CommandStop): boolean {
+    return this.#deps.stopReports
+      .reachableMembersOf(group)
+      .some((member) => (member.report?.stop === undefined ? !mayPass(member, failed.lsn) : member.replica < id));
   }
 
   #retryAfterMs({ group, id }: Replica, { failed }: CommandStop): number {
