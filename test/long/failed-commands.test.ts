@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
@@ -79,4 +79,31 @@ test("an embedded node reports the command, and serves its other shard after two
     code: 0,
     output: "SHERD_APPLY_FAILED\nSHERD_APPLY_FAILED\nAPPEND\nOK\n",
   });
+});
+
+test("a meta group that has stopped everywhere goes on with a fixed release, once its records are deleted", async () => {
+  const find = "function parseUsers(";
+  const replace = `${find}bytes) {
+    if (Buffer.from(bytes).includes("poison")) throw new TypeError("planted mistake");
+    return parseOtherUsers(bytes);
+  }
+  function parseOtherUsers(`;
+  const failing = await FailingCluster.start(3, { find, replace });
+  const { cluster } = failing;
+  await failing.awaitReply(/OK/, "SET", "a", "kept");
+  await failing.call("ACL", "SETUSER", "poison");
+  for (const name of cluster.names)
+    await eventually("a stop", 60_000, () => cluster.log(name).includes("shard 0 has stopped") || undefined);
+  expect(failing.exitCodes).toEqual([1, 1, 1, 1, 1, 1]);
+
+  for (const name of cluster.names) failing.fixed.add(name);
+  const records = readdirSync(cluster.data, { recursive: true, encoding: "utf8" }).filter((path) =>
+    /failed-0-\d+\.json$/.test(path),
+  );
+  expect(records).toHaveLength(3);
+  for (const path of records) rmSync(join(cluster.data, path));
+  for (const name of cluster.names) await cluster.terminate(name);
+  await failing.awaitReady(0);
+  await failing.awaitReply(/^kept$/, "GET", "a");
+  await failing.awaitReply(/^1$/, "ACL", "DELUSER", "poison");
 });
