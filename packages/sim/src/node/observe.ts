@@ -174,7 +174,12 @@ function noteChanges(
   }
 }
 
-function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
+/** Only the contexts of transactions, scripts and the coordinator have these members, and they are not watched. */
+type UnwatchedMember = "mutablePayloads" | "isScript" | "databases" | "abandonSpeculation";
+/** Requires the optional members too. A wrapper that forgot one would silently turn its feature off. */
+type WholeContext = CommandContext & Required<Omit<CommandContext, UnwatchedMember | "editRow">>;
+
+function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): WholeContext {
   const { notePut, noteDelete } = rowNotes(context, rows, changes);
   /** The row that was read last, which is the one that `editRow` changes. */
   let found: Row | null | undefined;
@@ -227,6 +232,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     keyCount: (slot) => context.keyCount(slot),
     lengthOf: (slot, key) => context.lengthOf(slot, key),
     charge: (bytes) => context.charge(bytes),
+    chargeBuffered: (bytes) => context.chargeBuffered?.(bytes),
     replyBytesMax: context.replyBytesMax,
     get missCount() {
       return context.missCount;
