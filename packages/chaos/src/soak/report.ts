@@ -7,12 +7,11 @@ const TITLES: Record<Kind, string> = {
   seed: "simulator seeds",
   bug: "deliberate bugs",
 };
-const COMMANDS: Record<Kind, (name: string) => string> = {
-  suite: (name) => `npm run long -- test/long/${name}.test.ts`,
-  properties: (name) =>
-    `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit --project=slow-e2e packages/ io-faults`,
-  seed: (name) => commandOfSeed(Number(name)),
-  bug: (name) => `npm run long -- bugs -t 'bug ${name}$'`,
+const COMMANDS: Record<Kind, (task: Task) => string> = {
+  suite: ({ name, propertySeed }) => `SHERD_PROPERTY_SEED=${propertySeed} npm run long -- test/long/${name}.test.ts`,
+  properties: ({ name }) => `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit`,
+  seed: ({ name }) => commandOfSeed(Number(name)),
+  bug: ({ name }) => `npm run long -- bugs -t 'bug ${name}$'`,
 };
 const REASON_CHARACTERS_MAX = 100;
 
@@ -36,7 +35,7 @@ export function tableOf(tasks: readonly Task[]): string {
   });
   const problems = tasks.flatMap((task) => {
     const problem = problemOf(task)?.slice(0, REASON_CHARACTERS_MAX).replaceAll("|", "\\|");
-    return problem === undefined ? [] : [[idOf(task), problem, `\`${COMMANDS[task.kind](task.name)}\``]];
+    return problem === undefined ? [] : [[idOf(task), problem, `\`${COMMANDS[task.kind](task)}\``]];
   });
   const header = ["task", "result", "to reproduce"];
   const body = [...totals, ...problems];

@@ -20,6 +20,8 @@ export interface Task {
   readonly kind: Kind;
   /** The name of the long suite or the deliberate bug, or the seed. */
   readonly name: string;
+  /** The seed of the property tests in a long suite. */
+  readonly propertySeed: number;
   readonly attempts: Attempt[];
 }
 
@@ -67,7 +69,9 @@ export function roundOf({ firstSeed, seeds }: Omit<Round, "tasks">, catalog: Cat
     seed: range(seeds),
     bug: catalog.bugs,
   };
-  const planned = KINDS.flatMap((kind) => names[kind].map((name): Task => ({ kind, name, attempts: [] })));
+  const planned = KINDS.flatMap((kind) =>
+    names[kind].map((name): Task => ({ kind, name, propertySeed: firstSeed, attempts: [] })),
+  );
   const tasks = new Map(planned.map((task) => [idOf(task), task]));
   for (const task of known) {
     if (tasks.has(idOf(task)) || task.kind === "seed" || task.kind === "properties") tasks.set(idOf(task), task);

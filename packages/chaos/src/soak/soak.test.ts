@@ -19,7 +19,7 @@ const attempt = (status: Attempt["status"], revision = "a"): Attempt => ({
   reason: "why",
   seconds: 1,
 });
-const seed = (name: string, ...attempts: Attempt[]): Task => ({ kind: "seed", name, attempts });
+const seed = (name: string, ...attempts: Attempt[]): Task => ({ kind: "seed", name, propertySeed: 1, attempts });
 const pending = ({ tasks }: Round) => tasks.filter((task) => !hasPassed(task)).map(idOf);
 
 function temporaryFile(name: string): string {

@@ -8,20 +8,21 @@ import type { Result, Task } from "./round.ts";
 const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
 /** Each test has a timeout of its own. This limit ends a run that is stuck outside its tests. */
 const RUN_MS_MAX = 90 * 60_000;
-/** The seed of the property tests also draws the faults of this test. */
-const IO_FAULTS = ["--project=slow-e2e", "test/e2e/io-faults.test.ts"];
 
 /** Runs a long suite, or the property tests with one seed, and writes the output to the file `log`. */
-export async function runVitest({ kind, name }: Task, log: string): Promise<Result> {
+export async function runVitest({ kind, name, propertySeed }: Task, log: string): Promise<Result> {
   const args =
-    kind === "suite"
-      ? ["--project=long*", `test/long/${name}.test.ts`]
-      : ["--project=*unit", ...propertyTestFiles(), ...IO_FAULTS];
+    kind === "suite" ? ["--project=long*", `test/long/${name}.test.ts`] : ["--project=*unit", ...propertyTestFiles()];
   const output = openSync(log, "w");
   const child = spawn(process.execPath, [VITEST, "run", ...args], {
     cwd: ROOT,
     // With `CI=true`, a failed test of real processes would be retried.
-    env: { ...process.env, CI: undefined, NO_COLOR: "1", SHERD_PROPERTY_SEED: kind === "suite" ? undefined : name },
+    env: {
+      ...process.env,
+      CI: undefined,
+      NO_COLOR: "1",
+      SHERD_PROPERTY_SEED: kind === "suite" ? `${propertySeed}` : name,
+    },
     stdio: ["ignore", output, output],
     timeout: RUN_MS_MAX,
   });
