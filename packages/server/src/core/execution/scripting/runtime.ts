@@ -196,11 +196,13 @@ export class LuaRuntime {
 
   discardInstance(): void {
     this.#instance = undefined;
+    // A new instance reports progress while it starts. Simulated nodes share a runtime, so the meter may be another node's.
+    this.#meter = undefined;
   }
 
   /** Dropping the instance returns its memory to the system. */
   #dropIfLarge(): void {
-    if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;
+    if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.discardInstance();
   }
 
   #markRecentlyUsed(compiled: CompiledScript): void {

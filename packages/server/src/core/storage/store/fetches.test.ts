@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { index, latin1Bytes, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
+import { InvariantViolation, index, isMarkedFatal, latin1Bytes, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
 import { FETCH_KEYS_PER_READ_MAX } from "./fetches.ts";
 import type { FetchPriority, Keyspace, Pins, RowToFetch, StoreOptions } from "./index.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
@@ -298,4 +298,15 @@ test("the bytes of metadata-only rows are accounted for exactly, whatever happen
     LARGE.length,
   ]);
   again.release();
+});
+
+test("an exception during a blocking read is marked as fatal", () => {
+  const { world, keyspace } = new Cold({ a: LARGE });
+  const error = new InvariantViolation("of the store");
+  world.engine.getNow = () => {
+    throw error;
+  };
+  keyspace.allowBlockingReads?.({ mayBlock: () => true });
+  expect(() => isWhole(keyspace, "a")).toThrow(error);
+  expect(isMarkedFatal(error)).toBe(true);
 });
