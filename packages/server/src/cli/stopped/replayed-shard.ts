@@ -140,7 +140,7 @@ export class ReplayedShard {
     } catch (error) {
       if (this.#hasThrown) throw new StartOver({ replica: this.replica, stop: stopFor(`throws ${String(error)}`) });
       if (!(error instanceof SherdError)) throw error;
-      this.problem ??= error.detail;
+      this.problem ??= this.replica.node.withRealPaths(error.detail);
     }
   }
 

@@ -35,6 +35,7 @@ export interface StoppedReplica {
 }
 
 interface Parts {
+  readonly scratch: string;
   readonly env: Env;
   readonly engine: Engine;
   readonly store: Store;
@@ -48,14 +49,16 @@ export class StoppedNode {
   readonly env: Env;
   readonly store: Store;
   readonly rows: StoredRows;
+  readonly #scratch: string;
   readonly #log: ReadOnlyLog | SherdError;
 
-  private constructor(path: string, identity: Identity, { env, engine, store, log }: Parts) {
+  private constructor(path: string, identity: Identity, { scratch, env, engine, store, log }: Parts) {
     this.path = path;
     this.identity = identity;
     this.env = env;
     this.store = store;
     this.rows = new StoredRows(env, engine);
+    this.#scratch = scratch;
     this.#log = log;
   }
 
@@ -88,7 +91,12 @@ export class StoppedNode {
     });
     const store = await new Promise<Store>((done) => openStore(env, engine, storeLimits(BUDGET), done));
     scheduler.start(() => store.runIteration());
-    return new StoppedNode(path, identity, { env, engine, store, log: tryReadLog(env, path) });
+    return new StoppedNode(path, identity, { scratch, env, engine, store, log: tryReadLog(env, path) });
+  }
+
+  /** Makes a message name the node's SSTables instead of their links in the scratch store. */
+  withRealPaths(text: string): string {
+    return text.split(this.#scratch).join(dataPaths(this.path).store);
   }
 
   /** Only a replica without a `logProblem` may use it. */
