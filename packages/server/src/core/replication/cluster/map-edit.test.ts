@@ -80,7 +80,13 @@ describe.each([
 });
 
 test("an edit of settings keeps the other settings", () => {
-  const others = { leadersFollowTraffic: false, readLeases: false, notifyKeyspaceEvents: "" };
+  const others = {
+    leadersFollowTraffic: false,
+    readLeases: false,
+    notifyKeyspaceEvents: "",
+    replicaCheckInterval: 86_400,
+    replicaCheckRate: 4 * 1024 * 1024,
+  };
   expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: false, ...others });
   const first = editMap(plan, { expected: 0, settings: { orderedPipelines: true } }, 3);
   const second = editMap(first, { expected: 3, settings: { atomicMultiKeyCommands: true } }, 4);
