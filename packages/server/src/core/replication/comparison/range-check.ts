@@ -68,7 +68,8 @@ export class RangeCheck {
     // A recheck that was cut short proves nothing about the rest, and neither does one that a replica has missed.
     if (second.end !== first.end || [...first.digests.keys()].some((one) => !second.digests.has(one))) return second;
     // The engine reads ahead, so the data that it could not read may belong to a later range.
-    if (!first.hasDifference) return second;
+    if (!first.hasDifference && [...first.digests.values()].every((one) => one.corruption !== "checksum"))
+      return second;
     const atMs = this.#services.clock.timeMs();
     return (yield* this.#record(first, { outcome: "transient", atMs, rows: [] })) ? second : undefined;
   }
@@ -107,8 +108,11 @@ export class RangeCheck {
     const majority = tally.majority();
     if (majority === undefined)
       return (yield* this.#record(tally, { ...found, outcome: "undecided" })) ? tally : undefined;
-    if (!(yield* this.#record(tally, { ...found, outcome: "rebuilt" }))) return undefined;
-    if (majority.every((one) => this.#availableNodeOf(one) !== undefined))
+    // A replica of the majority that has not answered may have lost its rows. One of the minority would not obey.
+    const hasSaved = (one: ReplicaId): boolean => saved.has(one);
+    const canRebuild = majority.every(hasSaved) && tally.suspects().some(hasSaved);
+    if (!(yield* this.#record(tally, { ...found, outcome: canRebuild ? "rebuilt" : "undecided" }))) return undefined;
+    if (canRebuild && majority.every((one) => this.#availableNodeOf(one) !== undefined))
       yield* this.#ask(tally.suspects(), () => ({ kind: "discard" }), "lost");
     // The range is repeated, so a replica that has missed the request is found again.
     return undefined;
