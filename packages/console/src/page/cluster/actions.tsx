@@ -66,8 +66,10 @@ export function MoveDialog({ kind, cluster, onClose }: Props & { readonly kind: 
   const [rateMib, setRateMib] = useState("");
   const limit = rateMib === "" ? [] : ["RATE", `${Math.round(Number(rateMib) * 1024 * 1024)}`];
   const command = ["CLUSTER", kind, ...(kind === "reshard" ? [shards] : []), ...limit];
-  const plan = useLoad(async () => movesIn(await send(node, [...command, "DRYRUN"]), cluster), [shards, rateMib]);
-  const isPossible = !plan.isLoading && plan.value !== undefined && plan.value.length > 0;
+  const plan = useLoad(() => send(node, [...command, "DRYRUN"]), [shards, rateMib]);
+  // The size of a new shard may arrive after the plan.
+  const moves = plan.value === undefined ? undefined : movesIn(plan.value, cluster);
+  const isPossible = !plan.isLoading && moves !== undefined && moves.length > 0;
   return (
     <Dialog
       title={kind === "reshard" ? "Change the number of shards" : "Even out the shards' size and load"}
@@ -100,7 +102,7 @@ export function MoveDialog({ kind, cluster, onClose }: Props & { readonly kind: 
           />
         </label>
       </div>
-      {plan.value && <Moves moves={plan.value} cluster={cluster} />}
+      {moves && <Moves moves={moves} cluster={cluster} />}
       <Failure error={plan.error} />
     </Dialog>
   );
