@@ -8,6 +8,11 @@ export interface LoggedCommand {
   readonly end: number;
 }
 
+interface ParsedCommand extends LoggedCommand {
+  /** The offset of its first byte, after any annotations. */
+  readonly start: number;
+}
+
 /** Thrown for bytes that are not a command. */
 export class InvalidCommand extends Error {}
 
@@ -38,18 +43,19 @@ export class CommandParser {
   }
 
   /** Returns the commands that these bytes complete. */
-  push(chunk: Uint8Array): LoggedCommand[] {
+  push(chunk: Uint8Array): ParsedCommand[] {
     this.#waiting.push(chunk);
     this.#missingBytes -= chunk.length;
     if (this.#missingBytes > 0) return [];
     this.#start += this.#at;
     this.#bytes = Buffer.concat([this.#bytes.subarray(this.#at), ...this.#waiting.splice(0)]);
     this.#at = 0;
-    const commands: LoggedCommand[] = [];
+    const commands: ParsedCommand[] = [];
     while (this.#wordsLeft === 0 ? this.#readHeader() : this.#readWord()) {
       if (this.#wordsLeft > 0) continue;
+      const start = this.end;
       this.end = this.#start + this.#at;
-      if (this.#words.length > 0) commands.push({ words: this.#words, end: this.end });
+      if (this.#words.length > 0) commands.push({ words: this.#words, start, end: this.end });
       this.#words = [];
     }
     return commands;

@@ -22,3 +22,10 @@ test("only the last file of an append-only directory may be truncated", async ()
   for (const base of [cut, encodeCommand(["MULTI"])])
     for (const last of [whole, Buffer.alloc(0)]) await expect(surveyOf(base, last)).rejects.toThrow("is truncated");
 });
+
+test("an annotation at the end of a file is not part of the next file's unfinished transaction", async () => {
+  const [set, multi] = [encodeCommand(["SET", "a", "1"]), encodeCommand(["MULTI"])];
+  const base = Buffer.concat([set, Buffer.from("#TS:1\r\n")]);
+  expect(await surveyOf(base, multi)).toMatchObject({ commandBytes: set.length, isTruncated: true });
+  await expect(surveyOf(Buffer.concat([base, multi]), set)).rejects.toThrow("is truncated");
+});

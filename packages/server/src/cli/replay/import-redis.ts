@@ -77,10 +77,11 @@ async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
   const parser = new CommandParser(0);
   const translator = new Translator(scope, new TtlHolder("suspended"), 0);
   const unsupported = new LeftOut();
-  let [commands, commandBytes, bytes] = [0, 0, 0];
+  let [commands, commandBytes, bytes, transactionStart] = [0, 0, 0, 0];
   for await (const chunk of stream) {
     bytes += chunk.length;
     for (const logged of parser.push(chunk)) {
+      if (!translator.isInTransaction) transactionStart = logged.start;
       const action = await translator.next(logged);
       if (action.kind !== "nothing") commands += 1;
       if (!translator.isInTransaction) commandBytes = logged.end;
@@ -93,7 +94,7 @@ async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
     unsupported,
     commands,
     commandBytes,
-    unfinishedBytes: bytes - (translator.isInTransaction ? commandBytes : parser.end),
+    unfinishedBytes: bytes - (translator.isInTransaction ? transactionStart : parser.end),
   };
 }
 
