@@ -35,6 +35,13 @@ export class Mount implements Disk {
     this.#disk.put(path, bytes);
   }
 
+  tryWriteFile(path: string, bytes: Uint8Array): string | undefined {
+    if (bytes.length > this.#disk.freeBytes) return "no space is left";
+    if (path.includes("/")) this.makeDirectory(path.slice(0, path.lastIndexOf("/")));
+    this.writeFile(path, bytes);
+    return undefined;
+  }
+
   removeFile(path: string): void {
     this.#disk.enter(this.#incarnation, "removeFile", path);
     this.#disk.lose(path);

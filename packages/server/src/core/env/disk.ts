@@ -16,6 +16,8 @@ export interface Disk {
    * Replaces the file durably and atomically: writes and syncs a temporary file, renames it, and syncs the directory.
    */
   writeFile(path: string, bytes: Uint8Array): void;
+  /** Like `writeFile`, but creates the file's directory, and returns the reason for a failure, which is not fatal. */
+  tryWriteFile(path: string, bytes: Uint8Array): string | undefined;
   /** Deletes the file and syncs its directory. */
   removeFile(path: string): void;
   size(path: string): number;

@@ -22,7 +22,7 @@ export interface NodeOptions {
   readonly links: PeerLinks;
   /** The format levels that are recorded in the data directory. */
   readonly levels: DirectoryLevels;
-  readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile" | "list" | "makeDirectory">;
+  readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile" | "list" | "makeDirectory" | "tryWriteFile">;
   /** Without it, the node counts only exceptions as failures of a command, and not deaths of the process. */
   readonly applyMarker?: ApplyMarker | undefined;
   /** Closes the node in a later event, and opens a new one on the same data directory. */

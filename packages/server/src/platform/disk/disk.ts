@@ -8,6 +8,7 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  rmSync,
   statfs,
   statSync,
   unlinkSync,
@@ -62,12 +63,24 @@ class PlatformDisk implements Disk {
   }
 
   writeFile(path: string, bytes: Uint8Array): void {
-    this.#writing(path, (file) => {
-      writeFileSync(file + TEMP_SUFFIX, bytes);
-      syncPath(file + TEMP_SUFFIX);
-      renameSync(file + TEMP_SUFFIX, file);
-      syncPath(dirname(file));
-    });
+    this.#writing(path, (file) => replaceFile(file, bytes));
+  }
+
+  tryWriteFile(path: string, bytes: Uint8Array): string | undefined {
+    const file = join(this.#root, path);
+    try {
+      mkdirSync(dirname(file), { recursive: true });
+      syncPath(dirname(dirname(file)));
+      try {
+        replaceFile(file, bytes);
+      } finally {
+        // A partial file would take the space that the WAL needs.
+        rmSync(file + TEMP_SUFFIX, { force: true });
+      }
+      return undefined;
+    } catch (error) {
+      return (error as SystemError).message;
+    }
   }
 
   removeFile(path: string): void {
@@ -153,6 +166,13 @@ class PlatformDisk implements Disk {
       this.#fatal(writeFailed(file, error as SystemError));
     }
   }
+}
+
+function replaceFile(file: string, bytes: Uint8Array): void {
+  writeFileSync(file + TEMP_SUFFIX, bytes);
+  syncPath(file + TEMP_SUFFIX);
+  renameSync(file + TEMP_SUFFIX, file);
+  syncPath(dirname(file));
 }
 
 /** Syncs the content of a file, or the entries of a directory. */

@@ -37,7 +37,7 @@ export const ROW_HASHES_MAX = 131_072;
 /** One file has at most this many rows, and this many bytes of keys and values. It is written synchronously. */
 export const SAVED_ROWS_MAX = 10_000;
 export const SAVED_BYTES_MAX: number = 16 * MIB;
-/** A node keeps this many files. A further one replaces the oldest. */
+/** A node keeps this many files of rebuilt replicas, and as many others. A further one replaces the oldest. */
 export const SAVED_FILES_MAX = 32;
 /** The cluster map names this many rows of a mismatch, each with this many bytes of its key. */
 export const NAMED_ROWS_MAX = 8;

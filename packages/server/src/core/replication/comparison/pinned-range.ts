@@ -7,7 +7,7 @@ import { NAMED_ROWS_MAX, PIN_LEASE_MS, ROW_HASHES_MAX } from "./limits.ts";
 import type { ReadThrottle } from "./read-throttle.ts";
 import { costOf } from "./row-hash.ts";
 import { type ReadRows, scanRange } from "./row-scan.ts";
-import { collectRows, describeRow, savedFileOf, writeRows } from "./saved-rows.ts";
+import { collectRows, describeRow, markRebuilt, savedFileOf, writeRows } from "./saved-rows.ts";
 import type { ComparisonServices, Task } from "./types.ts";
 
 /**
@@ -100,9 +100,13 @@ export class PinnedRange {
   *#save(rowHashes: readonly number[], atMs: number): Task<ComparisonAnswer> {
     const { disk, eligibility } = this.#services;
     const rows = yield* collectRows(this.#read, this.range, new Set(rowHashes), this.#databases);
-    this.#savedFile = savedFileOf(this.#replica.group, atMs);
-    // A failed write would end the process.
-    writeRows(disk, this.#savedFile, eligibility.diskFull ? rows.slice(0, 1) : rows);
+    const file = savedFileOf(this.#replica.group, atMs);
+    const failure = writeRows(disk, file, eligibility.diskFull ? rows.slice(0, 1) : rows);
+    if (failure !== undefined) {
+      this.#logWriteFailure(failure);
+      return { kind: "lost" };
+    }
+    this.#savedFile = file;
     return { kind: "saved", rows: [...new Set(rows.map(describeRow))].slice(0, NAMED_ROWS_MAX) };
   }
 
@@ -110,6 +114,8 @@ export class PinnedRange {
     const { group, stateMachine } = this.#replica;
     // The request may have been delayed. With fewer than three voters, no majority can exist against this replica.
     if (this.#savedFile === undefined || stateMachine.applied.confState.voters.length < 3) return;
+    const failure = markRebuilt(this.#services.disk, this.#savedFile);
+    if (failure !== undefined) return this.#logWriteFailure(failure);
     const detail = `Rows of shard ${group} differ from those of the majority, and are saved in ${this.#savedFile}.`;
     this.#keyspace.discardRows(new SherdError("SHERD_REPLICA_MISMATCH", detail));
     // The WAL does not record this, so the rows would serve again after a crash.
@@ -136,6 +142,10 @@ export class PinnedRange {
       rows.reduce((bytes, row) => bytes + Math.max(costOf(row), row.value.length), 0),
     );
     return read.found;
+  }
+
+  #logWriteFailure(reason: string): void {
+    this.#services.env.log("warn", "the rows that differ could not be saved", { group: this.#replica.group, reason });
   }
 
   #onEngineAnswer(): void {

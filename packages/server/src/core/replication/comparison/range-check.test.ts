@@ -58,3 +58,7 @@ test("a wrong checksum that is gone at the recheck is listed", () => {
   expect(compare([{ corruption: "checksum" }])).toEqual({ outcomes: ["transient"], discarded: [] });
   expect(compare([{ corruption: "unreadable" }]).outcomes).toEqual([]);
 });
+
+test("a difference whose recheck is cut short is listed", () => {
+  expect(compare([{ hash: 2 }, { end: `${FIRST_POSITION}a` }])).toEqual({ outcomes: ["undecided"], discarded: [] });
+});

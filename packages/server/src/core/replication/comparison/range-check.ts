@@ -63,15 +63,15 @@ export class RangeCheck {
       nodes: this.#namesOf(first.suspects()),
     });
     const second = yield* this.#compare(from, first.end, true);
-    if (second === undefined) return undefined;
-    if (second.isMismatch) return yield* this.#resolve(second);
-    // A recheck that was cut short proves nothing about the rest, and neither does one that a replica has missed.
-    if (second.end !== first.end || [...first.digests.keys()].some((one) => !second.digests.has(one))) return second;
+    if (second?.isMismatch === true) return yield* this.#resolve(second);
     // The engine reads ahead, so the data that it could not read may belong to a later range.
     if (!first.hasDifference && [...first.digests.values()].every((one) => one.corruption !== "checksum"))
       return second;
     const atMs = this.#services.clock.timeMs();
-    return (yield* this.#record(first, { outcome: "transient", atMs, rows: [] })) ? second : undefined;
+    // A recheck that was cut short proves nothing about the rest, and neither does one that a replica has missed.
+    const isWhole = second?.end === first.end && [...first.digests.keys()].every((one) => second.digests.has(one));
+    const outcome = isWhole ? "transient" : "undecided";
+    return (yield* this.#record(first, { outcome, atMs, rows: [] })) ? second : undefined;
   }
 
   /** Returns undefined if the operation was not applied, or its outcome is unknown. */

@@ -18,6 +18,7 @@ import { type ReadRows, scanRange } from "./row-scan.ts";
 import type { ComparisonDependencies, Task } from "./types.ts";
 
 const DIRECTORY = "mismatches";
+const REBUILT_SUFFIX = ".rebuilt";
 
 export const savedFileOf = (group: GroupId, atMs: number): string => `${DIRECTORY}/${atMs}-shard-${group}.jsonl`;
 
@@ -49,8 +50,10 @@ export function* collectRows(
   let bytesLeft = SAVED_BYTES_MAX;
   yield* scanRange(read, range, (database, row, rowHash) => {
     if (!rowHashes.has(rowHash)) return;
-    bytesLeft -= row.key.length + row.value.length;
-    rows.push(toSavedRow(databases.indexOf(database), row, bytesLeft < 0));
+    const bytes = row.key.length + row.value.length;
+    const isTruncated = bytes > bytesLeft;
+    if (!isTruncated) bytesLeft -= bytes;
+    rows.push(toSavedRow(databases.indexOf(database), row, isTruncated));
   });
   // A page does not name its key, so the head row is searched for among the keys of its slot.
   const slots = new Map<string, SavedRow>();
@@ -102,9 +105,25 @@ export function describeRow({ class: rowClass, database, slot, key, name = "", v
   return `${rowClass} row ${quote(name)}`;
 }
 
-export function writeRows(disk: ComparisonDependencies["disk"], file: string, rows: readonly SavedRow[]): void {
-  disk.makeDirectory(DIRECTORY);
-  const earlier = disk.list(DIRECTORY).filter((name) => /^\d+-shard-\d+\.jsonl$/.test(name));
-  for (const name of earlier.slice(0, 1 - SAVED_FILES_MAX)) disk.removeFile(`${DIRECTORY}/${name}`);
-  disk.writeFile(file, utf8Bytes(rows.map((row) => `${JSON.stringify(row)}\n`).join("")));
+/** Returns the reason if the file could not be written. */
+export function writeRows(
+  disk: ComparisonDependencies["disk"],
+  file: string,
+  rows: readonly SavedRow[],
+): string | undefined {
+  const failure = disk.tryWriteFile(file, utf8Bytes(rows.map((row) => `${JSON.stringify(row)}\n`).join("")));
+  if (failure !== undefined) return failure;
+  const paths = disk.list(DIRECTORY).map((name) => `${DIRECTORY}/${name}`);
+  const earlier = paths.filter((path) => path !== file && /\/\d+-shard-\d+\.jsonl$/.test(path));
+  const isRebuilt = (path: string): boolean => paths.includes(path + REBUILT_SUFFIX);
+  for (const path of earlier.filter((one) => !isRebuilt(one)).slice(0, 1 - SAVED_FILES_MAX)) disk.removeFile(path);
+  for (const path of earlier.filter(isRebuilt).slice(0, -SAVED_FILES_MAX)) {
+    disk.removeFile(path + REBUILT_SUFFIX);
+    disk.removeFile(path);
+  }
+  return undefined;
 }
+
+/** Marks a file as the only copy of its rows, so that only other such files replace it. Returns like `writeRows`. */
+export const markRebuilt = (disk: ComparisonDependencies["disk"], file: string): string | undefined =>
+  disk.tryWriteFile(file + REBUILT_SUFFIX, new Uint8Array(0));

@@ -14,7 +14,7 @@ export interface ComparisonDependencies {
   readonly self: NodeId;
   readonly env: Env;
   readonly clock: Clock;
-  readonly disk: Pick<Disk, "list" | "makeDirectory" | "writeFile" | "removeFile">;
+  readonly disk: Pick<Disk, "list" | "tryWriteFile" | "removeFile">;
   readonly store: Pick<Store, "stats" | "flushToTables">;
   readonly links: Pick<PeerLinks, "send">;
   readonly map: CurrentMap;
