@@ -13,6 +13,11 @@ test("a command that throws stops only its shard, which serves its data again af
   expect(cluster.log("node-1")).toMatch(/Shard 2 failed to apply APPEND at LSN \d+.*planted mistake\\n +at /);
   expect(await failing.call("GET", "a")).toMatch(/CLUSTERDOWN Shard 2 has stopped, because APPEND at LSN/);
   expect(await failing.call("GET", "b")).toBe("other");
+  expect(await failing.sherd("wait", "--ready", "--timeout", "30")).toMatchObject({ code: 0 });
+  expect(await failing.sherd("wait", "--timeout", "1")).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("shard 2: has stopped at a failing command"),
+  });
   const metrics = await fetch(`http://127.0.0.1:${cluster.firstNode.httpPort}/metrics`);
   expect(await metrics.text()).toMatch(/^sherd_replica_failed_command\{.*shard="2".*\} 1$/m);
 

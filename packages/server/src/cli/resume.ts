@@ -56,8 +56,9 @@ async function resume(options: ResumeOptions): Promise<ExitCode> {
   const shards = groups.flatMap((group) => stoppedShardOf(status, group) ?? []);
   if (shards.length === 0) {
     const isServing = groups.every(({ leader }) => leader !== undefined);
+    const scope = options.shard === undefined ? "" : ` of shard ${options.shard}`;
     print(
-      `No reachable replica has stopped at a command.${isServing ? "" : " A shard has no leader: see `sherd status`."}`,
+      `No reachable replica${scope} has stopped at a command.${isServing ? "" : " A shard has no leader: see `sherd status`."}`,
     );
     return isServing ? EXIT.ok : EXIT.no;
   }

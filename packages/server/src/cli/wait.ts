@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
-import { allGroupsOf, type ClusterStatus } from "../daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../daemon/status-summary.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { integerIn } from "./options.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
@@ -55,6 +55,9 @@ interface Missing {
   readonly why: string;
 }
 
+const hasStoppedEverywhere = ({ replicas }: Pick<GroupSummary, "replicas">): boolean =>
+  replicas.length > 0 && replicas.every(({ failedCommand }) => failedCommand !== undefined);
+
 async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
   let status: ClusterStatus;
   try {
@@ -73,15 +76,18 @@ async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
   if (options.ready === true && status.ok && status.rebalancing) {
     return [{ who: "the rebalancing", why: "replicas are still being moved between nodes" }];
   }
+  // A stopped shard must not hold up the rolling restart that installs its fix.
   return allGroupsOf(status)
-    .filter(({ leader }) => leader === undefined)
-    .map(({ group }) => ({
+    .filter((one) => one.leader === undefined && !(options.ready === true && hasStoppedEverywhere(one)))
+    .map(({ group, replicas }) => ({
       who:
         group === status.coordinator?.group
           ? "the coordinator"
           : group === META_GROUP
             ? "the cluster map"
             : `shard ${group}`,
-      why: "has no leader among the reachable nodes",
+      why: hasStoppedEverywhere({ replicas })
+        ? "has stopped at a failing command; see `sherd cluster resume`"
+        : "has no leader among the reachable nodes",
     }));
 }

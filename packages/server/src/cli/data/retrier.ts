@@ -124,10 +124,12 @@ export class Retrier {
   #unavailable(cause: string, elapsedMs: number): void {
     const { timeoutMs, notify } = this.#options;
     if (elapsedMs >= timeoutMs) {
+      const advice = cause.includes("SHERD_APPLY_FAILED")
+        ? "Bring the stopped shard back."
+        : "Check that its servers are running. In sherd, each shard needs a quorum of its replicas, and `sherd status` shows which nodes are down. " +
+          "If they are lost for good, see `sherd cluster recover`.";
       const detail =
-        `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ` +
-        "Check that its servers are running. In sherd, each shard needs a quorum of its replicas, and `sherd status` shows which nodes are down. " +
-        "If they are lost for good, see `sherd cluster recover`. " +
+        `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ${advice} ` +
         "Then run the command again, or wait longer with --timeout.";
       this.#failure = new SherdError("SHERD_OPERATION_FAILED", detail);
       for (const { reject } of this.#pending) reject(this.#failure);
