@@ -22,6 +22,7 @@ export class PinnedRange {
   readonly #keyspace: Keyspace;
   readonly #databases: readonly number[];
   readonly #writtenBytes: number;
+  readonly #term: number;
   /** The answer to each kind of request that has arrived. */
   readonly #answers: Map<ComparisonRequest["kind"], ComparisonAnswer> = new Map();
   #task: Task | undefined;
@@ -38,6 +39,7 @@ export class PinnedRange {
     this.#services = services;
     this.#throttle = throttle;
     this.#replica = replica;
+    this.#term = replica.term;
     this.#keyspace = replica.keyspace;
     this.#databases = Array.from({ length: DATABASES }, (_, at) => replica.stateMachine.keyspace.database(at).number);
     this.#writtenBytes = services.store.stats.engineWrittenBytes;
@@ -114,6 +116,8 @@ export class PinnedRange {
     const { group, stateMachine } = this.#replica;
     // The request may have been delayed. With fewer than three voters, no majority can exist against this replica.
     if (this.#savedFile === undefined || stateMachine.applied.confState.voters.length < 3) return;
+    // After an election this replica may lead, and stopped replicas may have discarded their rows to copy its own.
+    if (this.#replica.term !== this.#term) return;
     const failure = markRebuilt(this.#services.disk, this.#savedFile);
     if (failure !== undefined) return this.#logWriteFailure(failure);
     const detail = `Rows of shard ${group} differ from those of the majority, and are saved in ${this.#savedFile}.`;

@@ -31,6 +31,7 @@ function save(files: Map<string, Uint8Array> | undefined, atMs: number, sizes: n
     done({ rows: database === 0 ? rows : [], complete: true });
   const replica = {
     group: 1,
+    term: 1,
     keyspace: { discardRows: () => events.push("discarded") },
     stateMachine: {
       keyspace: { database: (number: number) => ({ number }) },
@@ -45,7 +46,7 @@ function save(files: Map<string, Uint8Array> | undefined, atMs: number, sizes: n
     events.push(kind),
   );
   pinned.resume();
-  return { events, discard: () => pinned.onRequest({ kind: "discard" }, ignore) };
+  return { replica, events, discard: () => pinned.onRequest({ kind: "discard" }, ignore) };
 }
 
 test("the file of a rebuilt replica outlasts those of undecided mismatches", () => {
@@ -60,6 +61,16 @@ test("a replica that cannot save its rows keeps them", () => {
   const { events, discard } = save(undefined, 100);
   discard();
   expect(events).toEqual(["working", "lost"]);
+});
+
+test.each([
+  [1, true],
+  [2, false],
+])("an order of term 1 that arrives in term %i discards the rows: %s", (term, isObeyed) => {
+  const { replica, events, discard } = save(new Map(), 100);
+  replica.term = term;
+  discard();
+  expect(events.includes("discarded")).toBe(isObeyed);
 });
 
 test("a row that is too large does not shorten later ones", () => {
