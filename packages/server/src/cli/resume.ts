@@ -131,6 +131,7 @@ async function skip(shard: StoppedShard, options: ResumeOptions): Promise<string
     "The command will have no effect. If it has succeeded before, a client may have been told so. That write is then",
   );
   print("lost, and later writes may get other results than their clients saw.");
+  print("If the log has further copies of the command, each makes the nodes exit again and needs its own skip.");
   if (shard.others.length > 0)
     print(`The replicas on ${shard.others.join(", ")} will be discarded and rebuilt, even if they have applied it.`);
   if (options.yes !== true && !(await confirm("skip"))) return "Nothing was changed.";
@@ -167,7 +168,7 @@ async function awaitService(shard: StoppedShard, options: ResumeOptions): Promis
     return `Shard ${shard.group} does not serve after ${options.timeout} s. Check \`sherd status\`.`;
   return outcome === "serves"
     ? undefined
-    : `Shard ${shard.group} has stopped at a later command: ${describe(outcome)}.`;
+    : `Shard ${shard.group} has stopped at a later command: ${describe(outcome)}. Install a fixed release, or skip that command too.`;
 }
 
 async function groupNow(shard: StoppedShard, options: ResumeOptions): Promise<GroupSummary | undefined> {
