@@ -75,7 +75,7 @@ describe("on one cluster", () => {
   test("keys are searched and paged, also with the keyboard, and any bytes stay text", async () => {
     await call("SET", Buffer.from(`odd:${MARKUP}\xff\n`, "latin1"), Buffer.from(`${MARKUP}\0\r\n\xfe`, "latin1"));
     const page = await open(cluster, "data");
-    await enter(page, "Key prefix", "user:");
+    await enter(page, "Key prefix or pattern", "user:");
     const seen = new Set<string>();
     for (const number of [1, 2, 3]) {
       await expectText(card(page, "Keys").getByRole("status"), `Page ${number}`);
@@ -83,7 +83,7 @@ describe("on one cluster", () => {
       if (number < 3) await press(page, "Next");
     }
     expect(seen).toEqual(new Set(Array.from({ length: 250 }, (_, at) => `user:${at}`)));
-    await enter(page, "Key prefix", "odd:<");
+    await enter(page, "Key prefix or pattern", "odd:<");
     await expectText(card(page, "Keys").getByRole("status"), "1 key");
     for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
     await expectText(card(page, "Value").locator("h2"), `odd:${MARKUP}\\xff\\n`);
@@ -112,11 +112,11 @@ describe("on one cluster", () => {
       });
     });
     await page.reload();
-    await enter(page, "Key prefix", "slow");
+    await enter(page, "Key prefix or pattern", "slow");
     await expect.poll(() => searches, { timeout: 30_000 }).toBe(1);
     await page.evaluate('location.hash = "#/data?key=user:2"');
     await expectText(card(page, "Value").locator("pre"), '{"id":2}');
-    await enter(page, "Key prefix", "user:249");
+    await enter(page, "Key prefix or pattern", "user:249");
     await expect.poll(() => held?.length, { timeout: 30_000 }).toBe(2);
     for (const send of held) send();
     held = undefined;
@@ -187,7 +187,7 @@ describe("on one cluster", () => {
     await call("HSETEX", key, "EX", "500", "FIELDS", "1", every, every);
     await call("SET", "path", "C:\\new\\table\n");
     const page = await open(cluster, "data");
-    await enter(page, "Key prefix", "every:");
+    await enter(page, "Key prefix or pattern", "every:");
     await page.getByRole("link", { name: /^every:/ }).click();
     await page.getByRole("button", { name: /^Edit / }).click();
     await call("HEXPIRE", key, "9000", "FIELDS", "1", every);
@@ -208,6 +208,33 @@ describe("on one cluster", () => {
     await escapes.uncheck();
     await confirm(page, "Save");
     expect(await call("GET", "path")).toBe("C:\\new\\table\none2");
+  });
+
+  test("ordered values are paged in descending order, and streams show the lag of their groups", async () => {
+    const numbers = Array.from({ length: 150 }, (_, at) => `${at}`);
+    await call("RPUSH", "jobs", ...numbers);
+    await call("ZADD", "ranks", ...numbers.flatMap((at) => [at, at]));
+    await Promise.all(numbers.map((at) => call("XADD", "orders", `${at}-1`, "n", at)));
+    for (const [name, id] of [
+      ["billing", "0"],
+      [MARKUP, "70-1"],
+    ] as const)
+      await call("XGROUP", "CREATE", "orders", name, id);
+    await call("XREADGROUP", "GROUP", "billing", "worker", "COUNT", "30", "STREAMS", "orders", ">");
+    const page = await open(cluster, "data");
+    const cells = page.getByRole("group", { name: "Elements" }).locator("td:first-child");
+    const shown = () =>
+      expect.poll(async () => (await cells.allInnerTexts()).map((text) => text.split("-")[0]), { timeout: 30_000 });
+    for (const key of ["jobs", "ranks", "orders"]) {
+      await page.evaluate(`location.hash = "#/data?key=${key}"`);
+      await shown().toEqual(numbers.slice(0, 100));
+      await page.getByLabel("Descending").check();
+      await shown().toEqual(numbers.slice(50).reverse());
+      await card(page, "Value").getByRole("button", { name: "Next" }).click();
+      await shown().toEqual(numbers.slice(0, 50).reverse());
+    }
+    await expectText(page.getByLabel("Consumer groups"), /<\/script>\s+unknown[^]*billing\s+120\s+30\s+1\s+29-1/);
+    await checkLayout(page, "groups");
   });
 
   test("large elements are shown in smaller pages, and each can be read whole", async () => {
@@ -323,6 +350,7 @@ describe("on one cluster", () => {
     for (let at = 0; at < 400; at += 1) await call("SET", `photo:${at}`, noise(at));
     const page = await open(cluster, "cluster");
     await expectText(card(page, "Shards"), "MiB");
+    await expectText(card(page, "Nodes"), /(\d%\s+[\d.]+ [MG]iB[^]*){3}/);
     await checkLayout(page, "cluster");
     await press(page, "Reshard");
     await page.getByLabel("Number of shards", { exact: true }).fill("6");
@@ -385,7 +413,7 @@ describe("on one cluster", () => {
     await expectText(card(page, "Health"), "The cluster is healthy");
     await expectText(card(data, "Value"), '{"id":249}');
     await go(page, "Data");
-    await enter(page, "Key prefix", "user:249");
+    await enter(page, "Key prefix or pattern", "user:249");
     await expectText(card(page, "Keys").getByRole("status"), "1 key");
   });
 });
@@ -458,6 +486,54 @@ test("large values are shown in pages", { timeout: 300_000 + MEMBERS }, async ()
   expect([await call("GETRANGE", "bitmap", "-5", "-1"), await call("STRLEN", "bitmap")]).toEqual(["\0END!", 5_000_004]);
 });
 
+test("among 90,000 keys, patterns find keys, prefixes are estimated, and only previewed keys are deleted", {
+  timeout: 300_000,
+}, async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const client = await dial(cluster, "node-1");
+  for (let from = 0; from < 90_000; from += 3_000) {
+    const prefix = from < 60_000 ? "user:" : from < 81_000 ? "cache:page:" : "cache:[a]*:";
+    await client.call(["MSET", ...Array.from({ length: 3_000 }, (_, at) => [`${prefix}${from + at}`, "value"]).flat()]);
+  }
+  await client.call(["COPY", "user:1", "cache:[a]*:81000", "DB", "1"]);
+  const page = await open(cluster, "data");
+  const dialog = page.getByRole("dialog");
+  for (const [text, status] of [
+    ["*:1234[5-7]", /^3 keys/],
+    ["cache:[a]*:81000", /^1 key/],
+    ["user:*", /^Page 1/],
+  ] as const) {
+    await enter(page, "Key prefix or pattern", text);
+    await expectText(card(page, "Keys").getByRole("status"), status);
+  }
+  await press(page, "Prefixes");
+  await press(page, "Prefixes below cache:");
+  await expectText(dialog, /Estimates from .* of 90,000 keys[^]*user:\s+≈ (5[7-9]|6[0-3]),000\s+≈ [\d.]+ MiB/);
+  await checkLayout(page, "prefixes");
+  await press(page, "[a]*:");
+  await press(page, "Delete matching keys");
+  const button = dialog.getByRole("button", { name: /^Delete/ });
+  expect(await button.isDisabled()).toBe(true);
+  await dialog.getByRole("textbox").fill("9000");
+  await checkLayout(page, "delete-preview");
+  await button.click();
+  await dialog.getByRole("button", { name: "Stop" }).dispatchEvent("click");
+  await expectText(dialog, "Stopped.");
+  const left = Number(await client.call(["DBSIZE"])) - 81_000;
+  await expectText(dialog, `Deleted ${(9_000 - left).toLocaleString("en")} of 9,000`);
+  await checkLayout(page, "delete-stopped");
+  await press(page, "Close");
+  await press(page, "Delete matching keys");
+  await dialog.getByRole("textbox").fill(`${left}`);
+  await client.call(["SET", "cache:[a]*:later", "kept"]);
+  await page.evaluate('location.hash = "#/data?db=1"');
+  await button.click();
+  await expectText(dialog, /in DB 0[^]*Done\./);
+  expect(await client.call(["DBSIZE"])).toBe(81_001);
+  await client.call(["SELECT", "1"]);
+  expect(await client.call(["DBSIZE"])).toBe(1);
+});
+
 test("users sign in, get what their rules allow, and an administrator drains, fills and removes a node", async () => {
   const cluster = await startWithUsers(4);
   const admin = await dial(cluster, "node-1", ADMIN);
@@ -475,10 +551,21 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await page.getByRole("link", { name: /secret:b\s*no access/ }).click();
   await expectText(card(page, "Value"), "NOPERM");
   await page.getByRole("link", { name: /public:a/ }).click();
-  await press(page, "Delete key");
-  await submit(page, "Delete");
-  await expectText(page.getByRole("dialog"), "NOPERM");
-  await press(page, "Cancel");
+  await expectText(card(page, "Value"), "visible");
+  const offered = () =>
+    expect.poll(() => page.getByRole("button", { name: /^(Edit|Delete|Set TTL|New key)/ }).allInnerTexts(), {
+      timeout: 30_000,
+    });
+  await offered().toEqual([]);
+  for (const [rules, buttons] of [
+    ["+@write", ["Set TTL", "Delete key"]],
+    ["+@transaction", ["New key", "Set TTL", "Delete key", "Edit"]],
+    ["resetkeys %R~public:* ~own:*", ["New key"]],
+  ] as const) {
+    await admin.call(["ACL", "SETUSER", "reader", ...rules.split(" ")]);
+    await press(page, "Refresh");
+    await offered().toEqual(buttons);
+  }
   await go(page, "Activity");
   await expectText(card(page, "Hot keys"), "This needs permission to run MONITOR.");
   await go(page, "Events");

@@ -27,7 +27,11 @@ export interface Collection {
   readonly length: string;
   readonly columns: readonly string[];
   /** The ways to search the collection or to say where to start, by the labels of their inputs. */
-  readonly searches: Readonly<Record<string, (key: Uint8Array, text: Uint8Array) => ReadPage<Element>>>;
+  readonly searches: Readonly<
+    Record<string, (key: Uint8Array, text: Uint8Array, isDescending?: boolean) => ReadPage<Element>>
+  >;
+  /** True if the elements have an order, which can be reversed. */
+  readonly isOrdered?: boolean;
   add(key: Uint8Array): Form;
 }
 
@@ -127,20 +131,24 @@ const set: Collection = {
 /** Pages through a list or a sorted set from a position, which counts from the end if it is negative. */
 function rangePages(
   length: Command,
-  start: string,
+  { start, isDescending }: { readonly start: string; readonly isDescending: boolean },
   read: (caller: Caller, from: number, to: number, length: number) => Promise<Element[]>,
   rowsMax = PAGE_ROWS,
 ): ReadPage<Element> {
   return async (caller) => {
     if (!/^-?\d{0,15}$/.test(start)) throw new Error("The position must be a whole number.");
     const all = Number(await caller.call(length));
-    const given = Number.parseInt(start, 10) || 0;
-    const from = given < 0 ? Math.max(0, all + given) : given;
-    const [rows, pageRows] = await readFitting(caller, rowsMax, (count, limited) =>
-      read(limited, from, from + count - 1, all),
+    const given = start === "" && isDescending ? -1 : Number.parseInt(start, 10) || 0;
+    const position = given < 0 ? Math.max(0, all + given) : given;
+    const from = isDescending ? Math.min(position, all - 1) : position;
+    const [rows, pageRows] = await readFitting(caller, rowsMax, async (count, limited) =>
+      isDescending
+        ? (await read(limited, Math.max(0, from - count + 1), Math.max(0, from), all)).reverse()
+        : read(limited, from, from + count - 1, all),
     );
-    const end = from + pageRows;
-    return { rows, next: end < all ? rangePages(length, `${end}`, read, pageRows) : undefined };
+    const end = isDescending ? from - pageRows : from + pageRows;
+    const hasMore = end >= 0 && end < all;
+    return { rows, next: hasMore ? rangePages(length, { start: `${end}`, isDescending }, read, pageRows) : undefined };
   };
 }
 
@@ -167,10 +175,11 @@ function listElement(key: Uint8Array, index: number, value: Uint8Array, length: 
 const list: Collection = {
   element: ["element", "elements"],
   length: "LLEN",
+  isOrdered: true,
   columns: ["Index", "Element"],
   searches: {
-    "Start at index": (key, start) =>
-      rangePages(["LLEN", key], latin1(start), async (caller, from, to, length) => {
+    "Start at index": (key, start, isDescending = false) =>
+      rangePages(["LLEN", key], { start: latin1(start), isDescending }, async (caller, from, to, length) => {
         const values = bytesIn(await caller.call(["LRANGE", key, `${from}`, `${to}`]));
         return values.map((value, at) => listElement(key, from + at, value, length));
       }),
@@ -181,8 +190,8 @@ const list: Collection = {
   }),
 };
 
-const rankPages = (key: Uint8Array, start: string): ReadPage<Element> =>
-  rangePages(["ZCARD", key], start, async (caller, from, to) => {
+const rankPages = (key: Uint8Array, start: string, isDescending = false): ReadPage<Element> =>
+  rangePages(["ZCARD", key], { start, isDescending }, async (caller, from, to) => {
     const pairs = pairsIn(await caller.call(["ZRANGE", key, `${from}`, `${to}`, "WITHSCORES"]));
     return pairs.map(([member, score], at) => ({
       cells: [`${from + at}`, member, latin1(score)],
@@ -200,13 +209,14 @@ const rankPages = (key: Uint8Array, start: string): ReadPage<Element> =>
 const zset: Collection = {
   element: ["member", "members"],
   length: "ZCARD",
+  isOrdered: true,
   columns: ["Rank", "Member", "Score"],
   searches: {
-    "Start at rank": (key, start) => rankPages(key, latin1(start)),
-    "Start at member": (key, member) => async (caller) => {
+    "Start at rank": (key, start, isDescending) => rankPages(key, latin1(start), isDescending),
+    "Start at member": (key, member, isDescending) => async (caller) => {
       const rank = (await caller.call(["ZRANK", key, member])) as number | null;
       if (rank === null) throw new Error(`There is no member ${preview(member)}.`);
-      return rankPages(key, `${rank}`)(caller);
+      return rankPages(key, `${rank}`, isDescending)(caller);
     },
   },
   add: (key) => ({
@@ -221,10 +231,12 @@ const zset: Collection = {
 const EQUALS = utf8Bytes("=");
 const GAP = utf8Bytes("  ");
 
-function streamPages(key: Uint8Array, start: Uint8Array | string, rowsMax = PAGE_ROWS): ReadPage<Element> {
+function streamPages(key: Uint8Array, start: Uint8Array, isDescending = false, rowsMax = PAGE_ROWS): ReadPage<Element> {
+  const [name, first, last] = isDescending ? ["XREVRANGE", "+", "-"] : ["XRANGE", "-", "+"];
+  const range = [name, key, start.length === 0 ? first : start, last];
   return async (caller) => {
     // One more entry is read, to learn where the next page starts.
-    const read = (rows: number, limited: Caller) => limited.call(["XRANGE", key, start, "+", "COUNT", `${rows + 1}`]);
+    const read = (rows: number, limited: Caller) => limited.call([...range, "COUNT", `${rows + 1}`]);
     const [reply, pageRows] = await readFitting(caller, rowsMax, read);
     const entries = reply as [Uint8Array, RespValue][];
     const rows = entries.slice(0, pageRows).map(([id, fields]) => {
@@ -232,15 +244,16 @@ function streamPages(key: Uint8Array, start: Uint8Array | string, rowsMax = PAGE
       return { cells: [latin1(id), joined(parts.slice(1))], remove: { writes: [["XDEL", key, id]] } };
     });
     const following = entries[pageRows]?.[0];
-    return { rows, next: following && streamPages(key, following, pageRows) };
+    return { rows, next: following && streamPages(key, following, isDescending, pageRows) };
   };
 }
 
 const stream: Collection = {
   element: ["entry", "entries"],
   length: "XLEN",
+  isOrdered: true,
   columns: ["ID", "Fields"],
-  searches: { "Start at ID": (key, start) => streamPages(key, start.length === 0 ? "-" : start) },
+  searches: { "Start at ID": streamPages },
   add: (key) => ({
     fields: fieldsOf({ ID: "*", Field: EMPTY, Value: EMPTY }),
     change: (values) => ({ writes: [["XADD", key, ...values]] }),

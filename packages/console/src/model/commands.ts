@@ -16,6 +16,14 @@ export function pairsIn(reply: RespValue): [Uint8Array, Uint8Array][] {
   return items.flatMap((item, at) => (at % 2 === 0 ? [[item, items[at + 1] as Uint8Array]] : []));
 }
 
+export const isDenial = (error: unknown): boolean => (error as Error).message.startsWith("NOPERM");
+
+/** Returns the next cursor and the keys, decoded as latin1. */
+export async function scanOnce(caller: Caller, cursor: string, options: Command): Promise<[string, string[]]> {
+  const [next, keys] = (await caller.call(["SCAN", cursor, ...options])) as [Uint8Array, Uint8Array[]];
+  return [latin1(next), keys.map(latin1)];
+}
+
 export const PAGE_ROWS = 100;
 /** A page with more than one row has at most this size. */
 const PAGE_BYTES_MAX = 8 * 1024 * 1024;
@@ -28,7 +36,10 @@ export interface Page<Row> {
   readonly cursor?: string;
 }
 
-export type ReadPage<Row> = (caller: Caller) => Promise<Page<Row>>;
+/** Receives the part of a page that a search has found so far, and returns whether the search goes on. */
+type OnProgress<Row> = (page: Page<Row>) => boolean;
+
+export type ReadPage<Row> = (caller: Caller, onProgress?: OnProgress<Row>) => Promise<Page<Row>>;
 
 /** The reply exceeds the size that the console accepts. */
 export class ReplyTooLarge extends Error {}
@@ -51,10 +62,10 @@ export async function readFitting<Result>(
   }
 }
 
-/** A search returns what it has found after this many calls, so that the user can decide whether it goes on. */
+/** Without `onProgress`, a search returns after this many calls, so that the user can decide whether it goes on. */
 const SCAN_CALLS_MAX = 25;
 /** A search examines this many names in each call, because few of them may match. */
-const SEARCH_COUNT = 2_000;
+export const SEARCH_COUNT = 2_000;
 
 export interface Scan<Row> {
   /** The command up to the cursor. It must reply with names only. */
@@ -62,6 +73,8 @@ export interface Scan<Row> {
   readonly options?: Command;
   /** Only the names that begin with this are listed. */
   readonly prefix: Uint8Array;
+  /** If given, this selects the names instead. A name that equals `prefix` is still listed. */
+  readonly pattern?: Uint8Array;
   /** True if `options` leave out some names. */
   readonly isFiltered?: boolean;
   /** Reads the current state of the names, and leaves out those that no longer exist. */
@@ -83,22 +96,32 @@ interface ScanPosition {
 /** Pages through a command of the SCAN family. A name that equals the prefix is on the first page, without a search. */
 export const scanPages =
   <Row>(scan: Scan<Row>): ReadPage<Row> =>
-  async (caller) => {
+  async (caller, onProgress) => {
     const { prefix } = scan;
     const isName = prefix.length > 0 && (await scan.has(prefix, caller));
     return scanFrom(scan, { pageRows: PAGE_ROWS, carried: [], ...(isName && { carried: [prefix], listed: prefix }) })(
       caller,
+      onProgress,
     );
   };
 
 function scanFrom<Row>(scan: Scan<Row>, position: ScanPosition): ReadPage<Row> {
-  const { command, prefix, options = [], isFiltered = false } = scan;
-  const filter = [...(prefix.length === 0 ? [] : ["MATCH", prefixPattern(prefix)]), ...options];
+  const { command, prefix, pattern = prefixPattern(prefix), options = [], isFiltered = false } = scan;
+  const filter = [...(prefix.length === 0 ? [] : ["MATCH", pattern]), ...options];
   const { listed } = position;
-  return async (caller) => {
+  return async (caller, onProgress) => {
     let { cursor, carried: names } = position;
     let count = prefix.length > 0 || isFiltered ? SEARCH_COUNT : position.pageRows;
-    for (let calls = 0; cursor !== "0" && names.length < position.pageRows && calls < SCAN_CALLS_MAX; calls += 1) {
+    const isPartial = (): boolean => cursor !== "0" && names.length < position.pageRows;
+    const partial: Row[] = [];
+    let described = 0;
+    const goesOn = async (calls: number): Promise<boolean> => {
+      if (onProgress === undefined || cursor === undefined) return calls < SCAN_CALLS_MAX;
+      partial.push(...(await scan.rowsOf(names.slice(described), caller)));
+      described = names.length;
+      return onProgress({ rows: [...partial], next: undefined, cursor });
+    };
+    for (let calls = 0; isPartial() && (await goesOn(calls)); calls += 1) {
       const start = [...command, cursor ?? "0", ...filter];
       const [reply, fitting] = await readFitting(caller, count, (rows, limited) =>
         limited.call([...start, "COUNT", `${rows}`]),

@@ -54,3 +54,7 @@ export const slotCount = (ranges: readonly SlotRange[]): number =>
 
 export const sum = (values: readonly (number | undefined)[]): number =>
   values.reduce<number>((total, value) => total + (value ?? 0), 0);
+
+/** A cursor of SCAN tells the slot that the scan has reached. */
+export const searched = (cursor: string): string =>
+  `${Math.floor((100 * (Number(cursor) % SLOT_COUNT)) / SLOT_COUNT)}% searched`;

@@ -1,8 +1,9 @@
 /** The commands that list keys, describe one, and change a key as a whole or as a string. */
-import { latin1, leading } from "./bytes.ts";
+import { latin1, leading, unescaped } from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
-import { type Caller, type Command, type ReadPage, scanPages } from "./commands.ts";
+import { type Caller, type Command, isDenial, type ReadPage, scanPages } from "./commands.ts";
 import { EDITED_BYTES_MAX, type Form, fieldsOf, seconds } from "./forms.ts";
+import { patternOf } from "./patterns.ts";
 
 const EMPTY = new Uint8Array(0);
 export const TYPES: readonly string[] = ["string", ...COLLECTIONS.keys()];
@@ -19,7 +20,7 @@ async function typeOf(caller: Caller, key: Uint8Array): Promise<string> {
   try {
     return (await caller.call(["TYPE", key])) as string;
   } catch (error) {
-    if ((error as Error).message.startsWith("NOPERM")) return NO_ACCESS;
+    if (isDenial(error)) return NO_ACCESS;
     throw error;
   }
 }
@@ -27,10 +28,11 @@ async function typeOf(caller: Caller, key: Uint8Array): Promise<string> {
 const byName = new Intl.Collator("en", { numeric: true });
 
 /** An empty `type` selects all types. */
-export const keyPages = (prefix: Uint8Array, type: string): ReadPage<KeyRow> =>
+export const keyPages = (search: string, type: string): ReadPage<KeyRow> =>
   scanPages({
     command: ["SCAN"],
-    prefix,
+    prefix: unescaped(search),
+    pattern: patternOf(search),
     ...(type !== "" && { options: ["TYPE", type], isFiltered: true }),
     async rowsOf(keys, caller) {
       const sorted = [...new Map(keys.map((key) => [latin1(key), key]))].sort(([a], [b]) => byName.compare(a, b));

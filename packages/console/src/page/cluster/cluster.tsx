@@ -20,14 +20,26 @@ export const Cluster = ({ cluster }: Props) => (
 );
 
 const TONES = { ready: "good", "not ready": "warning", unreachable: "critical" } as const;
-const COLUMNS = ["Node", "State", "Address", ">Leads", ">Replicas", ">Clients", ">Free disk", ">Uptime", ">Actions"];
+const COLUMNS = [
+  "Node",
+  "State",
+  "Address",
+  ">Leads",
+  ">Replicas",
+  ">Clients",
+  ">CPU",
+  ">Memory",
+  ">Free disk",
+  ">Uptime",
+  ">Actions",
+];
 
 function Nodes({ cluster }: Props) {
   const mayAct = useSignedIn().session.refusals.commands === undefined;
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
     <Card title="Nodes">
-      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
+      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
           const { id, name, state, leaving, addresses, zone } = member;
           const details = cluster.details[id];
@@ -43,6 +55,13 @@ function Nodes({ cluster }: Props) {
               <td class="number">{count(member.leads)}</td>
               <td class="number">{count(member.replicas)}</td>
               <td class="number">{count(details?.clients)}</td>
+              <td class="number" title="100% is one core">
+                {count(details?.cpuPercent)}
+                {details?.cpuPercent !== undefined && "%"}
+              </td>
+              <td class="number" title="Resident memory">
+                {size(details?.residentBytes)}
+              </td>
               <td class="number">{size(details?.diskFreeBytes)}</td>
               <td class="number">{duration(details?.uptimeMs)}</td>
               {mayAct && (

@@ -1,4 +1,5 @@
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
+import type { Permissions } from "../../model/api.ts";
 import { latin1, utf8Bytes } from "../../model/bytes.ts";
 import { type Caller, type Command, ReplyTooLarge } from "../../model/commands.ts";
 
@@ -12,6 +13,8 @@ const REPLY_MS_MAX = 30_000;
 const MESSAGE_BYTES_MAX = 256 * 1024;
 /** A larger reply would stall the page. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+/** A longer key might not fit in a header that passes a proxy. */
+const HEADER_KEY_BYTES_MAX = 4 * 1024;
 const UNCERTAIN = "A write may or may not have taken effect.";
 
 /** A request that failed. `status` is 0 if there was no response. */
@@ -38,16 +41,22 @@ export class NodeAccess {
   }
 
   /** Rejects with a `RequestError`. */
-  async get<Reply>(route: string): Promise<Reply> {
+  async get<Reply>(route: string, more: Readonly<Record<string, string>> = {}): Promise<Reply> {
     const headers = this.#credentials === undefined ? {} : { "sherd-authorization": `Basic ${this.#credentials}` };
     const silent = (): never => {
       throw new RequestError(0, "The node does not answer.");
     };
     const signal = AbortSignal.timeout(REQUEST_MS_MAX);
-    const response = await fetch(`console/api/${route}`, { headers, signal }).catch(silent);
+    const response = await fetch(`console/api/${route}`, { headers: { ...headers, ...more }, signal }).catch(silent);
     const text = await response.text().catch(silent);
     if (!response.ok) throw new RequestError(response.status, text.trim());
     return JSON.parse(text) as Reply;
+  }
+
+  /** Returns the changing commands that the user may run on the key. Without a key or for a long one, on some key. */
+  async allowedCommands(key?: Uint8Array): Promise<readonly string[]> {
+    const fits = key !== undefined && key.length <= HEADER_KEY_BYTES_MAX;
+    return (await this.get<Permissions>("permissions", fits ? { "sherd-key": btoa(latin1(key)) } : {})).commands;
   }
 
   /** Opens a RESP connection. The caller must close it. */

@@ -1,13 +1,17 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ClusterView } from "../../model/api.ts";
-import { escaped, preview, unescaped } from "../../model/bytes.ts";
-import { count, counted, SLOT_COUNT } from "../../model/format.ts";
+import { escaped, preview } from "../../model/bytes.ts";
+import { count, counted, searched } from "../../model/format.ts";
 import { type KeyRow, keyPages, newKeyForm, TYPES } from "../../model/keys.ts";
-import { linkToKey } from "../common/hooks.ts";
+import { isPattern } from "../../model/patterns.ts";
+import { offersOf } from "../../model/permissions.ts";
+import { linkToKey, useLoad, useSignedIn } from "../common/hooks.ts";
 import { Card, Empty, Failure, moveBetweenRows, Pager } from "../common/parts.tsx";
 import { type Database, type Pages, useDatabase, usePages } from "./database.ts";
+import { DeleteDialog } from "./delete-dialog.tsx";
 import { FormDialog } from "./form-dialog.tsx";
 import { KeyView } from "./key.tsx";
+import { PrefixDialog } from "./prefixes.tsx";
 import { Search } from "./search.tsx";
 
 const DATABASES = Array.from({ length: 16 }, (_, number) => number);
@@ -52,60 +56,106 @@ interface KeysProps extends Pick<Props, "cluster"> {
   refresh(): void;
 }
 
-/** A cursor of SCAN tells the slot that the scan has reached. */
-function describePage({ value, isLoading, number }: Pages<KeyRow>): string {
+function describePage({ value, isLoading, number, onStop }: Pages<KeyRow>): string {
+  if (onStop && value?.cursor) return `Searching … ${searched(value.cursor)}`;
   if (isLoading || value === undefined) return isLoading ? "Searching …" : "";
   const keys = counted(value.rows.length, "key");
   if (value.cursor === undefined) return number === 1 && value.next === undefined ? keys : `Page ${number}`;
-  return `Page ${number}, ${Math.floor((100 * (Number(value.cursor) % SLOT_COUNT)) / SLOT_COUNT)}% searched`;
+  return `Page ${number}, ${searched(value.cursor)}`;
+}
+
+function describeNoKeys(search: string, hasMore: boolean): string {
+  if (hasMore) return "No key was found so far. Next continues the search.";
+  return `No key was found.${isPattern(search) ? " To search for *, ? or [ itself, put a backslash before it." : ""}`;
 }
 
 function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
-  const [prefix, setPrefix] = useState("");
+  const [search, setSearch] = useState("");
   const [type, setType] = useState("");
-  const [isCreating, setCreating] = useState(false);
-  const first = useMemo(() => keyPages(unescaped(prefix), type), [database, prefix, type]);
+  const [asked, setAsked] = useState<"new" | "prefixes" | "delete">();
+  const close = (): void => setAsked(undefined);
+  const { node } = useSignedIn();
+  const { value: allowed = [], error } = useLoad(() => node.allowedCommands(), [version]);
+  const types = TYPES.filter((one) => offersOf(allowed, one).create);
+  const first = useMemo(() => keyPages(search, type), [database, search, type]);
   // The list has its own connection, so that a value does not wait behind a search.
-  const pages = usePages(useDatabase(database.number), first, version);
+  const pages = usePages(useDatabase(database.number), first, version, true);
   const rows = pages.value?.rows;
   const tools = [
+    <button type="button" class="quiet" onClick={() => setAsked("prefixes")}>
+      Prefixes
+    </button>,
     <button type="button" class="quiet" aria-label="Refresh the keys" onClick={refresh}>
       Refresh
     </button>,
-    <button type="button" onClick={() => setCreating(true)}>
-      New key
-    </button>,
+    types.length > 0 && (
+      <button type="button" onClick={() => setAsked("new")}>
+        New key
+      </button>
+    ),
   ];
   return (
     <Card title="Keys" tools={tools}>
       <div class="filters">
-        <Search label="Key prefix" onSearch={setPrefix} />
-        <select
-          aria-label="Database"
-          value={database.number}
-          onChange={({ currentTarget }) => location.assign(linkToKey(Number(currentTarget.value)))}
-        >
-          {DATABASES.map((number) => (
-            <option value={number}>{`DB ${number}${cluster ? ` (${count(cluster.databases[number])})` : ""}`}</option>
-          ))}
-        </select>
-        <select aria-label="Type of keys" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
-          <option value="">All types</option>
-          {TYPES.map((one) => (
-            <option>{one}</option>
-          ))}
-        </select>
+        <Search label="Key prefix or pattern" text={search} onSearch={setSearch} />
+        <Filters {...{ database, cluster, type, setType }} />
       </div>
-      <Failure error={pages.error} />
-      {pages.value && rows?.length === 0 && (
-        <Empty>{pages.value.next ? "No key was found so far. Next continues the search." : "No key was found."}</Empty>
+      <Failure error={pages.error ?? error} />
+      {pages.value && !pages.isLoading && rows?.length === 0 && (
+        <Empty>{describeNoKeys(search, pages.value.next !== undefined)}</Empty>
       )}
       <KeyList {...{ rows, selected }} database={database.number} isLoading={pages.isLoading} />
       <Pager label={describePage(pages)} onPrevious={pages.onPrevious} onNext={pages.onNext} />
-      {isCreating && <NewKeyDialog {...{ database, refresh }} onClose={() => setCreating(false)} />}
+      {pages.onStop && (
+        <button type="button" onClick={pages.onStop}>
+          Stop searching
+        </button>
+      )}
+      {search !== "" && offersOf(allowed).deleteKey && (
+        <button type="button" onClick={() => setAsked("delete")}>
+          Delete matching keys
+        </button>
+      )}
+      {asked === "new" && <NewKeyDialog {...{ database, refresh, types }} onClose={close} />}
+      {asked === "prefixes" && <PrefixDialog number={database.number} onSearch={setSearch} onClose={close} />}
+      {asked === "delete" && (
+        <DeleteDialog
+          {...{ search, type }}
+          number={database.number}
+          onClose={() => {
+            close();
+            refresh();
+          }}
+        />
+      )}
     </Card>
   );
 }
+
+interface FiltersProps extends Pick<KeysProps, "database" | "cluster"> {
+  readonly type: string;
+  setType(type: string): void;
+}
+
+const Filters = ({ database, cluster, type, setType }: FiltersProps) => (
+  <>
+    <select
+      aria-label="Database"
+      value={database.number}
+      onChange={({ currentTarget }) => location.assign(linkToKey(Number(currentTarget.value)))}
+    >
+      {DATABASES.map((number) => (
+        <option value={number}>{`DB ${number}${cluster ? ` (${count(cluster.databases[number])})` : ""}`}</option>
+      ))}
+    </select>
+    <select aria-label="Type of keys" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
+      <option value="">All types</option>
+      {TYPES.map((one) => (
+        <option>{one}</option>
+      ))}
+    </select>
+  </>
+);
 
 interface KeyListProps extends Pick<KeysProps, "selected"> {
   readonly database: number;
@@ -141,8 +191,13 @@ function KeyList({ database, rows, selected, isLoading }: KeyListProps) {
   );
 }
 
-function NewKeyDialog({ database, refresh, onClose }: Pick<KeysProps, "database" | "refresh"> & { onClose(): void }) {
-  const [type, setType] = useState("string");
+function NewKeyDialog({
+  database,
+  refresh,
+  types,
+  onClose,
+}: Pick<KeysProps, "database" | "refresh"> & { readonly types: readonly string[]; onClose(): void }) {
+  const [type, setType] = useState(types[0] as string);
   const form = useMemo(() => newKeyForm(type), [type]);
   const save = async (values: readonly Uint8Array[]): Promise<void> => {
     const key = values[0] as Uint8Array;
@@ -155,7 +210,7 @@ function NewKeyDialog({ database, refresh, onClose }: Pick<KeysProps, "database"
       <label>
         Type
         <select aria-label="Type" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
-          {TYPES.map((one) => (
+          {types.map((one) => (
             <option>{one}</option>
           ))}
         </select>

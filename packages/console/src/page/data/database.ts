@@ -74,17 +74,36 @@ export interface Pages<Row> extends Loaded<Page<Row>> {
   readonly number: number;
   readonly onPrevious: (() => void) | undefined;
   readonly onNext: (() => void) | undefined;
+  /** Defined while a search shows its progress. */
+  readonly onStop: (() => void) | undefined;
 }
 
-/** Shows one page at a time. A new `first` returns to the first page, and a new `version` reads the page again. */
-export function usePages<Row>(database: Database, first: ReadPage<Row>, version: number): Pages<Row> {
+/**
+ * Shows one page at a time. A new `first` returns to the first page, and a new `version` reads the page again. With
+ * `showsProgress`, a search goes on until its page is full or the user stops it.
+ */
+export function usePages<Row>(
+  database: Database,
+  first: ReadPage<Row>,
+  version: number,
+  showsProgress = false,
+): Pages<Row> {
   const [visited, setVisited] = useState([first]);
   const trail = visited[0] === first ? visited : [first];
   const read = trail.at(-1) as ReadPage<Row>;
-  const loaded = useLoad((signal) => read(abortable(database, signal)), [read, version]);
+  const stop = useMemo(() => new AbortController(), [read, version]);
+  const [progress, setProgress] = useState<{ readonly stop: AbortController; readonly page: Page<Row> }>();
+  const onProgress = (page: Page<Row>): boolean => {
+    setProgress({ stop, page });
+    return !stop.signal.aborted;
+  };
+  const loaded = useLoad((signal) => read(abortable(database, signal), showsProgress ? onProgress : undefined), [stop]);
+  const partial = loaded.isLoading && progress?.stop === stop ? progress.page : undefined;
   const next = loaded.isLoading ? undefined : loaded.value?.next;
   return {
     ...loaded,
+    ...(partial && { value: partial, error: undefined }),
+    onStop: partial && (() => stop.abort()),
     number: trail.length,
     onPrevious: trail.length > 1 ? () => setVisited(trail.slice(0, -1)) : undefined,
     onNext: next && (() => setVisited([...trail, next])),

@@ -6,11 +6,13 @@ import type { Change } from "../../model/commands.ts";
 import { counted, duration, size } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { describeKey, ttlForm } from "../../model/keys.ts";
+import { offersOf } from "../../model/permissions.ts";
 import { Dialog } from "../common/dialog.tsx";
-import { linkToKey, useLoad } from "../common/hooks.ts";
+import { linkToKey, useLoad, useSignedIn } from "../common/hooks.ts";
 import { Empty, Failure } from "../common/parts.tsx";
 import type { Database } from "./database.ts";
 import { FormDialog } from "./form-dialog.tsx";
+import { Groups } from "./groups.tsx";
 import { CollectionValue, type Editor, LongText, StringValue } from "./values.tsx";
 
 interface Props {
@@ -29,9 +31,16 @@ type Asked = { readonly title: string } & (
 
 export function KeyView({ database, name, version, refresh }: Props) {
   const key = useMemo(() => unescaped(name), [name]);
-  const { value: facts, error } = useLoad(() => describeKey(database, key), [version]);
+  const { node } = useSignedIn();
+  const { value, error } = useLoad(
+    () => Promise.all([describeKey(database, key), node.allowedCommands(key)]),
+    [version],
+  );
+  const [facts, allowed = []] = value ?? [];
+  const offers = offersOf(allowed, facts?.type, facts?.length);
   const [asked, setAsked] = useState<Asked>();
   const editor: Editor = {
+    offers,
     edit: (title, form) => setAsked({ title, form }),
     remove: (title, what, change) => setAsked({ title, what, change }),
     show: (title, parts) => setAsked({ title, parts }),
@@ -54,12 +63,16 @@ export function KeyView({ database, name, version, refresh }: Props) {
             Refresh
           </button>
           {exists && [
-            <button type="button" onClick={() => editor.edit("Set the TTL", ttlForm(key, facts))}>
-              Set TTL
-            </button>,
-            <button type="button" onClick={remove}>
-              Delete key
-            </button>,
+            offers.setTtl && (
+              <button type="button" onClick={() => editor.edit("Set the TTL", ttlForm(key, facts))}>
+                Set TTL
+              </button>
+            ),
+            offers.deleteKey && (
+              <button type="button" onClick={remove}>
+                Delete key
+              </button>
+            ),
           ]}
         </div>
       </header>
@@ -75,6 +88,7 @@ export function KeyView({ database, name, version, refresh }: Props) {
         </p>
       )}
       {facts?.type === "string" && <StringValue {...common} length={facts.length} />}
+      {facts?.type === "stream" && <Groups {...common} />}
       {collection && <CollectionValue key={facts?.type} {...common} collection={collection} />}
       {asked && <AskedDialog asked={asked} apply={apply} onClose={close} />}
     </section>

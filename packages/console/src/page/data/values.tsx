@@ -5,12 +5,14 @@ import type { Change, ReadPage } from "../../model/commands.ts";
 import { count } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { STRING_PAGE_BYTES, stringPages } from "../../model/keys.ts";
+import type { Offers } from "../../model/permissions.ts";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
 import { type Database, useDatabase, usePages } from "./database.ts";
 import { Search } from "./search.tsx";
 
 /** Opens the dialogs that change the key, or show a whole element. */
 export interface Editor {
+  readonly offers: Offers;
   edit(title: string, form: Form): void;
   remove(title: string, what: string, change: Change): void;
   show(title: string, parts: readonly (readonly [label: string, bytes: Uint8Array])[]): void;
@@ -34,7 +36,7 @@ export function StringValue({ database, keyBytes, version, editor, length }: Pro
     <>
       <div class="filters">
         {isLong && <Search label="Start at byte" onSearch={setStart} />}
-        {part && (
+        {part && editor.offers.edit && (
           <button type="button" onClick={() => editor.edit("Edit the value", part.edit)}>
             Edit
           </button>
@@ -72,7 +74,11 @@ export function CollectionValue({
 }: Props & { collection: Collection }) {
   const searches = Object.entries(collection.searches);
   const [{ used, text }, setSearch] = useState({ used: 0, text: "" });
-  const first = useMemo(() => searches[used]?.[1](keyBytes, unescaped(text)) as ReadPage<Element>, [used, text]);
+  const [isDescending, setDescending] = useState(false);
+  const first = useMemo(
+    () => searches[used]?.[1](keyBytes, unescaped(text), isDescending) as ReadPage<Element>,
+    [used, text, isDescending],
+  );
   // A page that is too large ends its connection, so the elements do not share one with the list of keys.
   const pages = usePages(useDatabase(database.number), first, version);
   const [one, many] = collection.element;
@@ -87,9 +93,17 @@ export function CollectionValue({
             onSearch={(typed) => setSearch({ used: typed === "" ? 0 : at, text: typed })}
           />
         ))}
-        <button type="button" onClick={() => editor.edit(`New ${one}`, collection.add(keyBytes))}>
-          Add {one}
-        </button>
+        {collection.isOrdered && (
+          <label class="check">
+            <input type="checkbox" checked={isDescending} onChange={() => setDescending(!isDescending)} />
+            Descending
+          </label>
+        )}
+        {editor.offers.add && (
+          <button type="button" onClick={() => editor.edit(`New ${one}`, collection.add(keyBytes))}>
+            Add {one}
+          </button>
+        )}
       </div>
       <Failure error={pages.error} />
       {rows.length > 0 && (
@@ -157,8 +171,8 @@ function Row({ element: { cells, edit, remove }, collection, editor, isFirst, is
       <td class="actions">
         {parts.some(([, { length }]) => length > PREVIEW_BYTES) &&
           button("Show", () => editor.show(`The whole ${one}`, parts))}
-        {edit && button("Edit", () => editor.edit(`Edit ${one} ${name}`, edit))}
-        {button("Delete", () => editor.remove(`Delete this ${one}?`, texts.join("  "), remove))}
+        {edit && editor.offers.edit && button("Edit", () => editor.edit(`Edit ${one} ${name}`, edit))}
+        {editor.offers.remove && button("Delete", () => editor.remove(`Delete this ${one}?`, texts.join("  "), remove))}
       </td>
     </tr>
   );

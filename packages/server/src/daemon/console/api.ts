@@ -29,6 +29,8 @@ export interface NodeDetails {
   readonly version: string;
   readonly uptimeMs: number;
   readonly clients: number;
+  readonly cpuPercent: number | undefined;
+  readonly residentBytes: number | undefined;
   readonly diskFreeBytes: number | undefined;
 }
 
@@ -52,6 +54,12 @@ export interface CollectedReports<T extends Topic> {
   readonly reports: readonly { readonly node: string; readonly report: Reports[T] }[];
   /** The names of the nodes whose reports are missing. */
   readonly missing: readonly string[];
+}
+
+/** The route `permissions`. */
+export interface Permissions {
+  /** The commands for changing a key that the user may run. */
+  readonly commands: readonly string[];
 }
 
 /** The route `plan`. */

@@ -29,8 +29,15 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
     } else if (typeof reply === "string") noReplyReasons.set(id, reasons[reply]);
     else {
       reports.set(id, reply);
-      const { version, uptimeMs, clients, numbers, groups } = reply;
-      details[id] = { version, uptimeMs, clients, diskFreeBytes: numbers["disk_free_bytes"] };
+      const { version, uptimeMs, clients, cpuPercent, residentBytes, numbers, groups } = reply;
+      details[id] = {
+        version,
+        uptimeMs,
+        clients,
+        cpuPercent,
+        residentBytes,
+        diskFreeBytes: numbers["disk_free_bytes"],
+      };
       for (const group of groups) if (group.role === Role.leader) keys[group.group] = group.keys;
     }
   }

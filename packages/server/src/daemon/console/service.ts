@@ -1,4 +1,4 @@
-import { commandsOf, denialOf, type User } from "../../core/execution/acl/index.ts";
+import { commandsOf, denialOf, mayRunOnKey, type User } from "../../core/execution/acl/index.ts";
 import type { CommandSpec } from "../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
@@ -16,13 +16,18 @@ import { EVENT_KINDS, isEventKind } from "../../core/service/event-log/index.ts"
 import { userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
 import { type EventCollector } from "../event-log/index.ts";
-import type { ClusterView, CollectedReports, EventsView, PlanCheck, Session } from "./api.ts";
+import type { ClusterView, CollectedReports, EventsView, Permissions, PlanCheck, Session } from "./api.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 import type { ReportCollector } from "./report-collector.ts";
 
 /** Every user may run HELLO, so checking it only authenticates. */
 const HELLO = commandsOf("hello")?.[0] as CommandSpec;
 const EVENTS = commandsOf("sherd.events")?.[0] as CommandSpec;
+/** The commands with which the page changes keys. */
+const CHANGING =
+  "watch multi exec unlink expire set setrange hset hsetex hdel rpush lset lrem sadd srem zadd zrem xadd xdel"
+    .split(" ")
+    .flatMap((name) => commandsOf(name) ?? []);
 /** The number of events that the page gets each time it asks. */
 const EVENTS_SHOWN_MAX = 500;
 
@@ -77,6 +82,7 @@ export class NodeConsole implements ConsoleService {
       const admitted = this.admitToCommands(request);
       return admitted instanceof Refused ? admitted : {};
     }
+    if (route === "permissions") return this.#permissions(request);
     if (route === "plan") return this.#plan(request, query);
     if (route === "events") return this.#events(request, query.get("kind") || undefined);
     if (!isTopic(route)) return new Refused(404, "The console has no such route.");
@@ -127,6 +133,14 @@ export class NodeConsole implements ConsoleService {
     if (noEvents !== undefined) refusals.events = noEvents;
     const node = this.#nameOf(this.#node.id);
     return { user: user.name, node, version: this.#connections.serverInfo.version, refusals, eventKinds: EVENT_KINDS };
+  }
+
+  /** ACL DRYRUN would tell the same, but only administrators may run it. */
+  #permissions(request: ConsoleRequest): Refused | Permissions {
+    const user = this.#admit(request, HELLO, "data");
+    if (user instanceof Refused) return user;
+    const key = request.key && Buffer.from(request.key, "base64").toString("latin1");
+    return { commands: CHANGING.filter((spec) => mayRunOnKey(user, spec, key)).map(({ name }) => name) };
   }
 
   #plan(request: ConsoleRequest, query: URLSearchParams): Refused | PlanCheck {

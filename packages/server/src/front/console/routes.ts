@@ -118,6 +118,7 @@ function requestOf({ headers, socket }: IncomingMessage, authorization: string |
     // A resumed TLS session counts as authorized even if it began without a certificate.
     hasCertificate: authorized === true && (socket as TLSSocket).getPeerX509Certificate() !== undefined,
     authorization,
+    key: headers["sherd-key"]?.toString(),
   };
 }
 

@@ -2,6 +2,8 @@ import type { User } from "../../core/execution/acl/index.ts";
 import type { Visitor } from "../../core/service/console/index.ts";
 
 export interface ConsoleRequest extends Visitor {
+  /** The key that the request is about, in base64. It is not in the URL, which proxies log. */
+  readonly key?: string | undefined;
   readonly port: number;
   /** The credentials, in the form of a basic `Authorization` header. Undefined means the default user. */
   readonly authorization: string | undefined;

@@ -49,6 +49,15 @@ export function denialOf(
   return undefined;
 }
 
+/** Whether the user may run the command with this first key, given as latin1. Without one, with some key. */
+export function mayRunOnKey({ commands, keys }: User, spec: CommandSpec, key: string | undefined): boolean {
+  if (!commands.has(spec)) return false;
+  if (keys === undefined || spec.keyUses.length === 0) return true;
+  const use = useOf(spec, [], 0);
+  if (key !== undefined) return mayUse(keys, key, use);
+  return keys.some(({ read, write }) => (read || !use.read) && (write || !use.write));
+}
+
 function deniedKey(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,

@@ -18,6 +18,9 @@ export interface StatusReport extends NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly clients: number;
+  /** 100 is one core. Nodes before 0.4.0 report neither this nor their memory. */
+  readonly cpuPercent?: number | undefined;
+  readonly residentBytes?: number;
   readonly usage?: readonly ShardUsage[] | undefined;
 }
 
@@ -88,6 +91,7 @@ export class Reporter {
   readonly #sources: ReportSources;
   #usage: { readonly atMs: number; readonly shards: readonly ShardUsage[] } | undefined;
   #isMeasuring = false;
+  #cpu: { readonly atMs: number; readonly seconds: number; readonly percent: number | undefined } | undefined;
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
@@ -133,8 +137,23 @@ export class Reporter {
       version: connections.serverInfo.version,
       uptimeMs: connections.serverInfo.uptimeMs(),
       clients: connections.size,
+      cpuPercent: this.#cpuPercent(),
+      residentBytes: connections.serverInfo.memory().residentBytes,
       usage: usageAgeMs() <= USAGE_AGE_MS_MAX ? this.#usage?.shards : undefined,
     };
+  }
+
+  /** Returns the average between the last two readings, unless nobody has asked for a while. */
+  #cpuPercent(): number | undefined {
+    const { serverInfo } = this.#sources.connections;
+    const [before, atMs] = [this.#cpu, serverInfo.uptimeMs()];
+    if (before !== undefined && atMs - before.atMs < USAGE_INTERVAL_MS) return before.percent;
+    const { userSeconds, systemSeconds } = serverInfo.cpu();
+    const seconds = userSeconds + systemSeconds;
+    const isRecent = before !== undefined && atMs - before.atMs <= USAGE_AGE_MS_MAX;
+    const percent = isRecent ? (100 * 1_000 * (seconds - before.seconds)) / (atMs - before.atMs) : undefined;
+    this.#cpu = { atMs, seconds, percent };
+    return percent;
   }
 
   #slowCommands(): SlowRow[] {
