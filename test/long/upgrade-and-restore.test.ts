@@ -42,14 +42,16 @@ test("the last release is upgraded under load, and the backups from before and a
   expect(Object.keys(before.contents).length).toBeGreaterThan(20);
 
   const counters = new Counters(cluster);
+  const at = ["--http-port", `${cluster.firstNode.httpPort}`];
   for (const name of cluster.names) {
     await counters.through(cluster.names.find((other) => other !== name) as string);
     await cluster.process(name).signal(name === "node-2" ? "SIGKILL" : "SIGTERM");
     upgraded.add(name);
     await cluster.start(name);
+    expect(await sherd("wait", "--ready", ...at)).toMatchObject({ code: 0 });
     await counters.more(BETWEEN);
   }
-  const finish = await sherd("cluster", "upgrade", "--finish", "--http-port", `${cluster.firstNode.httpPort}`);
+  const finish = await sherd("cluster", "upgrade", "--finish", ...at);
   expect(finish).toMatchObject({ code: 0, output: expect.stringMatching(/Format level \d+ is enabled/) });
   await counters.more(BETWEEN);
   await counters.stop();

@@ -22,6 +22,8 @@ interface UpgradeOptions extends StatusOptions {
 const POLL_MS = 200;
 /** The upgrade has two steps. Each step waits for the nodes to exchange their state, which they do once a second. */
 const FINISH_MS_MAX = 30_000;
+/** After the last restart of an upgrade, leaderships move back to that node, and each group briefly has no leader. */
+const ELECTION_MS_MAX = 10_000;
 const LATER = "The upgrade continues in the background; `sherd cluster upgrade` shows its progress.";
 
 export function register(program: Command): void {
@@ -80,8 +82,13 @@ const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
 async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {
   const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
   if (node === undefined) return "no reachable node runs this version of sherd: start it on all nodes";
-  const reply = await sendClusterCommand(node, options, ["FINISH-UPGRADE", ...options.without]);
-  return "refusal" in reply ? reply.refusal : undefined;
+  const untilMs = performance.now() + ELECTION_MS_MAX;
+  for (;;) {
+    const reply = await sendClusterCommand(node, options, ["FINISH-UPGRADE", ...options.without]);
+    if (!("refusal" in reply)) return undefined;
+    if (!reply.refusal.includes("has no leader") || performance.now() >= untilMs) return reply.refusal;
+    await sleep(POLL_MS);
+  }
 }
 
 function describe(status: ClusterStatus): string {
