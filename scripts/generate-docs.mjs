@@ -127,8 +127,6 @@ export function errorsPage(catalogue) {
     "",
     "## Error replies",
     "",
-    "A cluster divides its keys among *shards*. Each shard is a Raft group, with a replica on each of several nodes.",
-    "",
     "Commands return the same errors as in Redis. In addition, these replies report the state of the cluster:",
     "",
     "| reply | meaning | what to do |",
