@@ -14,7 +14,10 @@ async function call(node, ...args) {
 for (const isFirst of [true, false]) {
   const error = await new Promise((onFatal) => {
     // The node dies before it replies. The second attempt may fail before `startNode` has resolved.
-    startNode({ ...options, onFatal }).then((node) => isFirst && call(node, "APPEND", "a", "x").catch(() => {}), onFatal);
+    startNode({ ...options, onFatal }).then(
+      (node) => isFirst && call(node, "APPEND", "a", "x").catch(() => {}),
+      onFatal,
+    );
   });
   console.log(error.code);
 }
