@@ -75,6 +75,12 @@ function rangeAround(key: string): { from: number; to: number } {
   return { from: at - 3, to: at + 3 };
 }
 
+/** A node sends a SORT to the coordinator if its patterns have no hash tag, as all patterns here. */
+const derivesKeys = ({ spec, args }: Parsed): boolean =>
+  [...(spec.commandsIn?.(args) ?? [{ spec, args }])].some(
+    (one) => (one.spec.derivedKeysIn?.(one.args).length ?? 0) > 0,
+  );
+
 function compare(steps: readonly Step[], hasOneSeed: boolean): void {
   const cluster = new TestCluster(5, (shard) => (hasOneSeed ? 1 : shard));
   const reference = new TestShard(groupId(1), () => groupId(1), cluster.clock, 1);
@@ -91,7 +97,11 @@ function compare(steps: readonly Step[], hasOneSeed: boolean): void {
     const { spec, slot: at, args } = parsed;
     const shard = cluster.shardOf(at);
     open += 1;
-    if (isDirect && keysOf(spec, args).every((key) => cluster.shardOf(slotOfKey(key)) === shard)) {
+    if (
+      isDirect &&
+      !derivesKeys(parsed) &&
+      keysOf(spec, args).every((key) => cluster.shardOf(slotOfKey(key)) === shard)
+    ) {
       const reply = spec.flags.includes("write") ? shard.apply(spec.opcode, at, args) : shard.read(spec, at, args);
       if (reply !== undefined && !needsCoordinator(reply)) return check(parsed, reply);
     }
