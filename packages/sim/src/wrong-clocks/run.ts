@@ -1,5 +1,6 @@
 import { META_GROUP } from "sherd/core/base";
 import { PREPARE } from "sherd/core/execution/state-machine";
+import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
@@ -38,7 +39,7 @@ class Run {
   #isOver = false;
   #requests = 0;
 
-  constructor(world: World, { nodes, shards, engine, sabotage }: Options) {
+  constructor(world: World, { seed, nodes, shards, engine, sabotage }: Options) {
     this.#world = world;
     this.#random = world.random.stream(WRONG_CLOCKS);
     this.#timeline = new Timeline(world);
@@ -46,6 +47,8 @@ class Run {
       nodes,
       shards,
       sabotage,
+      // Frequent comparisons keep flushing the memtable, which would hide mistakes with keys that are only there.
+      ...(seed % 2n === 1n && { comparison: COMPARISON_LIMITS }),
       engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
       network: {
         latencyMs: [0.1, 5],
