@@ -43,7 +43,9 @@ export class EventListener extends PushClient {
     this.#sinceMs = Number.POSITIVE_INFINITY;
   }
 
-  protected onPush([, , channel, message]: readonly Reply[]): void {
+  protected onPush([kind, , channel, message]: readonly Reply[]): void {
+    // Tracking is on for a moment during the setup, and a change of the node's links then invalidates all keys.
+    if (!this.#isSubscribed && textOf(kind) === "invalidate") return;
     const [key, event] = [textOf(channel).slice(CHANNEL.length), textOf(message)];
     if (event === "keymiss") return;
     const heard = this.#heard.get(key) ?? { new: 0, incrby: 0 };
