@@ -127,6 +127,7 @@ class LostQuorumRun {
     const loss = this.#recover(this.#loseNodes());
     const recoveredMs = world.nowMs;
     for (const host of this.#hosts) host.heal();
+    this.#cluster.network.heal();
     this.#until("writes after the recovery", () => clients.areServedSince(recoveredMs, SERVED_WRITES));
     this.#isMoving = false;
     clients.stop();
