@@ -99,7 +99,7 @@ export const bugs: readonly Bug[] = [
     what: "the effect of SWAPDB is lost at a restart",
     make: () => swapsForgotten,
     profile: "crashes",
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "log-early",
@@ -163,7 +163,7 @@ export const bugs: readonly Bug[] = [
     what: "the WAL drops entries that the store has not flushed",
     make: () => truncatedBeforeFlush,
     profile: "crashes",
-    foundBySeed: 10n,
+    foundBySeed: 12n,
   },
   {
     name: "truncated-before-sstable",
@@ -335,7 +335,7 @@ export const bugs: readonly Bug[] = [
     what: "the script cache belongs to the process instead of the shard",
     make: () => scriptsNotReplicated,
     profile: "crashes",
-    foundBySeed: 4n,
+    foundBySeed: 5n,
   },
   {
     name: "keys-in-memory",
@@ -460,7 +460,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 33n,
+    foundBySeed: 34n,
   },
   {
     name: "version-of-entry",

@@ -56,6 +56,6 @@ export const clockBugs: readonly Bug[] = [
     name: "late-prepare-raises-time",
     what: "a delayed prepare raises log time again after it has been lowered",
     make: () => patched(TimeGuard, () => ({ isBatchAhead: () => false })),
-    foundBySeed: 4n,
+    foundBySeed: 6n,
   },
 ].map((bug) => ({ ...bug, profile: WRONG_CLOCKS }));

@@ -112,7 +112,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 4n,
+    foundBySeed: 7n,
   },
   {
     name: "absent-key-unwatched",
@@ -227,14 +227,14 @@ export const crossShardBugs: readonly Bug[] = [
     what: "writes have no pipeline id, so a pipelined write overtakes one that was escalated to the coordinator",
     make: () => pipelineIdsDropped,
     ...MIXED,
-    foundBySeed: 3n,
+    foundBySeed: 7n,
   },
   {
     name: "prepare-keeps-log-time",
     what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
     make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
     ...MIXED,
-    foundBySeed: 20n,
+    foundBySeed: 23n,
   },
   {
     name: "read-not-confirmed",

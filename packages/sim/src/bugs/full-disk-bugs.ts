@@ -14,6 +14,6 @@ export const fullDiskBugs: readonly Bug[] = [
       })),
     profile: "full-disks",
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
 ];

@@ -49,7 +49,7 @@ export const functionBugs: readonly Bug[] = [
       })),
     ...DEPLOYMENTS,
     profile: "moves",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "fcall-ignores-prepared",

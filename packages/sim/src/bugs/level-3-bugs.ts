@@ -77,7 +77,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 27n,
+    foundBySeed: 42n,
   },
   {
     name: "staged-parts-not-stored",

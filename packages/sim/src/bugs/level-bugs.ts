@@ -42,7 +42,7 @@ export const levelBugs: readonly Bug[] = [
     make: () => coordinatorAhead,
     profile: "upgrade",
     commandNames: ["set", "multi"],
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "level-of-node",

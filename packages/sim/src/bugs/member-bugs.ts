@@ -205,7 +205,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a node restarts from the bootstrap plan instead of its newest cluster map",
     make: () => mapForgotten,
     profile: "members",
-    foundBySeed: 1n,
+    foundBySeed: 5n,
   },
   {
     name: "corruption-hidden",

@@ -90,14 +90,14 @@ export const moveBugs: readonly Bug[] = [
     what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
     make: () => currentMapAsked,
     ...MOVES,
-    foundBySeed: 9n,
+    foundBySeed: 29n,
   },
   {
     name: "import-survives-flush",
     what: "FLUSHDB or SWAPDB at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
-    foundBySeed: 12n,
+    foundBySeed: 17n,
   },
   {
     name: "move-reorders-pipeline",
@@ -111,7 +111,7 @@ export const moveBugs: readonly Bug[] = [
     what: "a shard serves the slots that it has given away to nodes whose map is outdated",
     make: () => patched(SlotOwnership, () => ({ excludes: () => false })),
     ...MOVES,
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "watch-uses-shard-epoch",

@@ -41,7 +41,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "batch-not-invalidated",
@@ -62,7 +62,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "network",
-    foundBySeed: 5n,
+    foundBySeed: 7n,
   },
   {
     name: "every-replica-notifies",

@@ -38,7 +38,8 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a recovery discards a prepared cross-shard batch although it was committed",
     make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
-    foundBySeed: 38n,
+    scenario: "missed finish",
+    foundBySeed: 1n,
   },
   {
     name: "recovery-forgets-earlier-commits",
@@ -84,6 +85,6 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    foundBySeed: 17n,
+    foundBySeed: 23n,
   },
 ];

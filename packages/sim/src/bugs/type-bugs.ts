@@ -57,7 +57,7 @@ export const typeBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["sort", "sort", "mset"],
     startsNew: true,
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "pfadd-in-memory",

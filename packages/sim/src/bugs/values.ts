@@ -26,7 +26,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => copyReusesId,
     profile: "crashes",
     commandNames: ["rpush", "copy"],
-    foundBySeed: 1n,
+    foundBySeed: 4n,
   },
   {
     name: "pages-leaked",
@@ -68,7 +68,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 22n,
+    foundBySeed: 25n,
   },
   {
     name: "restore-by-local-clock",
@@ -102,7 +102,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    foundBySeed: 27n,
+    foundBySeed: 31n,
   },
   {
     name: "value-version-kept",
