@@ -69,6 +69,7 @@ export class Cluster {
   /** Hosts that are off and unknown to the cluster. */
   readonly spares: readonly SimHost[];
   readonly recorder: Recorder;
+  readonly elections: readonly number[];
   readonly handovers: Handovers;
 
   constructor(world: World, options: ClusterOptions) {
@@ -83,6 +84,7 @@ export class Cluster {
     );
     this.recorder = new Recorder(world);
     const agreement = new Agreement(world, (slot) => shardOf(this.plan, slot), options.sizes);
+    this.elections = agreement.elections;
     this.handovers = agreement.handovers;
     // The nodes share one engine, because each engine reserves memory. Runs must not share it: compiling a script reads
     // the clock, so the scripts that an earlier run has left in the cache would change this one.

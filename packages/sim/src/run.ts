@@ -387,7 +387,7 @@ class Run {
       checkAborts(
         this.#recorder.of(key),
         (watched, ...span) => this.#cluster.handovers.hasMoved(slotOf(watched), ...span),
-        !this.#profile.isFaultFree,
+        (since, until) => !this.#profile.isFaultFree || this.#cluster.elections.some((at) => at >= since && at < until),
       );
       checkStaleReads(key, this.#recorder.of(key), this.#recorder.staleReadsOf(key));
       const verdict = checkKey(this.#recorder.of(key));

@@ -40,6 +40,8 @@ interface NodeReport {
 export class Agreement {
   readonly #world: World;
   readonly handovers: Handovers;
+  /** The moments at which leaders were elected. Leaderships are transferred even without faults. */
+  readonly elections: number[] = [];
   readonly #leaders: Map<string, NodeReport> = new Map();
   readonly #entries: Map<string, NodeReport> = new Map();
   readonly #effects: Map<string, NodeReport> = new Map();
@@ -66,6 +68,7 @@ export class Agreement {
   }
 
   leads(group: GroupId, term: Term, by: string): void {
+    this.elections.push(this.#world.lastMoment);
     this.#agree(this.#leaders, "at most one leader per term", `group ${group}, term ${term}`, { by, what: by });
   }
 

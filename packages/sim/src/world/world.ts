@@ -31,6 +31,10 @@ export class World {
     return this.#events;
   }
 
+  get lastMoment(): number {
+    return this.#moments;
+  }
+
   /** Advances the logical clock, which orders the clients' observations even at the same virtual time. */
   moment(): number {
     this.#moments += 1;
