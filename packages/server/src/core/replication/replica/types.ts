@@ -70,7 +70,7 @@ export interface Request {
   /**
    * Reports that this read was delayed or retried, so that the client's later requests may have run before it. It may
    * be called any number of times before `complete`. Senders that keep their reads in order implement it. So do senders
-   * of changes to the meta group, for whom it means that another attempt may have taken effect.
+   * of changes to the meta group. To them it means that another attempt may have taken effect.
    */
   retried?(): void;
   /** The client no longer waits for the reply, so a read is postponed instead of run. */
