@@ -130,6 +130,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     sizes: {
       largeRequests: FITS_FRAMES,
       ...drawn.sizes,
+      store: { ...drawn.sizes.store, ...kind.store },
       replies: drawReplyLimits(random.stream("large replies")),
       moves: drawMoveLimits(random.stream("move limits")),
       ...(random.stream("eager leaders").chance(kind.eagerLeaders ?? 0) && { traffic: EAGER_LEADERS }),

@@ -1,3 +1,4 @@
+import type { StoreOptions } from "sherd/core/storage/store";
 import {
   ADDRESS_FAULTS,
   CLOCK_FAULTS,
@@ -36,6 +37,8 @@ export interface ProfileKind {
   readonly upgradesFrom?: number;
   /** All limits of a node are tiny. */
   readonly tight?: true;
+  /** Options of the store that replace the drawn ones. */
+  readonly store?: Partial<StoreOptions>;
   /** The disks of a majority may be corrupted. */
   readonly beyondBudget?: true;
   /** The share of runs with the workloads over several shards. Defaults to a third. */
@@ -148,6 +151,15 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.5,
     tight: true,
+  },
+  "key-index": {
+    what: "restarts after which the key index is loaded slot by slot on demand, with a tiny cache and moves of slots",
+    faults: [...PROCESS_FAULTS, "shutdown", "transfer leader"],
+    share: 0.8,
+    network: "good",
+    leveldb: 0.5,
+    moves: 0.3,
+    store: { keyIndexStartBytesMax: 0, keyIndexLookupsMin: 1, cacheBytesMax: 1_024, flushAgeMs: 200 },
   },
   repeats: {
     what: "clients that retry in their own sessions, with crashes and unreliable links",

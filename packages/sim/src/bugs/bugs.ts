@@ -10,6 +10,7 @@ import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
+import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
@@ -441,6 +442,7 @@ export const bugs: readonly Bug[] = [
   },
   ...sessionBugs,
   ...blockingReadBugs,
+  ...keyIndexBugs,
   ...crossShardBugs,
   ...overlapBugs,
   ...fullDiskBugs,

@@ -67,7 +67,7 @@ export class WorkingStore {
     const clocks = { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 };
     const env = new SimEnv(world, process, clocks, this.random.stream(`env ${world.nowMs}`));
     process.run(() => {
-      openStore(env, this.#engine(process), { cacheBytesMax: 10_000 }, (store) => {
+      openStore(env, this.#engine(process), { cacheBytesMax: 10_000, fingerprintSeeds: [1, 2, 3, 4] }, (store) => {
         env.pass = () => store.runIteration();
         this.#store = store;
         env.requestIteration();

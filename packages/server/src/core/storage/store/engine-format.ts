@@ -223,11 +223,6 @@ export class RowCodec {
     return this.#env.checksum(value.subarray(0, end), seed) === stored;
   }
 
-  /** Returns true if the row of a key has an expiry. The row's checksum must have been verified. */
-  hasExpiry(value: Uint8Array): boolean {
-    return ((value[1] as number) & FLAG_EXPIRES) !== 0;
-  }
-
   /** Decodes the row of a key or page, or returns undefined if it is corrupt. The payload is a view of `value`. */
   readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
     return this.isValid(key, value) ? decodeRow(value) : undefined;

@@ -3,12 +3,13 @@ import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
 import { fillStoredKey, KEY_HEADER_BYTES, type RowCodec } from "./engine-format.ts";
+import type { KeyIndexLoader } from "./key-index-loader.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
-import type { BlockingReadPolicy, FetchBudget, FetchPriority, Pins, RowToFetch } from "./types.ts";
+import type { BlockingReadPolicy, FetchBudget, FetchPriority, Pins, Row, RowToFetch } from "./types.ts";
 
 /**
  * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
@@ -155,6 +156,7 @@ export class Fetches {
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #rows: MemoryRows;
+  readonly #keyIndexLoader: KeyIndexLoader;
   /** The present limit of the row cache. */
   cacheBytesMax: number;
   readonly #bytesOverMax: number;
@@ -181,12 +183,14 @@ export class Fetches {
     engine: Engine,
     codec: RowCodec,
     rows: MemoryRows,
+    keyIndexLoader: KeyIndexLoader,
     limits: { readonly cacheBytesMax: number; readonly bytesOverMax: number; readonly readBytes: number },
   ) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
     this.#rows = rows;
+    this.#keyIndexLoader = keyIndexLoader;
     this.cacheBytesMax = limits.cacheBytesMax;
     this.#bytesOverMax = limits.bytesOverMax;
     this.#readBytes = limits.readBytes;
@@ -236,7 +240,7 @@ export class Fetches {
     if (row === undefined) return false;
     this.misses += 1;
     this.#rows.currentKey.set(name);
-    this.#rows.load(keyIndex, slot, row, withValue);
+    this.#cache(keyIndex, slot, row, withValue);
     return true;
   }
 
@@ -405,8 +409,14 @@ export class Fetches {
     }
     this.#rows.currentKey.setText(request.key);
     // If the row changed during the read, the row in memory is newer than the engine's.
-    if (!this.#rows.load(keyIndex, slot, row ?? null, withValue))
+    if (!this.#cache(keyIndex, slot, row ?? null, withValue))
       coverageProbe("store: row changed while it was fetched");
+  }
+
+  /** Calls `MemoryRows.load`, and counts the lookup if it found nothing, or a row that a write can replace unread. */
+  #cache(keyIndex: KeyIndex, slot: Slot, row: Row | null, withValue: boolean): boolean {
+    if (row === null || (!withValue && row.expiresAtMs === 0)) this.#keyIndexLoader.countLookup(keyIndex, slot);
+    return this.#rows.load(keyIndex, slot, row, withValue);
   }
 }
 

@@ -30,8 +30,8 @@
  * - Rows are deleted by a command, or because their prefix is recorded as garbage. They are never deleted because they
  *   look orphaned.
  * - An in-memory key index knows every key, even if its row is only in the engine. Looking up a missing key, or
- *   overwriting a key without a TTL, therefore reads nothing. There are two exceptions: while the index is still being
- *   loaded after a start, and when it has reached its size limit.
+ *   overwriting a key without a TTL, therefore reads nothing. There are two exceptions: in slots that have not been
+ *   loaded since the start (`key-index-loader.ts`), and when the index has reached its size limit.
  * - The time to open the store does not depend on the number of keys.
  *
  * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A

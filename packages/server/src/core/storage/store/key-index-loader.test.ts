@@ -1,12 +1,31 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { groupId } from "../../base/index.ts";
-import type { IncomingSnapshot, Keyspace, Pins } from "./index.ts";
+import { groupId, index, latin1Bytes } from "../../base/index.ts";
+import type { IncomingSnapshot, Keyspace, Pins, StoreOptions } from "./index.ts";
+import { KEY_INDEX_LOOKUPS_MIN } from "./limits.ts";
+import { ColdRecords } from "./rows/cold-records.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
 import { chunksOf, flush, makeKeyspace, peek, put, read } from "./testing/steps.ts";
-import { slotOf, World } from "./testing/world.ts";
+import { row, slotOf, World } from "./testing/world.ts";
 
-const keysOf = (prefix: string, count: number): Record<string, string> =>
-  Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, "v"]));
+const keysOf = (prefix: string, count: number, value = "v"): Record<string, string> =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, value]));
+
+/** Reads keys that do not exist. */
+function miss(world: World, keyspace: Keyspace, prefix: string, count: number): void {
+  read(world, keyspace, ...Object.keys(keysOf(`${prefix} missing `, count)));
+  world.elapse(100);
+}
+
+/** Restarts a store whose cache holds nothing. By default, it loads no database at the start. */
+function restartWith(keys: Record<string, string>, options: Partial<StoreOptions> = {}) {
+  const before = new World();
+  put(makeKeyspace(before), 1, keys);
+  flush(before);
+  const world = before.crash();
+  const store = world.open(1, world.engine, { keyIndexStartBytesMax: 0, ...options });
+  world.elapse(100);
+  return { world, store, keyspace: store.keyspaces[0] as Keyspace };
+}
 
 test("a key that was evicted while the key index was full is found, even if the index has capacity before the scan ends", () => {
   const before = new World();
@@ -16,8 +35,6 @@ test("a key that was evicted while the key index was full is found, even if the 
   const world = before.crash();
   const store = world.open(1, world.engine);
   const [keyspace] = store.keyspaces as [Keyspace];
-  // The index is not loaded a second time, which would hide a key that it has lost.
-  vi.spyOn(MemoryRows.prototype, "keyIndexHalfEmpty", "get").mockReturnValue(false);
   onTestFinished(() => void vi.restoreAllMocks());
   let pins: Pins | undefined;
   keyspace.fetch([{ slot: slotOf("d7"), key: "d7" }], (arrived) => {
@@ -26,6 +43,7 @@ test("a key that was evicted while the key index was full is found, even if the 
   const isPassed = (): boolean => peek(keyspace, "d") === null;
   while (!isPassed() && world.step());
   expect([isPassed(), peek(keyspace, "d7"), peek(keyspace, "b")]).toEqual([true, "v", undefined]);
+  vi.spyOn(ColdRecords.prototype, "hasFree", "get").mockReturnValue(false);
   const isFull = vi.spyOn(MemoryRows.prototype, "keyIndexFull", "get").mockReturnValue(true);
   pins?.release();
   store.runIteration();
@@ -59,7 +77,7 @@ test("keys that were left out of a full key index are loaded when it has capacit
   world.elapse(1_000);
   expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, undefined]);
   world.done((done) => store.dropKeyspace(other, done));
-  world.elapse(1_000);
+  miss(world, keyspace, "d", KEY_INDEX_LOOKUPS_MIN);
   expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, null]);
   expect(read(world, keyspace, "d")).toEqual(["v"]);
 });
@@ -74,4 +92,75 @@ test("the key index scan does not start before its delay", () => {
   expect(peek(keyspace, "d")).toBe(undefined);
   world.elapse(2_000);
   expect(peek(keyspace, "d")).toBe(null);
+});
+
+test("a start loads databases only as long as they fit into its limit together", () => {
+  const keys = { ...keysOf("d", 100, "v".repeat(1_000)), ...keysOf("@d", 100, "v".repeat(1_000)) };
+  const loadedWith = (keyIndexStartBytesMax: number): string[] => {
+    const { keyspace } = restartWith(keys, { keyIndexStartBytesMax });
+    return ["d", "@d"].filter((key) => peek(keyspace, key) === null);
+  };
+  expect([50_000, 150_000, 250_000].map(loadedWith)).toEqual([[], ["d"], ["d", "@d"]]);
+});
+
+test("a slot is loaded by itself, after a number of lookups that grows with its size", () => {
+  const { world, keyspace } = restartWith({ ...keysOf("a", 100, "v".repeat(8_000)), b0: "v", c0: "v", d0: "v" });
+  const loaded = (): string[] => ["a", "b", "c", "d"].filter((key) => peek(keyspace, key) === null);
+  miss(world, keyspace, "a", 90);
+  miss(world, keyspace, "b", KEY_INDEX_LOOKUPS_MIN - 1);
+  expect(loaded()).toEqual([]);
+  miss(world, keyspace, "bb", 1);
+  expect(loaded()).toEqual(["b"]);
+  miss(world, keyspace, "aa", 30);
+  expect(loaded()).toEqual(["a", "b"]);
+  expect(read(world, keyspace, "a99", "b0", "c0", "d0")).toEqual(["v".repeat(8_000), "v", "v", "v"]);
+});
+
+test.each([false, true])("existing keys load their slot only if their values are not needed (%s)", (metadataOnly) => {
+  const keys = keysOf("d", 100);
+  const { world, keyspace } = restartWith(keys);
+  const rows = Object.keys(keys).map((key) => ({ slot: slotOf(key), key, metadataOnly }));
+  world.get<Pins>((done) => keyspace.fetch(rows, done)).release();
+  world.elapse(100);
+  expect(peek(keyspace, "d")).toBe(metadataOnly ? null : undefined);
+});
+
+test("a loaded key must be read before a write only if it has an expiry", () => {
+  const before = new World();
+  const written = makeKeyspace(before);
+  put(written, 1, { d0: "v" });
+  written.put(slotOf("d1"), latin1Bytes("d1"), row("v", 2, 5_000));
+  written.setAppliedIndex(index(2));
+  flush(before);
+  const world = before.crash();
+  const [keyspace] = world.open().keyspaces as [Keyspace];
+  world.elapse(100);
+  expect(["d0", "d1"].map((key) => keyspace.expiryOf(slotOf(key), latin1Bytes(key)))).toEqual([0, undefined]);
+});
+
+test("a key that is deleted and flushed during the scan of its slot stays deleted", () => {
+  const { world, keyspace } = restartWith(keysOf("d", 10));
+  const snapshot = world.engine.snapshot();
+  const paused: (() => void)[] = [];
+  vi.spyOn(world.engine, "snapshot").mockReturnValue({
+    ...snapshot,
+    range: (options, done) => void paused.push(() => snapshot.range(options, done)),
+  });
+  miss(world, keyspace, "d", KEY_INDEX_LOOKUPS_MIN);
+  put(keyspace, 2, { d7: null });
+  flush(world);
+  world.elapse(100);
+  for (const resume of paused) resume();
+  world.runUntilIdle();
+  expect(["d", "d6", "d7"].map((key) => peek(keyspace, key))).toEqual([null, undefined, null]);
+});
+
+test("a slot that does not fit is not scanned again, and the loaded slots stay complete", () => {
+  const { world, store, keyspace } = restartWith(keysOf("d", 100_000), { keyIndexBytesMax: 3_000_000 });
+  miss(world, keyspace, "a", KEY_INDEX_LOOKUPS_MIN);
+  miss(world, keyspace, "d", 500);
+  expect(store.stats.keyIndexBytes).toBeGreaterThan(2_500_000);
+  const snapshot = vi.spyOn(world.engine, "snapshot");
+  miss(world, keyspace, "dd", 500);
+  expect([peek(keyspace, "a"), peek(keyspace, "d"), snapshot.mock.calls.length]).toEqual([null, undefined, 0]);
 });

@@ -1,156 +1,195 @@
 import { coverageProbe, SLOT_COUNT, type Slot } from "../../base/index.ts";
-import type { Engine, EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
-import { KEY_HEADER_BYTES, keySlot, RowClass, readExpiry, rowKey, slotlessStart } from "./engine-format.ts";
-import type { MemoryDatabase } from "./memory-database.ts";
+import type { Engine, EngineSnapshot, Env, KeyBounds, RangeResult } from "../../env/index.ts";
+import { KEY_HEADER_BYTES, keySlot, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import { successor } from "./range-reader.ts";
+import { READ_LIMITS, RangeReader } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
+import type { StoreOptions } from "./types.ts";
 
-/** The number of keys in one engine read. Adding them to the key index takes about a millisecond. */
-const SCAN_KEYS_PER_READ = 1_000;
-const SCAN_BYTES_PER_READ = 1024 * 1024;
+/** One lookup in the engine is taken to cost as much as a scan of this many uncompressed bytes. */
+const SCAN_BYTES_PER_LOOKUP = 8 * 1024;
 
-interface Scan {
-  readonly keyIndex: KeyIndex;
-  readonly snapshot: EngineSnapshot;
+/** The engine lookups in one slot that a complete index would have avoided. */
+interface Demand {
+  lookups: number;
+  /** The slot is queued when `lookups` reaches this number. */
+  queueAt: number;
 }
 
-/** The number of ticks between checks for incomplete key indexes. */
-const RESCAN_CHECK_TICKS = 20;
+/** A request to load the slots `[from, end)`: either one slot with its `demand`, or a whole database. */
+interface Load {
+  readonly keyIndex: KeyIndex;
+  readonly from: number;
+  readonly end: number;
+  readonly demand?: Demand;
+}
+
+interface Scan extends Load {
+  readonly snapshot: EngineSnapshot;
+  readonly reader: RangeReader;
+}
 
 /**
- * Loads the key indexes from the engine in the background, one database at a time. Once an index is complete, a lookup
- * of a missing key no longer reads the engine.
+ * Loads the key indexes from the engine in the background. The engine stores keys next to their values, so a scan reads
+ * both, and must be worth that cost:
+ * - After a start, whole databases are loaded as long as they fit into KEY_INDEX_START_BYTES_MAX together.
+ * - Any other slot is loaded once its avoidable lookups have cost about as much as its scan will.
  *
- * The loader scans the key expiry index first and then all keys, because each entry of the key index must say whether
- * its key has a TTL. It scans an engine snapshot while writes continue. A key that was written meanwhile already has a
- * newer entry, which the loader leaves alone. A key that was deleted meanwhile keeps a tombstone
- * (`KeyIndex.isLoading`).
+ * The loader scans an engine snapshot while writes continue. A key that was written meanwhile already has a newer
+ * entry, which the loader leaves alone. A key that was deleted meanwhile keeps a tombstone (`KeyIndex.isLoading`).
  */
 export class KeyIndexLoader {
   readonly #engine: Engine;
   readonly #env: Env;
+  readonly #codec: RowCodec;
   readonly #rows: MemoryRows;
-  readonly #waiting: { readonly keyspace: MemoryKeyspace; readonly database: MemoryDatabase }[] = [];
-  #scan: Scan | undefined;
-  #nextRead: (() => void) | undefined;
-  #stopped = false;
-  #ticks = 0;
+  readonly #keyspaces: () => readonly MemoryKeyspace[];
   readonly #beginsMs: number;
+  readonly #lookupsMin: number;
+  readonly #demands: WeakMap<KeyIndex, Map<number, Demand>> = new WeakMap();
+  /** Holds each database and each of its slots at most once. */
+  readonly #waiting: Load[] = [];
+  #startBytesLeft: number;
+  #scan: Scan | undefined;
+  #isReading = false;
+  #stopped = false;
 
-  constructor(env: Env, engine: Engine, rows: MemoryRows, afterMs: number) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, rows: MemoryRows, keyspaces: () => readonly MemoryKeyspace[], options: StoreOptions) {
     this.#env = env;
-    this.#beginsMs = env.monotonicMs() + afterMs;
     this.#engine = engine;
+    this.#codec = codec;
     this.#rows = rows;
+    this.#keyspaces = keyspaces;
+    this.#beginsMs = env.monotonicMs() + (options.keyIndexLoadAfterMs ?? 0);
+    this.#lookupsMin = options.keyIndexLookupsMin ?? KEY_INDEX_LOOKUPS_MIN;
+    this.#startBytesLeft = options.keyIndexStartBytesMax ?? KEY_INDEX_START_BYTES_MAX;
   }
 
-  add(keyspace: MemoryKeyspace, database: MemoryDatabase): void {
-    this.#waiting.push({ keyspace, database });
+  /** Queues a database, which is loaded if it is small. */
+  add(keyIndex: KeyIndex): void {
+    if (!keyIndex.hasAllKeys(0, SLOT_COUNT)) this.#waiting.push({ keyIndex, from: 0, end: SLOT_COUNT });
   }
 
-  /**
-   * Resumes queued scans. Also queues the indexes that omitted keys at the size limit, once half of the limit is free.
-   */
-  tick(keyspaces: readonly MemoryKeyspace[]): void {
-    if (this.#scan !== undefined) return;
-    this.#ticks += 1;
-    if (this.#waiting.length === 0 && this.#ticks % RESCAN_CHECK_TICKS === 0 && this.#rows.keyIndexHalfEmpty) {
-      for (const keyspace of keyspaces) {
-        if (keyspace.lifecycle.state !== "live") continue;
-        for (const database of keyspace.databases.all)
-          if (database.keyIndex.hasOmittedKeys) this.add(keyspace, database);
-      }
+  /** Counts an engine lookup whose result a complete index would have known. */
+  countLookup(keyIndex: KeyIndex, slot: Slot): void {
+    if (keyIndex.isPageIndex || keyIndex.isComplete(slot) || this.#rows.keyIndexNearlyFull) return;
+    let demands = this.#demands.get(keyIndex);
+    if (demands === undefined) {
+      demands = new Map();
+      this.#demands.set(keyIndex, demands);
     }
-    if (this.#waiting.length > 0) this.#env.requestIteration();
+    let demand = demands.get(slot);
+    if (demand === undefined) {
+      demand = { lookups: 0, queueAt: this.#lookupsMin };
+      demands.set(slot, demand);
+    }
+    demand.lookups += 1;
+    if (demand.lookups === demand.queueAt) this.#waiting.push({ keyIndex, from: slot, end: slot + 1, demand });
+  }
+
+  tick(): void {
+    if (this.#scan === undefined && this.#waiting.length > 0) this.#env.requestIteration();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#scan?.snapshot.close();
-    this.#scan = undefined;
-    this.#nextRead = undefined;
+    if (this.#scan !== undefined) this.#close(this.#scan);
   }
 
-  /** Starts at most one engine read per event-loop iteration. */
+  /** Starts at most one engine request per event-loop iteration. */
   runIteration(): void {
-    if (this.#stopped) return;
-    if (this.#scan === undefined) this.#startNextScan();
-    const next = this.#nextRead;
-    this.#nextRead = undefined;
-    next?.();
+    if (this.#stopped || this.#isReading) return;
+    const scan = this.#scan;
+    if (scan !== undefined) scan.reader.next(this.#await((result) => this.#addKeys(scan, result)));
+    else if (this.#waiting.length > 0 && this.#env.monotonicMs() >= this.#beginsMs)
+      this.#begin(this.#waiting.shift() as Load);
   }
 
-  #startNextScan(): void {
-    const next = this.#waiting[0];
-    if (next === undefined || this.#env.monotonicMs() < this.#beginsMs) return;
-    this.#waiting.shift();
-    const { keyIndex } = next.database;
-    // Skip a keyspace that no longer serves, and a database that was cleared meanwhile.
-    if (next.keyspace.lifecycle.state !== "live" || keyIndex.completeBelowSlot === SLOT_COUNT)
-      return this.#env.requestIteration();
-    keyIndex.isLoading = true;
-    keyIndex.hasOmittedKeys = false;
-    this.#scan = { keyIndex, snapshot: this.#engine.snapshot() };
-    const from = slotlessStart(keyIndex.prefix, RowClass.expiry);
-    this.#nextRead = () => this.#readExpiries(from);
-  }
-
-  #readExpiries(from: Uint8Array): void {
-    const scan = this.#scan as Scan;
-    const { keyIndex } = scan;
-    const to = slotlessStart(keyIndex.prefix, RowClass.expiry + 1);
-    this.#read(scan, from, to, ({ rows, complete }) => {
-      for (const [key] of rows) {
-        const expiry = readExpiry(key);
-        if (expiry === undefined) continue;
-        this.#rows.currentKey.setText(expiry.key);
-        this.#rows.addCold(keyIndex, expiry.slot, true);
-      }
-      const last = rows.at(-1);
-      const primary = rowKey(keyIndex.prefix, 0 as Slot, RowClass.primary, "");
-      this.#nextRead = () =>
-        complete || last === undefined ? this.#readKeys(primary) : this.#readExpiries(successor(last[0]));
-    });
-  }
-
-  #readKeys(from: Uint8Array): void {
-    const scan = this.#scan as Scan;
-    const { keyIndex } = scan;
-    const to = rowKey(keyIndex.prefix, (SLOT_COUNT - 1) as Slot, (RowClass.primary + 1) as RowClass, "");
-    this.#read(scan, from, to, ({ rows, complete }) => {
-      let slot = 0;
-      for (const [key] of rows) {
-        slot = keySlot(key);
-        this.#rows.currentKey.set(key.subarray(KEY_HEADER_BYTES));
-        this.#rows.addCold(keyIndex, slot, false);
-      }
-      // The key index has reached its size limit.
-      if (!keyIndex.isLoading) return this.#finish(scan, 0);
-      const last = rows.at(-1);
-      if (complete || last === undefined) return this.#finish(scan, SLOT_COUNT);
-      keyIndex.completeBelowSlot = slot;
-      this.#nextRead = () => this.#readKeys(successor(last[0]));
-    });
-  }
-
-  #read(scan: Scan, from: Uint8Array, to: Uint8Array, take: (result: RangeResult) => void): void {
-    const limits = { rowsMax: SCAN_KEYS_PER_READ, bytesMax: SCAN_BYTES_PER_READ, values: false };
-    scan.snapshot.range({ from, to, ...limits }, (result) => {
-      if (this.#scan !== scan) return;
-      // Corruption only stops the scan. The first fetch of an affected row reports it.
-      if (!scan.keyIndex.isLoading || result.corruption !== undefined) this.#finish(scan, 0);
-      else take(result);
+  /** Returns the callback for an engine request, and pauses the loader until it is called. */
+  #await<Result>(take: (result: Result) => void): (result: Result) => void {
+    this.#isReading = true;
+    return (result) => {
+      this.#isReading = false;
+      if (this.#stopped) return;
+      take(result);
       this.#env.requestIteration();
-    });
+    };
   }
 
-  #finish({ keyIndex, snapshot }: Scan, knownBelow: number): void {
-    coverageProbe("store: key index scan finished");
-    if (knownBelow > 0) keyIndex.completeBelowSlot = knownBelow;
-    keyIndex.isLoading = false;
+  #begin(load: Load): void {
+    const { keyIndex, from, end } = load;
+    if (!this.#isLive(keyIndex) || keyIndex.hasAllKeys(from, end) || this.#rows.keyIndexNearlyFull) {
+      this.#forgetDemand(load);
+      return this.#env.requestIteration();
+    }
+    keyIndex.beginLoading(from, end);
+    const bounds = boundsOf(load);
+    const snapshot = this.#engine.snapshot();
+    const scan = { ...load, snapshot, reader: new RangeReader(snapshot, { ...bounds, ...READ_LIMITS }) };
+    this.#scan = scan;
+    const onSize = ([bytes]: readonly number[]): void => {
+      if (!this.#admit(load, bytes as number)) this.#close(scan);
+    };
+    this.#engine.rangeSizes([bounds], this.#await(onSize));
+  }
+
+  /** Returns false if the keyspace no longer serves, or the database was cleared. */
+  #isLive(keyIndex: KeyIndex): boolean {
+    return this.#keyspaces().some(
+      ({ lifecycle, databases }) => lifecycle.state === "live" && databases.all.some((database) => database.keyIndex === keyIndex),
+    );
+  }
+
+  /** Decides whether a scan of this many bytes goes ahead. */
+  #admit({ demand }: Load, bytes: number): boolean {
+    if (demand !== undefined) {
+      const lookupsNeeded = Math.ceil(bytes / SCAN_BYTES_PER_LOOKUP);
+      if (demand.lookups >= lookupsNeeded) return true;
+      // The margin keeps a growing slot from being measured after every few lookups.
+      demand.queueAt = lookupsNeeded + this.#lookupsMin;
+      return false;
+    }
+    if (bytes > this.#startBytesLeft) return false;
+    this.#startBytesLeft -= bytes;
+    return true;
+  }
+
+  #addKeys(scan: Scan, { rows, complete, corruption }: RangeResult): void {
+    const { keyIndex, end } = scan;
+    // Corruption only stops the scan. The first fetch of an affected row reports it.
+    if (!keyIndex.isLoading(end - 1) || corruption !== undefined) return this.#finish(scan);
+    let slot = scan.from;
+    for (const [key, value] of rows) {
+      if (this.#rows.keyIndexNearlyFull) return this.#finish(scan);
+      slot = keySlot(key);
+      this.#rows.currentKey.set(key, KEY_HEADER_BYTES);
+      this.#rows.addCold(keyIndex, slot, this.#codec.readRow(key, value));
+    }
+    keyIndex.markLoadedBelow(complete ? end : slot);
+    if (complete) this.#finish(scan);
+  }
+
+  #finish(scan: Scan): void {
+    coverageProbe(scan.demand === undefined ? "store: key index scan finished" : "store: key index scan of one slot");
+    this.#forgetDemand(scan);
+    this.#close(scan);
+  }
+
+  /** If the slot stays incomplete or becomes so again, new lookups must pay for its next scan. */
+  #forgetDemand({ keyIndex, from, demand }: Load): void {
+    if (demand !== undefined) this.#demands.get(keyIndex)?.delete(from);
+  }
+
+  #close({ keyIndex, snapshot }: Scan): void {
+    keyIndex.endLoading();
     snapshot.close();
     this.#scan = undefined;
   }
 }
+
+const boundsOf = ({ keyIndex: { prefix }, from, end }: Load): KeyBounds => ({
+  from: rowKey(prefix, from as Slot, RowClass.primary, ""),
+  to: rowKey(prefix, (end - 1) as Slot, (RowClass.primary + 1) as RowClass, ""),
+});

@@ -1,4 +1,4 @@
-import { assert, coverageProbe, type GroupId, type PrefixId, type ReplicaId, SLOT_COUNT } from "../../base/index.ts";
+import { assert, coverageProbe, type GroupId, type PrefixId, type ReplicaId } from "../../base/index.ts";
 import type { RowCodec } from "./engine-format.ts";
 import type { Fetches } from "./fetches.ts";
 import { freeze } from "./freeze.ts";
@@ -99,10 +99,7 @@ export class Keyspaces {
     coverageProbe("store: keyspace replaced by a snapshot");
     if (received.lifecycle.state === "incoming") received.lifecycle.state = "live";
     // If the node restarted during the transfer, the key index lacks the keys of the earlier chunks, so load them.
-    for (const database of received.databases.all) {
-      const { completeBelowSlot, hasOmittedKeys } = database.keyIndex;
-      if (completeBelowSlot < SLOT_COUNT && !hasOmittedKeys) keyIndexLoader.add(received, database);
-    }
+    for (const database of received.databases.all) keyIndexLoader.add(database.keyIndex);
     this.add(received);
     if (old.lifecycle.state === "dropped") return;
     this.#remove(old);

@@ -15,10 +15,14 @@ export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
 /** The number of most recent write batches whose markers must be present when the store opens (`write-queue.ts`). */
 export const BATCH_MARKERS_KEPT = 4_096;
 /**
- * The size limit of a node's key index. A key that is not in memory takes 13 to 24 bytes, so this is enough for about
- * 100 million keys. Beyond the limit, the store reads the engine for every key that the index lacks.
+ * The size limit of a node's key index. A key that is not in memory takes 29 to 40 bytes, so this is enough for about
+ * 50 million keys. Beyond the limit, the store reads the engine for every key that the index lacks.
  */
 export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
+/** A start scans at most this many uncompressed bytes to load key indexes. Other slots are loaded on demand. */
+export const KEY_INDEX_START_BYTES_MAX: number = 128 * MIB;
+/** However small a slot is, it is loaded on demand only after this many lookups, because each scan has a fixed cost. */
+export const KEY_INDEX_LOOKUPS_MIN = 16;
 export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
 /**
  * The largest possible chunk of a snapshot. A row is added as long as the chunk is below SNAPSHOT_CHUNK_BYTES, so the

@@ -210,9 +210,9 @@ export class MemoryDatabase implements Database {
   // --- rows of an incoming snapshot, which go straight to the engine
 
   /** Adds a key to the key index without caching its row. */
-  addSnapshotKey(slot: Slot, key: string, hasExpiry: boolean): void {
+  addSnapshotKey(slot: Slot, key: string, row: RowMetadata | undefined): void {
     this.#rows.currentKey.setText(key);
-    this.#rows.addCold(this.#keyIndex, slot, hasExpiry);
+    this.#rows.addCold(this.#keyIndex, slot, row);
   }
 
   /**
@@ -221,7 +221,7 @@ export class MemoryDatabase implements Database {
    * unlike the index of keys, it is never rebuilt from the engine.
    */
   addSnapshotPage(): void {
-    this.#pageIndex.completeBelowSlot = 0;
+    this.#pageIndex.markIncomplete();
   }
 
   // --- flushing and clearing

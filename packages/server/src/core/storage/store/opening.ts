@@ -32,7 +32,7 @@ function addKeyspaces(parts: StoreParts, [record, ...others]: readonly PrefixRec
   readSystemRows(parts.engine, parts.codec, record.prefix, (stored) => {
     restoreSystemRows(keyspace, record, stored);
     parts.keyspaces.add(keyspace);
-    parts.keyIndexLoader.add(keyspace, keyspace.databases.zero);
+    parts.keyIndexLoader.add(keyspace.databases.zero.keyIndex);
     addKeyspaces(parts, others, done);
   });
 }
@@ -55,7 +55,7 @@ function restoreSystemRows(
 /** Adds a database other than 0 to the keyspace of its replica. */
 function addOtherDatabase(parts: StoreParts, { prefix, group, replica, database }: PrefixRecord): void {
   const keyspace = parts.keyspaces.all.find((other) => other.group === group && other.replica === replica);
-  if (keyspace !== undefined) return parts.keyIndexLoader.add(keyspace, keyspace.databases.add(database, prefix));
+  if (keyspace !== undefined) return parts.keyIndexLoader.add(keyspace.databases.add(database, prefix).keyIndex);
   const detail = `Database ${database} of group ${group} (key prefix ${prefix}) exists, but database 0 is missing.`;
   parts.env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
 }

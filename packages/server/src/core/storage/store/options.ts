@@ -1,3 +1,5 @@
+import type { SipHashSeeds } from "./rows/siphash.ts";
+
 export interface StoreOptions {
   /** The size of the row cache, including its overhead. Pinned rows can exceed it. See `Store.limitCache`. */
   readonly cacheBytesMax: number;
@@ -19,6 +21,11 @@ export interface StoreOptions {
    * for the engine with the replay of the write-ahead log. Defaults to 0.
    */
   readonly keyIndexLoadAfterMs?: number;
+  /** These two default to KEY_INDEX_START_BYTES_MAX and KEY_INDEX_LOOKUPS_MIN. */
+  readonly keyIndexStartBytesMax?: number;
+  readonly keyIndexLookupsMin?: number;
+  /** The seeds of the key index's fingerprints. They are random, except in the simulator. */
+  readonly fingerprintSeeds?: SipHashSeeds;
   /** The size, in 32-bit words, of the blocks of memory that hold rows. Tests use small blocks. */
   readonly blockWords?: number;
   /** For tests: overwrites a block as soon as it may be reused, so that a remaining view of it shows wrong bytes. */

@@ -32,7 +32,7 @@ export interface StoreParts {
   // --- reading from the engine
   /** Reads rows into the cache after a cache miss. */
   readonly fetches: Fetches;
-  /** Loads the set of existing keys after a start. */
+  /** Loads the set of existing keys, where that saves lookups. */
   readonly keyIndexLoader: KeyIndexLoader;
   /** Lists keys in order, for commands such as SCAN. */
   readonly keyScanner: KeyScanner;
@@ -64,18 +64,19 @@ export function createParts(
 ): StoreParts {
   const rows = new MemoryRows({
     seeds: [env.random32(), env.random32()],
+    fingerprintSeeds: options.fingerprintSeeds ?? [env.random32(), env.random32(), env.random32(), env.random32()],
     smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
     keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
     spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
     overwritesFreedBlocks: options.overwritesFreedBlocks === true,
     ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
   });
-  const fetches = new Fetches(env, engine, codec, rows, {
+  const keyIndexLoader: KeyIndexLoader = new KeyIndexLoader(env, engine, codec, rows, () => keyspaces.all, options);
+  const fetches = new Fetches(env, engine, codec, rows, keyIndexLoader, {
     cacheBytesMax: options.cacheBytesMax,
     bytesOverMax: options.fetchedBytesMax ?? FETCHED_BYTES_MAX,
     readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
   });
-  const keyIndexLoader = new KeyIndexLoader(env, engine, rows, options.keyIndexLoadAfterMs ?? 0);
   const writes = new WriteQueue(env, engine, codec, metadata.lastBatchNumber);
   const gc = new PrefixGc(env, engine, codec, writes);
   const prefixes = new Prefixes(codec, gc, metadata.nextPrefix);

@@ -1,7 +1,7 @@
 import { assert, ByteReader, coverageProbe, type Index, latin1, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
-  fillPrefixId,
+  decodeRow, fillPrefixId,
   KEY_HEADER_BYTES,
   keyClass,
   keySlot,
@@ -279,7 +279,7 @@ class ChunkJob implements WriteJob {
     const value = this.#rows.take(valueBytes);
     if (!this.#codec.isValid(key, value)) return false;
     if (keyClass(key) === RowClass.primary) {
-      this.#database.addSnapshotKey(keySlot(key), latin1(key.subarray(KEY_HEADER_BYTES)), this.#codec.hasExpiry(value));
+      this.#database.addSnapshotKey(keySlot(key), latin1(key.subarray(KEY_HEADER_BYTES)), decodeRow(value));
     }
     if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
     batch.put(key, value);

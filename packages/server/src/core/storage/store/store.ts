@@ -84,7 +84,7 @@ class NodeStore implements Store {
       this.#parts;
     gc.tick();
     incomingSnapshots.tick();
-    keyIndexLoader.tick(keyspaces.all);
+    keyIndexLoader.tick();
     rows.frequencies.tick(env.monotonicMs());
     if (!pausedCompactions.isEmpty)
       writes.addCallback(() => pausedCompactions.resolve([...keyspaces.all, ...incomingSnapshots.keyspaces]));

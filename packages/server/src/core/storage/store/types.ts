@@ -262,7 +262,7 @@ export interface Keyspace {
    *
    * After `done`, the caller must check its rows, and fetch again if one is missing. That can happen in three cases:
    * - The row was overwritten meanwhile, and its new version, which is not pinned, was evicted.
-   * - The key does not exist, and the key index is too full to remember that.
+   * - The key does not exist, and the key index is incomplete in its slot.
    * - `budget` was used up, after which the fetch starts no further engine read.
    */
   fetch(rows: readonly RowToFetch[], done: (pins: Pins) => void, priority?: FetchPriority, budget?: FetchBudget): void;

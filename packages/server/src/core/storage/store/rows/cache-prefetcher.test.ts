@@ -9,7 +9,7 @@ const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uin
 
 test("exactly the rows that lookups will find are prefetched", () => {
   const rows = new MemoryRows({
-    seeds: [1, 2],
+    seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6],
     smallValueBytesMax: 4_096,
     keyIndexBytesMax: 2 ** 30,
     blockWords: 1_024,
@@ -20,7 +20,7 @@ test("exactly the rows that lookups will find are prefetched", () => {
   const slotOf = (key: number): number => (key < 3_000 ? 0 : key % 4);
   for (let key = 0; key < 3_100; key += 1) {
     rows.currentKey.setText(`${key}`);
-    if (slotOf(key) === 2) rows.addCold(keyIndex, 2, false);
+    if (slotOf(key) === 2) rows.addCold(keyIndex, 2, undefined);
     else if (slotOf(key) < 2) rows.put(keyIndex, slotOf(key), ROW);
   }
   const touch = vi.spyOn(BlockPool.prototype, "touch");

@@ -188,15 +188,10 @@ export class Evictor {
   }
 
   /** Removes a tombstone that has been flushed. While the key index is being loaded, a cold entry takes its place. */
-  #dropTombstone(
-    { table, isLoading, completeBelowSlot }: KeyIndex,
-    entry: number,
-    words: Int32Array,
-    at: number,
-  ): void {
-    const slot = slotIn(words[at + Word.flags] as number);
-    if (isLoading && slot >= completeBelowSlot) {
-      table.words[entry + 1] = this.#fingerprintOf(words, at) | REMOVED;
+  #dropTombstone(keyIndex: KeyIndex, entry: number, words: Int32Array, at: number): void {
+    const { table } = keyIndex;
+    if (keyIndex.isLoading(slotIn(words[at + Word.flags] as number))) {
+      table.words[entry + 1] = this.#addColdRecord(keyIndex, words, at, REMOVED);
     } else {
       table.remove(partitionAt(words, at), entry);
     }
@@ -208,17 +203,17 @@ export class Evictor {
     const { words } = block;
     if (((words[at + Word.flags] as number) & Flag.external) !== 0) {
       table.words[entry + 1] = this.#arena.copyMetadata(block, at);
-    } else if (this.#keyIndexHasCapacity()) {
-      table.words[entry + 1] = this.#fingerprintOf(words, at) | (expiryAt(words, at) === 0 ? 0 : HAS_EXPIRY);
+    } else if (keyIndex.coldRecords.hasFree || this.#keyIndexHasCapacity()) {
+      table.words[entry + 1] = this.#addColdRecord(keyIndex, words, at, expiryAt(words, at) === 0 ? 0 : HAS_EXPIRY);
     } else {
       table.remove(partitionAt(words, at), entry);
       keyIndex.markIncomplete();
     }
   }
 
-  #fingerprintOf(words: Int32Array, at: number): number {
+  #addColdRecord({ coldRecords }: KeyIndex, words: Int32Array, at: number, flags: number): number {
     this.#key.setWords(words, at + HEADER_WORDS, keyBytesAt(words, at));
-    return this.#key.fingerprint;
+    return coldRecords.add(this.#key, words[at + Word.length] as number, flags);
   }
 
   /**

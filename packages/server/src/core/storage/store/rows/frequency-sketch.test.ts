@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FrequencySketch } from "./frequency-sketch.ts";
 import { KeyHash } from "./key-hash.ts";
 
-const hash = new KeyHash(1, 2);
+const hash = new KeyHash(1, 2, [3, 4, 5, 6]);
 const tagOf = (key: string): number => {
   hash.setText(key);
   return hash.hashCode;

@@ -2,11 +2,11 @@
  * An entry of a `KeyTable` has two words: the key's hash code, and a value. There are two kinds of entries:
  * - If the key's row is in memory, the value is the row's address, which is positive. A lookup compares its key with
  *   the key in that row.
- * - If the row is only in the engine, the entry is *cold*. Its value is negative, and has 29 further bits of the key's
- *   hash (the fingerprint) and two flags.
+ * - If the row is only in the engine, the entry is *cold*. Its value is negative, and has two flags and a reference to
+ *   a record (`cold-records.ts`).
  *
- * A cold entry does not store its key. It identifies the key by its partition (`KeyHash.partitionOf`), its hash code
- * and its fingerprint. Two keys that agree in all three would be confused. docs/inside/store.md gives the chance.
+ * A cold entry does not store its key. It identifies the key by 134 bits of two independently seeded hashes: 8 in its
+ * partition (`KeyHash.partitionOf`), 30 in its hash code, and 96 of the fingerprint in its record.
  */
 
 /** A flag of a cold entry: the row in the engine has an expiry. */

@@ -1,4 +1,5 @@
 import { KEY_BYTES_MAX } from "../../../base/index.ts";
+import { SipHash, type SipHashSeeds } from "./siphash.ts";
 
 /** The number of hash bits that take part in choosing a key's partition. */
 export const PARTITION_BITS = 8;
@@ -25,14 +26,11 @@ export class KeyHash {
   partitionBits = 0;
   readonly #seed0: number;
   readonly #seed1: number;
-  /** The state of the hash function, from which `fingerprint` derives further bits on demand. */
-  #v0 = 0;
-  #v1 = 0;
-  #v2 = 0;
-  #v3 = 0;
-  #fingerprint = 0;
+  readonly #sipHash: SipHash;
+  #hasFingerprint = false;
 
-  constructor(seed0: number, seed1: number) {
+  constructor(seed0: number, seed1: number, fingerprintSeeds: SipHashSeeds) {
+    this.#sipHash = new SipHash(fingerprintSeeds);
     this.#seed0 = seed0 | 0;
     this.#seed1 = seed1 | 0;
   }
@@ -98,10 +96,11 @@ export class KeyHash {
     return slot ^ this.partitionBits;
   }
 
-  /** 29 further bits of the hash, as a negative number whose two low bits are free for flags. */
-  get fingerprint(): number {
-    if (this.#fingerprint === 0) this.#fingerprint = (this.#nextOutput() | 0x8000_0000) & ~3;
-    return this.#fingerprint;
+  /** A second, slower hash of 128 bits. Only cold entries need it, so it is computed on demand. */
+  get fingerprint(): Int32Array {
+    if (!this.#hasFingerprint) this.#sipHash.hash(this.words, this.length);
+    this.#hasFingerprint = true;
+    return this.#sipHash.result;
   }
 
   #hash(length: number): void {
@@ -127,23 +126,7 @@ export class KeyHash {
       v2 = (v2 << 16) | (v2 >>> 16);
       v0 ^= word;
     }
-    this.length = length;
-    this.#fingerprint = 0;
-    this.#v0 = v0;
-    this.#v1 = v1;
-    this.#v2 = v2 ^ 0xee;
-    this.#v3 = v3;
-    this.hashCode = (this.#nextOutput() & ~3) | 1;
-    // The output is `v1 ^ v3`. The other half of the state is mixed equally well, and costs no further rounds.
-    this.partitionBits = (this.#v0 ^ this.#v2) & PARTITION_MASK;
-  }
-
-  /** Runs the finalization rounds and returns the next 32 bits of the hash. */
-  #nextOutput(): number {
-    let v0 = this.#v0;
-    let v1 = this.#v1;
-    let v2 = this.#v2;
-    let v3 = this.#v3;
+    v2 ^= 0xee;
     for (let round = 0; round < 3; round += 1) {
       v0 = (v0 + v1) | 0;
       v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;
@@ -156,10 +139,10 @@ export class KeyHash {
       v1 = ((v1 << 13) | (v1 >>> 19)) ^ v2;
       v2 = (v2 << 16) | (v2 >>> 16);
     }
-    this.#v0 = v0;
-    this.#v1 = v1 ^ 0xdd;
-    this.#v2 = v2;
-    this.#v3 = v3;
-    return v1 ^ v3;
+    this.length = length;
+    this.#hasFingerprint = false;
+    this.hashCode = ((v1 ^ v3) & ~3) | 1;
+    // The output is `v1 ^ v3`. The other half of the state is mixed equally well, and costs no further rounds.
+    this.partitionBits = (v0 ^ v2) & PARTITION_MASK;
   }
 }

@@ -87,7 +87,7 @@ class Walk {
   #questions: Question[] = [];
   #flush: { readonly frozen: FrozenRows; readonly expected: Map<World, Map<string, Row | undefined>> } | undefined;
   #changed: Map<World, Set<string>> = new Map();
-  #scan: { readonly world: World; readonly keys: string[]; readonly hasExpiry: ReadonlySet<string> } | undefined;
+  #scan: { readonly world: World; readonly keys: string[]; readonly stored: ReadonlyMap<string, Row> } | undefined;
   #version = 0;
   readonly met: Record<string, number> = {};
 
@@ -96,7 +96,7 @@ class Walk {
     this.#settings = settings;
     this.rows = new MemoryRows({
       overwritesFreedBlocks: true,
-      seeds: [this.#random(2 ** 31), this.#random(2 ** 31)],
+      seeds: [this.#random(2 ** 31), this.#random(2 ** 31)], fingerprintSeeds: [3, 4, 5, 6],
       smallValueBytesMax: 100,
       keyIndexBytesMax: settings.keyIndexBytesMax,
       blockWords: settings.blockWords,
@@ -149,6 +149,8 @@ class Walk {
     if (end === undefined) return this.#ask(world, key);
     const before = truth.get(key);
     if (end !== (before === undefined ? -1 : before.expiresAtMs)) expect(end).toBe(before?.expiresAtMs);
+    const oldLength = this.rows.payloadLengthOf(keyIndex, this.#find(keyIndex, key));
+    if (oldLength !== (before?.payload.length ?? -1)) throw new Error(`wrong length: ${key}`);
     this.#version += 1;
     if (this.#random(4) === 0) {
       truth.delete(key);
@@ -267,29 +269,28 @@ class Walk {
     if (this.#flush !== undefined || this.#changed.get(old) !== undefined || this.#scan !== undefined) return;
     this.rows.dropKeyIndex(old.keyIndex);
     const keyIndex = this.rows.addKeyIndex(prefixId(1), false);
-    keyIndex.isLoading = true;
+    keyIndex.beginLoading(0, SLOT_COUNT);
     const world = { keyIndex: keyIndex, truth: new Map(old.engine), engine: old.engine };
     this.#worlds = this.#worlds.map((other) => (other === old ? world : other));
     const order = (key: string): number => this.#slotOf(key);
     const keys = [...old.engine.keys()].sort((a, b) => order(a) - order(b) || (a < b ? -1 : 1));
-    const hasExpiry = new Set(keys.filter((key) => old.engine.get(key)?.expiresAtMs !== 0));
-    this.#scan = { world, keys, hasExpiry };
+    this.#scan = { world, keys, stored: new Map(old.engine) };
     this.#count("reopened");
   }
 
   #scanSome(): void {
     if (this.#scan === undefined) return;
-    const { world, keys, hasExpiry } = this.#scan;
+    const { world, keys, stored } = this.#scan;
     const { keyIndex } = world;
     for (const key of keys.splice(0, 20)) {
       if (keyIndex.dropped) continue;
       this.rows.currentKey.setText(key);
-      this.rows.addCold(keyIndex, this.#slotOf(key), hasExpiry.has(key));
+      this.rows.addCold(keyIndex, this.#slotOf(key), stored.get(key));
     }
     const next = keys[0];
-    if (keyIndex.isLoading) keyIndex.completeBelowSlot = next === undefined ? SLOT_COUNT : this.#slotOf(next);
+    keyIndex.markLoadedBelow(next === undefined ? SLOT_COUNT : this.#slotOf(next));
     if (next !== undefined) return;
-    keyIndex.isLoading = false;
+    keyIndex.endLoading();
     this.#scan = undefined;
     this.#count("scanned");
   }
@@ -317,6 +318,7 @@ class Walk {
 }
 
 const PLENTY = 2 ** 30;
+const OPTIONS = { seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY } as const;
 
 test.each<[string, Settings]>([
   [
@@ -349,26 +351,8 @@ test.each<[string, Settings]>([
   }
 });
 
-test("keys of one slot are told apart by more bits than a cold entry holds", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
-  // All keys get the same hash code and fingerprint, so only their partitions differ.
-  Object.defineProperty(rows.currentKey, "hashCode" satisfies keyof KeyHash, { get: () => 1, set: () => {} });
-  Object.defineProperty(rows.currentKey, "fingerprint" satisfies keyof KeyHash, { get: () => -4 });
-  const keyIndex = rows.addKeyIndex(prefixId(1), true);
-  rows.currentKey.setText("{tag}cold");
-  rows.addCold(keyIndex, 7, false);
-  let confused = 0;
-  for (let number = 0; number < 25_600; number += 1) {
-    rows.currentKey.setText(`{tag}${number}`);
-    if (rows.find(keyIndex, 7) === COLD) confused += 1;
-  }
-  // One key in 256 is expected.
-  expect(confused).toBeGreaterThan(60);
-  expect(confused).toBeLessThan(140);
-});
-
 test("a row that changes during an engine read is not evicted until the read completes", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
+  const rows = new MemoryRows({ ...OPTIONS, blockWords: 1_024 });
   const keyIndex = rows.addKeyIndex(prefixId(1), false);
   const row = (version: number): Row => ({ kind: 1, version, expiresAtMs: 0, payload: utf8Bytes(`v${version}`) });
   const at = slot(1);
@@ -400,7 +384,7 @@ test("a row that changes during an engine read is not evicted until the read com
 });
 
 test("an expiry is written to the index once, and deleted from it with its row", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const rows = new MemoryRows(OPTIONS);
   const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const at = slot(1);
   const put = (key: string, expiresAtMs: number | undefined): void => {
@@ -440,7 +424,7 @@ test("an expiry is written to the index once, and deleted from it with its row",
 });
 
 test("keys of every length up to the limit are told apart", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const rows = new MemoryRows(OPTIONS);
   const keyIndex = rows.addKeyIndex(prefixId(1), false);
   const lengths = [0, 1, 2_047, 2_048, 2_049, 4_096, KEY_BYTES_MAX - 1, KEY_BYTES_MAX];
   const find = (length: number): number => {
@@ -467,7 +451,7 @@ describe("values around the size at which they get their own buffer", () => {
   const LENGTHS = [8_188, 8_192, 32_768, OWN_BUFFER_BYTES - 1, OWN_BUFFER_BYTES, OWN_BUFFER_BYTES + 1];
 
   function store() {
-    const rows = new MemoryRows({ seeds: [1, 2], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+    const rows = new MemoryRows(OPTIONS);
     const keyIndex = rows.addKeyIndex(prefixId(1), true);
     const find = (key: string): number => {
       rows.currentKey.setText(key);

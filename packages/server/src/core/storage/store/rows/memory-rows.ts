@@ -6,10 +6,11 @@ import { CpuCachePrefetcher } from "./cache-prefetcher.ts";
 import { Evictor } from "./evictor.ts";
 import { FrequencySketch } from "./frequency-sketch.ts";
 import { growCapacity } from "./grow-capacity.ts";
-import { COLD_FLAGS, HAS_EXPIRY, REMOVED, USED } from "./key-entry.ts";
+import { HAS_EXPIRY, REMOVED, USED } from "./key-entry.ts";
 import { KeyHash } from "./key-hash.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { KeyIndexes } from "./key-indexes.ts";
+import type { MemoryRowsOptions } from "./options.ts";
 import { RowArena } from "./row-arena.ts";
 import {
   CAPACITY_BYTES_MAX,
@@ -63,20 +64,6 @@ export interface FrozenRows {
   readonly staleExpiries: readonly StaleExpiry[];
 }
 
-export interface MemoryRowsOptions {
-  /** Random seeds for the key hash, so that clients cannot provoke collisions. */
-  readonly seeds: readonly [number, number];
-  /** When only a row's metadata was requested, a value larger than this is not cached. */
-  readonly smallValueBytesMax: number;
-  /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
-  readonly keyIndexBytesMax: number;
-  /** How many bytes of free blocks are kept for reuse. It should be the size of one flush. Defaults to FLUSH_BYTES. */
-  readonly spareBytesMax?: number;
-  /** Tests use small blocks. */
-  readonly blockWords?: number;
-  readonly overwritesFreedBlocks?: boolean;
-}
-
 /** Visits the row at word `at` of a block (`row-layout.ts`). */
 export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
 
@@ -122,7 +109,7 @@ export class MemoryRows {
   hits = 0;
 
   constructor({ seeds, smallValueBytesMax, keyIndexBytesMax, spareBytesMax, ...options }: MemoryRowsOptions) {
-    this.currentKey = new KeyHash(...seeds);
+    this.currentKey = new KeyHash(...seeds, options.fingerprintSeeds);
     const blocks = new BlockPool(options.blockWords ?? BLOCK_WORDS, spareBytesMax, options.overwritesFreedBlocks);
     this.arena = new RowArena(blocks);
     this.prefetcher = new CpuCachePrefetcher(this.#tableMemory, blocks, this.frequencies);
@@ -136,9 +123,9 @@ export class MemoryRows {
     return this.#tableMemory.bytes;
   }
 
-  /** True if the key indexes use at most half of their limit. Keys that did not fit earlier are then loaded again. */
-  get keyIndexHalfEmpty(): boolean {
-    return this.#tableMemory.bytes <= this.#keyIndexBytesMax / 2;
+  /** Loading stops here, and leaves the rest to new keys. A key that does not fit makes its whole index incomplete. */
+  get keyIndexNearlyFull(): boolean {
+    return this.#tableMemory.bytes >= this.#keyIndexBytesMax * 0.9;
   }
 
   get keyIndexFull(): boolean {
@@ -152,9 +139,7 @@ export class MemoryRows {
 
   /** Drops a key index, which makes its rows garbage. A flush in flight still writes the rows that it has frozen. */
   dropKeyIndex(keyIndex: KeyIndex): void {
-    keyIndex.droppedInFlush = this.arena.nextFlushNumber;
-    keyIndex.markIncomplete();
-    keyIndex.table.clear();
+    keyIndex.drop(this.arena.nextFlushNumber);
     this.#staleExpiries = this.#staleExpiries.filter((stale) => stale.keyIndex !== keyIndex);
     this.#evictor.onKeyIndexDropped();
   }
@@ -180,9 +165,8 @@ export class MemoryRows {
     for (let at = table.seek(key.partitionOf(slot), hashCode); at >= 0; at = table.next(hashCode, at)) {
       const address = table.words[at + 1] as number;
       if (address < 0) {
-        // The entry is *cold*: its row is only in the engine. In place of an address, it has more bits of the key's
-        // hash (the fingerprint) and two flags.
-        if ((address & ~COLD_FLAGS) === key.fingerprint) coldEntry = at;
+        // The entry is *cold*: its row is only in the engine.
+        if (keyIndex.coldRecords.matches(address, key)) coldEntry = at;
       } else if (this.#hasCurrentKey(address)) {
         this.#lastEntry = at;
         this.lastAddress = address;
@@ -193,7 +177,7 @@ export class MemoryRows {
     // A cold entry with the flag REMOVED records that the key was deleted.
     if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
     // The key has no entry. That proves its absence only if the index has all keys of this slot.
-    return slot < keyIndex.completeBelowSlot ? ABSENT : UNKNOWN;
+    return keyIndex.isComplete(slot) ? ABSENT : UNKNOWN;
   }
 
   #hasCurrentKey(address: number): boolean {
@@ -261,11 +245,22 @@ export class MemoryRows {
     if (address === ABSENT) return NO_ROW;
     if (address === UNKNOWN) return undefined;
     // A cold entry says whether the key has an expiry time, but not what that time is.
-    if (address === COLD)
-      return ((keyIndex.table.words[this.#lastEntry + 1] as number) & HAS_EXPIRY) === 0 ? 0 : undefined;
+    if (address === COLD) return this.#coldHasExpiry(keyIndex) ? undefined : 0;
     const { words } = this.arena.blockAt(address);
     const at = wordOf(address);
     return kindIn(words[at + Word.flags] as number) === DELETED ? NO_ROW : expiryAt(words, at);
+  }
+
+  #coldHasExpiry({ table }: KeyIndex): boolean {
+    return ((table.words[this.#lastEntry + 1] as number) & HAS_EXPIRY) !== 0;
+  }
+
+  /** Returns the payload's length for the last result of `find`. It is NO_ROW or undefined where `expiryOf` is. */
+  payloadLengthOf(keyIndex: KeyIndex, address: number): number | undefined {
+    if (address === ABSENT || (address > 0 && this.kindOf(address) === DELETED)) return NO_ROW;
+    if (address > 0) return this.arena.blockAt(address).words[wordOf(address) + Word.length];
+    if (address === UNKNOWN || this.#coldHasExpiry(keyIndex)) return undefined;
+    return keyIndex.coldRecords.payloadLength(keyIndex.table.words[this.#lastEntry + 1] as number);
   }
 
   kindOf(address: number): number {
@@ -400,14 +395,9 @@ export class MemoryRows {
       keepsExpiry ? Flag.expiryIndexed : 0,
       capacityBytes,
     );
-    // Point the key's index entry to the new row. There are three cases: the key has no entry, its old row is in
-    // memory, or its old row is only in the engine.
-    let entry = this.#lastEntry;
-    if (entry < 0) entry = this.#addEntry(keyIndex, slot);
-    else if (oldAddress > 0) this.arena.release(oldAddress);
-    else assert(((table.words[entry + 1] as number) & HAS_EXPIRY) === 0, "the expiry of an overwritten row is known");
+    if (oldAddress === COLD) assert(!this.#coldHasExpiry(keyIndex), "the expiry of an overwritten row is known");
+    const entry = this.#setEntry(keyIndex, slot, address);
     table.words[entry] = (table.words[entry] as number) | USED;
-    table.words[entry + 1] = address;
   }
 
   /**
@@ -423,8 +413,6 @@ export class MemoryRows {
       if ((flags & Flag.metadataOnly) === 0 || !withValue || row === null) return false;
     }
     const metadataOnly = !withValue && row !== null && row.payload.length > this.#smallValueBytesMax;
-    // If the engine lacks the key, a matching cold entry must not be replaced: it may be another key's (a collision).
-    const needsNewEntry = this.#lastEntry < 0 || (oldAddress === COLD && row === null);
     const address = this.arena.write(
       "cache",
       this.currentKey,
@@ -433,27 +421,32 @@ export class MemoryRows {
       row ?? DELETED_ROW,
       metadataOnly ? Flag.metadataOnly : 0,
     );
-    if (oldAddress > 0) this.arena.release(oldAddress);
-    const entry = needsNewEntry ? this.#addEntry(keyIndex, slot) : this.#lastEntry;
-    keyIndex.table.words[entry + 1] = address;
+    this.#setEntry(keyIndex, slot, address);
     return true;
   }
 
   /**
    * Adds a cold entry for the current key, which says that its row exists only in the engine. The row must be there
-   * before the key is next looked up. `hasExpiry` must be true if the row may have an expiry time.
+   * before the key is next looked up. `row` is undefined if it is corrupt: HAS_EXPIRY then makes a write read it first.
    */
-  addCold(keyIndex: KeyIndex, slot: number, hasExpiry: boolean): void {
+  addCold(keyIndex: KeyIndex, slot: number, row: RowMetadata | undefined): void {
     this.find(keyIndex, slot);
     // An existing entry is at least as new.
     if (this.#lastEntry >= 0) return;
     if (this.keyIndexFull) return keyIndex.markIncomplete();
-    const entry = this.#addEntry(keyIndex, slot);
-    keyIndex.table.words[entry + 1] = this.currentKey.fingerprint | (hasExpiry ? HAS_EXPIRY : 0);
+    const flags = row?.expiresAtMs === 0 ? 0 : HAS_EXPIRY;
+    this.#setEntry(keyIndex, slot, keyIndex.coldRecords.add(this.currentKey, row?.payload.length ?? 0, flags));
   }
 
-  #addEntry({ table }: KeyIndex, slot: number): number {
-    return table.add(this.currentKey.partitionOf(slot), this.currentKey.hashCode);
+  /** Adds an entry, or changes the one that `find` has just matched and frees its row or record. Returns its offset. */
+  #setEntry({ table, coldRecords }: KeyIndex, slot: number, value: number): number {
+    let entry = this.#lastEntry;
+    const old = entry < 0 ? 0 : (table.words[entry + 1] as number);
+    if (old > 0) this.arena.release(old);
+    else if (old < 0) coldRecords.release(old);
+    else entry = table.add(this.currentKey.partitionOf(slot), this.currentKey.hashCode);
+    table.words[entry + 1] = value;
+    return entry;
   }
 
   #addStaleExpiry(keyIndex: KeyIndex, address: number, expiresAtMs: number): void {

@@ -11,7 +11,7 @@ const NO_WORDS = new Int32Array(0);
 
 /**
  * A slab allocator for the hash tables of all key indexes. Each chunk of 256 KiB holds tables of one size, and an empty
- * chunk can be reused for any size.
+ * chunk can be reused for any size. `ColdRecords` takes its memory from here too.
  *
  * A reference to a table has the chunk number in its upper 16 bits, and the offset in the chunk in its lower 16 bits.
  */
