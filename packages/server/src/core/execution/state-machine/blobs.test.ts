@@ -1,11 +1,11 @@
 /** Blobs on the real store. The handlers of some string commands are replaced by ones that use blobs. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { EMPTY_BYTES, groupId, latin1, latin1Bytes, type Paging, SeededRandom } from "../../base/index.ts";
+import { EMPTY_BYTES, groupId, latin1, latin1Bytes, PAGING, type Paging, SeededRandom } from "../../base/index.ts";
 import { RowClass } from "../../storage/store/engine-format.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { orAbort } from "../commands/abort.ts";
-import { openBlob, putBlob, readBlob } from "../commands/blob.ts";
+import { BLOB_BYTES_MAX, openBlob, putBlob, readBlob } from "../commands/blob.ts";
 import { array, bulk, commandByName, type Handler, integer } from "../commands/index.ts";
 import { testLua } from "../scripting/testing/lua.ts";
 import { Entries, Replica } from "./testing/replica.ts";
@@ -45,8 +45,8 @@ afterEach(() => void vi.restoreAllMocks());
 class Shard extends Replica {
   readonly #log = new Entries().raise();
 
-  constructor(cacheBytes: number) {
-    super(cacheBytes, { paging: SMALL }, 65_536, {
+  constructor(cacheBytes: number, paging = SMALL) {
+    super(cacheBytes, { paging }, 65_536, {
       lua: testLua,
       shardOf: () => groupId(1),
       onEffect: () => undefined,
@@ -124,4 +124,20 @@ test("a large inline blob with a TTL is found and deleted without loading its by
   expect(replica.read(`exists ${KEY}`)).toBe("0");
   const fetched = fetch.mock.calls.flatMap(([rows]) => rows);
   expect(new Set(fetched.map(({ metadataOnly }) => metadataOnly))).toEqual(new Set([true]));
+});
+
+// The head row has one bit for each 4,096 pages up to the last one, so this write makes it as long as it can be.
+const WRITE_LAST_BYTE = `setrange ${KEY} ${BLOB_BYTES_MAX - 1} b`;
+
+test("the longest blob is not mistaken for an inline one, so its pages are freed", () => {
+  const shard = new Shard(0, PAGING);
+  shard.run(WRITE_LAST_BYTE);
+  expect(shard.pages).toBe(2);
+  shard.run(`del ${KEY}`);
+  expect(shard.pages).toBe(0);
+});
+
+test("a blob in pages whose head row would be mistaken for an inline one fails an assertion", () => {
+  const shard = new Shard(0, { ...SMALL, stringPageBytes: 2 });
+  expect(() => shard.run(WRITE_LAST_BYTE)).toThrow("the head row of a blob in pages is short");
 });

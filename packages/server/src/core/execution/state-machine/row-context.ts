@@ -22,7 +22,7 @@ import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { isTtl, withPlaceholderExpiry } from "./placeholder-expiry.ts";
 import type { ReadyKeyTracker } from "./ready-keys.ts";
 import { type Counts, RowLookups } from "./row-lookups.ts";
-import { isSelfContained } from "./self-contained.ts";
+import { assertNotSelfContained, isSelfContained } from "./self-contained.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { isStillReferenced, RetainedValues } from "./value-references.ts";
@@ -172,6 +172,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     const fieldExpiryMs = nextExpiryOf(row.payload);
     this.#updateFieldExpiry(slot, key, oldFieldExpiryMs, fieldExpiryMs);
     const needsCleanup = valueId !== 0 || fieldExpiryMs !== 0;
+    if (needsCleanup) assertNotSelfContained(row);
     this.keyspace.put(slot, key, needsCleanup ? withPlaceholderExpiry(row) : row);
   }
 
