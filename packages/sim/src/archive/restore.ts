@@ -83,7 +83,12 @@ export class Restore {
     const env = new SimEnv(world, process, { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 }, world.random);
     const engine = new MemoryEngine((run) => world.after(0, run));
     const store = this.#await<Store>((done) =>
-      openStore(env, engine, { ...this.#sizes.store, overwritesFreedBlocks: true, fingerprintSeeds: [1, 2, 3, 4] }, done),
+      openStore(
+        env,
+        engine,
+        { ...this.#sizes.store, overwritesFreedBlocks: true, fingerprintSeeds: [1, 2, 3, 4] },
+        done,
+      ),
     );
     env.pass = () => store.runIteration();
     const replay = new Replay({ env, store, lua: this.#lua, map });

@@ -97,12 +97,17 @@ export class Boot {
     const events = new LateEvents(this.#options);
     openLog(env, disk, sizes.log, events, (opened) => {
       const log = watcher.watchLog(sabotage?.log?.(opened, this.#at) ?? opened);
-      openStore(env, engine, { ...sizes.store, overwritesFreedBlocks: true, fingerprintSeeds: [1, 2, 3, 4] }, (found) => {
-        const store = sabotage?.store?.(found, this.#at) ?? found;
-        env.pass = () => store.runIteration();
-        this.#open({ env, log, store, self, levels, events });
-        env.requestIteration();
-      });
+      openStore(
+        env,
+        engine,
+        { ...sizes.store, overwritesFreedBlocks: true, fingerprintSeeds: [1, 2, 3, 4] },
+        (found) => {
+          const store = sabotage?.store?.(found, this.#at) ?? found;
+          env.pass = () => store.runIteration();
+          this.#open({ env, log, store, self, levels, events });
+          env.requestIteration();
+        },
+      );
     });
   }
 

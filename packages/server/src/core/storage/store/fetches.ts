@@ -409,8 +409,7 @@ export class Fetches {
     }
     this.#rows.currentKey.setText(request.key);
     // If the row changed during the read, the row in memory is newer than the engine's.
-    if (!this.#cache(keyIndex, slot, row ?? null, withValue))
-      coverageProbe("store: row changed while it was fetched");
+    if (!this.#cache(keyIndex, slot, row ?? null, withValue)) coverageProbe("store: row changed while it was fetched");
   }
 
   /** Calls `MemoryRows.load`, and counts the lookup if it found nothing, or a row that a write can replace unread. */

@@ -5,7 +5,12 @@ import { MemoryRows } from "./rows/memory-rows.ts";
 import { RowKind } from "./types.ts";
 
 test("the row count triggers a flush: later if rows are overwritten often, and sooner if they are large", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30 });
+  const rows = new MemoryRows({
+    seeds: [1, 2],
+    fingerprintSeeds: [3, 4, 5, 6],
+    smallValueBytesMax: 4_096,
+    keyIndexBytesMax: 2 ** 30,
+  });
   const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const keysUntilFlush = (times: number, bytes: number): number => {
     const row = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(bytes) };

@@ -149,7 +149,8 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
   fc.assert(
     fc.property(keys, rows, fc.nat(), fc.boolean(), (key, fields, at, inKey) => {
       const memory = new MemoryRows({
-        seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6],
+        seeds: [1, 2],
+        fingerprintSeeds: [3, 4, 5, 6],
         smallValueBytesMax: 1_000,
         keyIndexBytesMax: 1_000,
         blockWords: 1_024,

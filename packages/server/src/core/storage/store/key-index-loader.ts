@@ -3,7 +3,7 @@ import type { Engine, EngineSnapshot, Env, KeyBounds, RangeResult } from "../../
 import { KEY_HEADER_BYTES, keySlot, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import { READ_LIMITS, RangeReader } from "./range-reader.ts";
+import { RangeReader, READ_LIMITS } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
 import type { StoreOptions } from "./types.ts";
@@ -56,7 +56,14 @@ export class KeyIndexLoader {
   #isReading = false;
   #stopped = false;
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, rows: MemoryRows, keyspaces: () => readonly MemoryKeyspace[], options: StoreOptions) {
+  constructor(
+    env: Env,
+    engine: Engine,
+    codec: RowCodec,
+    rows: MemoryRows,
+    keyspaces: () => readonly MemoryKeyspace[],
+    options: StoreOptions,
+  ) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
@@ -138,7 +145,8 @@ export class KeyIndexLoader {
   /** Returns false if the keyspace no longer serves, or the database was cleared. */
   #isLive(keyIndex: KeyIndex): boolean {
     return this.#keyspaces().some(
-      ({ lifecycle, databases }) => lifecycle.state === "live" && databases.all.some((database) => database.keyIndex === keyIndex),
+      ({ lifecycle, databases }) =>
+        lifecycle.state === "live" && databases.all.some((database) => database.keyIndex === keyIndex),
     );
   }
 

@@ -1,7 +1,8 @@
 import { assert, ByteReader, coverageProbe, type Index, latin1, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
-  decodeRow, fillPrefixId,
+  decodeRow,
+  fillPrefixId,
   KEY_HEADER_BYTES,
   keyClass,
   keySlot,

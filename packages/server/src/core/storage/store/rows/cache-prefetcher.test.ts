@@ -9,7 +9,8 @@ const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uin
 
 test("exactly the rows that lookups will find are prefetched", () => {
   const rows = new MemoryRows({
-    seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6],
+    seeds: [1, 2],
+    fingerprintSeeds: [3, 4, 5, 6],
     smallValueBytesMax: 4_096,
     keyIndexBytesMax: 2 ** 30,
     blockWords: 1_024,

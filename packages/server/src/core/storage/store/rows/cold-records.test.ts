@@ -7,7 +7,12 @@ import { ABSENT, COLD, MemoryRows } from "./memory-rows.ts";
 const ROW: Row = { kind: 1, version: 1, expiresAtMs: 0, payload: new Uint8Array(5) };
 
 function open(keyIndexBytesMax = 2 ** 30) {
-  const rows = new MemoryRows({ seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 100, keyIndexBytesMax });
+  const rows = new MemoryRows({
+    seeds: [1, 2],
+    fingerprintSeeds: [3, 4, 5, 6],
+    smallValueBytesMax: 100,
+    keyIndexBytesMax,
+  });
   const keyIndex = rows.addKeyIndex(prefixId(1), true);
   const find = (key: string): number => {
     rows.currentKey.setText(key);
@@ -35,7 +40,7 @@ test("writing and deleting a key does not lose an uncached key with the same fas
   force("hashCode", 1);
   force("partitionBits", 0);
   // With these seeds, the two keys also agree in 29 bits of HalfSipHash's second output word.
-  const [kept, other] = [PAIR];
+  const [kept, other] = ["key:8211", "key:19938"];
   writeAndEvict([kept], ROW);
   expect([find(kept), find(other)]).toEqual([COLD, ABSENT]);
   writeAndEvict([other], ROW);
@@ -80,7 +85,7 @@ test("records are reused, and freed with the last key or with their index", () =
 });
 
 test("a full index does not lose its entries as their rows pass through the cache", () => {
-  const { rows, find, writeAndEvict } = open(900_000);
+  const { rows, find, writeAndEvict } = open(1_400_000);
   const keys = keysOf(40_000);
   writeAndEvict(keys, ROW);
   const cold = keys.filter((key) => find(key) === COLD);

@@ -7,7 +7,13 @@ const PLENTY = 2 ** 30;
 const PAGE_BYTES = 4_096;
 
 const rowsOf = (): MemoryRows =>
-  new MemoryRows({ seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: PAGE_BYTES / 4 });
+  new MemoryRows({
+    seeds: [1, 2],
+    fingerprintSeeds: [3, 4, 5, 6],
+    smallValueBytesMax: 100,
+    keyIndexBytesMax: PLENTY,
+    blockWords: PAGE_BYTES / 4,
+  });
 
 function put(rows: MemoryRows, keyIndex: KeyIndex, count: number, bytes: number): void {
   for (let at = 0; at < count; at += 1) {
@@ -32,7 +38,12 @@ test("memory is freed even if keyspaces are cleared faster than all blocks can b
 });
 
 test("the bytes that one iteration copies are bounded even for large rows", () => {
-  const rows = new MemoryRows({ seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const rows = new MemoryRows({
+    seeds: [1, 2],
+    fingerprintSeeds: [3, 4, 5, 6],
+    smallValueBytesMax: 100,
+    keyIndexBytesMax: PLENTY,
+  });
   put(rows, rows.addKeyIndex(prefixId(1), true), 1_500, 8_000);
   // The iteration after the writes has a larger allowance, but nothing to do yet.
   expect(rows.evict(1, PLENTY)).toBe(false);

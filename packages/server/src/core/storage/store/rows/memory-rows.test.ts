@@ -96,7 +96,8 @@ class Walk {
     this.#settings = settings;
     this.rows = new MemoryRows({
       overwritesFreedBlocks: true,
-      seeds: [this.#random(2 ** 31), this.#random(2 ** 31)], fingerprintSeeds: [3, 4, 5, 6],
+      seeds: [this.#random(2 ** 31), this.#random(2 ** 31)],
+      fingerprintSeeds: [3, 4, 5, 6],
       smallValueBytesMax: 100,
       keyIndexBytesMax: settings.keyIndexBytesMax,
       blockWords: settings.blockWords,
@@ -318,7 +319,12 @@ class Walk {
 }
 
 const PLENTY = 2 ** 30;
-const OPTIONS = { seeds: [1, 2], fingerprintSeeds: [3, 4, 5, 6], smallValueBytesMax: 100, keyIndexBytesMax: PLENTY } as const;
+const OPTIONS = {
+  seeds: [1, 2],
+  fingerprintSeeds: [3, 4, 5, 6],
+  smallValueBytesMax: 100,
+  keyIndexBytesMax: PLENTY,
+} as const;
 
 test.each<[string, Settings]>([
   [
