@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Compiles LevelDB and src/ to WebAssembly, and installs the module in the server package.
+# Compiles LevelDB, LZ4 and src/ to WebAssembly, and installs the module in the server package.
 #
 #   build.sh           build, replace packages/server/wasm/leveldb.wasm and its record
 #   build.sh --check   build in a temporary directory, compare with the committed bytes, change nothing
 #
-# The output depends only on LevelDB's source, patches/, src/ and the compiler. README.md lists the Debian packages that
+# The output depends only on those sources, patches/, src/ and the compiler. README.md lists the Debian packages that
 # reproduce the committed bytes.
 set -euo pipefail
 

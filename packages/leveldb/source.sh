@@ -1,4 +1,4 @@
-# Sourced by build.sh and test.sh. It fetches and patches LevelDB's source, and lists the files to compile.
+# Sourced by build.sh and test.sh. It fetches the sources of LevelDB and LZ4, patches LevelDB, and lists the files to compile.
 
 # unpack DIRECTORY: extracts LevelDB 1.23 and applies patches/. Set LEVELDB_SOURCE to the path of the source archive.
 # Otherwise it downloads Debian's source package, which requires `deb-src` in apt's sources.
@@ -14,6 +14,19 @@ unpack() {
   for patch in "$here"/patches/*.patch; do patch --silent --directory "$1" -p1 <"$patch"; done
   # Replaces LevelDB's multi-threaded port with the single-threaded one.
   cp "$here/src/port.h" "$1/port/port.h"
+  unpack_lz4 "$1/lz4"
+}
+
+# unpack_lz4 DIRECTORY: extracts the block codec of LZ4 1.9.4, from LZ4_SOURCE or else from Debian's source package.
+unpack_lz4() {
+  local archive="${LZ4_SOURCE:-}"
+  mkdir -p "$1"
+  if [ -z "$archive" ]; then
+    (cd "$1" && apt-get source --download-only --quiet=2 lz4=1.9.4-1 >/dev/null)
+    archive="$1/lz4_1.9.4.orig.tar.gz"
+  fi
+  echo "0b0e3aa07c8c063ddf40b082bdf7e37a1562bda40a0ff5272957f3e987e0e54b  $archive" | sha256sum --check --quiet
+  tar --extract --gzip --file "$archive" --directory "$1" --strip-components=2 lz4-1.9.4/lib/lz4.{c,h}
 }
 
 LEVELDB_FILES=(
@@ -21,4 +34,4 @@ LEVELDB_FILES=(
   table/{block,block_builder,filter_block,format,iterator,merger,table,table_builder,two_level_iterator}
   util/{arena,bloom,cache,coding,comparator,crc32c,env,filter_policy,hash,logging,options,status}
 )
-OUR_FILES=(corruption env exports libc reclaim sample)
+OUR_FILES=(compression corruption env exports full_compaction libc lz4 reclaim sample)

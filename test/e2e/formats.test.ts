@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -58,6 +58,27 @@ class OldDirectory {
     expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Format level 4 is enabled/) });
   }
 
+  compact(): Promise<{ code: number | null; output: string }> {
+    return sherd("cluster", "compact", "--http-port", `${this.#httpPort}`);
+  }
+
+  /** The size of each SSTable, by its name. The node may delete one at any time. */
+  tables(): Map<string, number> {
+    const store = join(this.path, "data", "node-1", "store");
+    const names = readdirSync(store).filter((name) => name.endsWith(".ldb"));
+    return new Map(names.map((name) => [name, statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0]));
+  }
+
+  /** Converts the tables and restarts the node, so that all rows are read from the new ones. */
+  async convert(old: ReadonlyMap<string, number>): Promise<Redis> {
+    const compacted = await this.compact();
+    expect(compacted.code, compacted.output).toBe(0);
+    await this.stop();
+    expect(old.size).toBeGreaterThan(0);
+    expect([...this.tables().keys()].filter((name) => old.has(name))).toEqual([]);
+    return this.start();
+  }
+
   check(): Promise<{ code: number | null; output: string }> {
     return sherd("check", "--data", join(this.path, "data", "node-1"));
   }
@@ -81,7 +102,8 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
   const directory = new OldDirectory(1);
   // Keys and values are bytes as Latin-1. `ends` is the reply to PEXPIRETIME.
   const keys = directory.json<{ key: string; value: string; ends: number }[]>("keys.json");
-  const redis = await directory.start();
+  const tables = directory.tables();
+  let redis = await directory.start();
   const expectDataIntact = async (): Promise<void> => {
     const found = keys.map(async ({ key }) => {
       const name = Buffer.from(key, "latin1");
@@ -94,6 +116,7 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
   };
   await expectDataIntact();
   await directory.finishUpgrade();
+  redis = await directory.convert(tables);
   await expectDataIntact();
 });
 
@@ -103,10 +126,12 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
     code: 1,
     output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*upgrade --finish/),
   });
-  const redis = await directory.start();
+  const tables = directory.tables();
+  let redis = await directory.start();
   const expectDataIntact = (): Promise<void> => expectAnswers(redis, directory.json("answers.json"));
   await expectDataIntact();
   await directory.finishUpgrade();
+  redis = await directory.convert(tables);
   await expectDataIntact();
 
   await redis.select(0);
@@ -130,9 +155,11 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   const directory = new OldDirectory(3);
   const answers = inAnyOrder("smembers", directory.json("answers.json"));
   const afterBackup: Answer = { database: 5, command: ["mget", "last:a", "last:b"], reply: ["1", "2"] };
-  const redis = await directory.start();
+  const tables = directory.tables();
+  let redis = await directory.start();
   await expectAnswers(redis, [...answers, afterBackup]);
   await directory.finishUpgrade();
+  redis = await directory.convert(tables);
   await expectAnswers(redis, [...answers, afterBackup]);
 
   await redis.flushall();
@@ -143,4 +170,20 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   const imported = await sherd("import", backup, "--users", "--port", `${redis.options.port}`);
   expect(imported, imported.output).toMatchObject({ code: 0 });
   await expectAnswers(redis, inAnyOrder("hkeys", answers));
+});
+
+test("no table is compressed until the upgrade is finished", async () => {
+  const directory = new OldDirectory(3);
+  const redis = await directory.start();
+  const largest = (): number => Math.max(...directory.tables().values());
+  const keys = ["a", "b", "c", "d"].map((name) => `repetitive:${name}`);
+  for (const key of keys) await redis.set(key, "x".repeat(1_000_000));
+  expect(await directory.compact()).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
+  await expect(redis.config("SET", "table-compression", "yes")).rejects.toThrow(/upgrade/);
+  await redis.call("SHERD.COMPACT", "START");
+  await expect.poll(() => redis.call("SHERD.COMPACT", "STATUS"), { timeout: 30_000 }).toContain('"ended"');
+  expect(largest()).toBeGreaterThan(1_000_000);
+  await directory.finishUpgrade();
+  expect(await directory.compact()).toMatchObject({ code: 0 });
+  await expect.poll(largest, { timeout: 30_000 }).toBeLessThan(1_000_000);
 });

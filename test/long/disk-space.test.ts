@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RespError } from "@sherd/client";
@@ -34,10 +35,11 @@ async function forEachValue(
   command: (n: number, value: Uint8Array) => Command,
 ): Promise<void> {
   const connections = cluster.connect();
-  const value = new Uint8Array(valueBytes).fill(0x78);
+  // The random part fills the disk, and the rest makes the blocks compressible.
+  const newValue = (): Uint8Array => randomBytes(valueBytes).fill(0x78, (0.8 * valueBytes) >>> 0);
   const inFlight = Math.ceil(IN_FLIGHT_BYTES / valueBytes);
   for (let first = 0; first < DATA_BYTES / valueBytes; first += inFlight) {
-    const commands = Array.from({ length: inFlight }, (_, n) => command(first + n, value));
+    const commands = Array.from({ length: inFlight }, (_, n) => command(first + n, newValue()));
     const replies = await Promise.all(commands.map((args) => connections.call(Buffer.from(args[1] ?? ""), args)));
     expect(replies.find((reply) => reply instanceof RespError)).toBeUndefined();
   }

@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -65,7 +66,8 @@ test("a node with a nearly full disk refuses writes that add data, accepts delet
   expect(await again.call(bytes("before"), ["GET", "before"])).toBeNull();
 });
 
-const VALUE = "x".repeat(50_000);
+/** LZ4 cannot compress this. */
+const VALUE = randomBytes(37_500).toString("base64");
 
 /** Returns the total size of the files with this extension. The node may delete a file at any time. */
 function bytesOfFiles(directory: string, extension: string): number {

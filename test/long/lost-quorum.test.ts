@@ -238,7 +238,9 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
 });
 
 /** Flips a bit of these bytes wherever a file of the directory has them. */
-function corrupt(directory: string, bytes: Buffer): void {
+function corrupt(directory: string, value: Buffer): void {
+  // Compression keeps random bytes as they are, but those at the ends may be part of a match.
+  const bytes = value.subarray(8, -8);
   const changed = readdirSync(directory).filter((name) => {
     if (!statSync(join(directory, name)).isFile()) return false;
     const content = readFileSync(join(directory, name));

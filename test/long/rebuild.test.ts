@@ -15,7 +15,8 @@ function damage(store: string, value: Buffer): number {
   const tables = readdirSync(store).filter((name) => name.endsWith(".ldb"));
   return tables.filter((name) => {
     const content = readFileSync(join(store, name));
-    const at = content.indexOf(value.subarray(0, 64));
+    // Compression keeps random bytes as they are, but the first ones may continue a match.
+    const at = content.indexOf(value.subarray(8, 72));
     if (at < 0) return false;
     content[at + 10] = (content[at + 10] as number) ^ 1;
     writeFileSync(join(store, name), content);

@@ -36,6 +36,7 @@ IMPORT("yield") void host_yield();
 
 std::string input;
 bool in_read = false;
+double background_read_bytes = 0;
 
 namespace leveldb {
 
@@ -74,6 +75,7 @@ class InputFile : public SequentialFile, public RandomAccessFile {
     port::Yield();
     last_read_name = name_;
     last_read_offset = offset;
+    if (!in_read) background_read_bytes += n;
     const int bytes_read = host_read(file_, scratch, n, static_cast<double>(offset));
     *result = Slice(scratch, bytes_read < 0 ? 0 : bytes_read);
     return ToStatus(name_, bytes_read);

@@ -8,7 +8,9 @@
 
 #include "corruption.h"
 #include "db/db_impl.h"
+#include "db/version_set.h"
 #include "db/write_batch_internal.h"
+#include "full_compaction.h"
 #include "leveldb/cache.h"
 #include "leveldb/filter_policy.h"
 #include "module.h"
@@ -24,6 +26,7 @@ DBImpl* db = nullptr;
 std::string output;
 // The write batch that the host is filling.
 std::unique_ptr<WriteBatch> batch;
+std::unique_ptr<FullCompaction> full_compaction;
 
 enum ResultCode { kOk = 0, kCorrupt = 1, kFailed = 2 };
 
@@ -75,6 +78,7 @@ int Open(size_t path_size, size_t block_cache_bytes, size_t memtable_bytes, size
   options.create_if_missing = true;
   options.paranoid_checks = true;
   options.tolerate_corruption = true;
+  // Recovery writes tables, and the host does not know yet whether they may be compressed.
   options.compression = kNoCompression;
   options.write_buffer_size = memtable_bytes;
   options.max_file_size = table_bytes;
@@ -115,6 +119,21 @@ EXPORT("reclaim") int Reclaim(double free_bytes, int effort) {
   return ToResultCode(db->BackgroundError());
 }
 
+// See full_compaction.h.
+EXPORT("beginFullCompaction") void BeginFullCompaction() { full_compaction = std::make_unique<FullCompaction>(db); }
+// Fails like runBackgroundWork(). Output: whether a table was handled.
+EXPORT("stepFullCompaction") int StepFullCompaction(double free_bytes) {
+  const bool handled = full_compaction->Step(static_cast<uint64_t>(free_bytes));
+  output.clear();
+  AppendOutput(handled);
+  return ToResultCode(db->BackgroundError());
+}
+// Output: the FullCompaction::Progress.
+EXPORT("fullCompactionProgress") void FullCompactionProgress() {
+  const FullCompaction::Progress progress = full_compaction->GetProgress();
+  output.assign(reinterpret_cast<const char*>(&progress), sizeof progress);
+}
+
 // See db_impl.h for the functions that only forward to DBImpl.
 EXPORT("writeWouldWait") int WriteWouldWait(int rotate) { return db->WriteWouldWait(rotate); }
 
@@ -136,9 +155,27 @@ EXPORT("write") int Write(int as_table) {
 EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t level1_bytes) {
   db->SetCompactionPolicy(tables, tables_max, level1_bytes);
 }
+EXPORT("setCompression") void SetCompression(int on) { db->SetCompression(on ? kLZ4Compression : kNoCompression); }
 EXPORT("rotate") int Rotate() { return ToResultCode(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }
+
+EXPORT("backgroundReadBytes") double BackgroundReadBytes() { return background_read_bytes; }
+
+// Output, as doubles: the level of the running compaction or -1, the size of its input, the number of tables in
+// level 0, and the size of each level.
+EXPORT("lsmState") void LsmState() {
+  const Compaction* running = db->RunningCompaction();
+  double state[3 + config::kNumLevels] = {-1};
+  if (running != nullptr) {
+    state[0] = running->level();
+    for (int which = 0; which < 2; ++which)
+      for (int i = 0; i < running->num_input_files(which); ++i) state[1] += running->input(which, i)->uncompressed_size();
+  }
+  state[2] = db->Versions().NumLevelFiles(0);
+  for (int level = 0; level < config::kNumLevels; ++level) state[3 + level] = db->Versions().NumLevelBytes(level);
+  output.assign(reinterpret_cast<const char*>(state), sizeof state);
+}
 
 // Reads several keys. Once the values total `bytes_max`, the remaining keys are reported as kNotRead.
 // Input: {length, key} for each key.

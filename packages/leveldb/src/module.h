@@ -8,6 +8,8 @@ extern std::string input;
 
 // True during a read. Reads are atomic, so the module does not yield to the host while this is set.
 extern bool in_read;
+// The uncompressed bytes that have been read while `in_read` was false. This measures the progress of compactions.
+extern double background_read_bytes;
 
 // Runs one scheduled background task. Returns false if there was none.
 bool RunScheduled();

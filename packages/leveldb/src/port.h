@@ -52,7 +52,7 @@ class CondVar {
   Mutex* const mutex_;
 };
 
-// Tables are not compressed, because a flipped bit would destroy all rows of a block, and reads would be slower.
+// Snappy is not linked. Tables are compressed with LZ4 (compression.h).
 inline bool Snappy_Compress(const char*, size_t, std::string*) { return false; }
 inline bool Snappy_GetUncompressedLength(const char*, size_t, size_t*) { return false; }
 inline bool Snappy_Uncompress(const char*, size_t, char*) { return false; }

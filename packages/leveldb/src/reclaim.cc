@@ -44,8 +44,9 @@ class SortedRun {
  public:
   SortedRun(TableCache* cache, std::vector<FileMetaData*> files) : cache_(cache), files_(std::move(files)) {}
 
+  // Returns whether the key has a version, of which the newest is not after `sequence_max`.
   // Sets `status` if a table cannot be read. The result is meaningless in that case.
-  bool Contains(const LookupKey& lookup, Status* status) {
+  bool Contains(const LookupKey& lookup, Status* status, SequenceNumber sequence_max) {
     const Slice key = lookup.user_key();
     for (; at_ < files_.size() && files_[at_]->largest.user_key().compare(key) < 0; ++at_) entries_.reset();
     if (at_ == files_.size() || key.compare(files_[at_]->smallest.user_key()) < 0) return false;
@@ -57,7 +58,8 @@ class SortedRun {
       if (IsBefore(key)) entries_->Seek(lookup.internal_key());
       if (status->ok()) *status = entries_->status();
     }
-    return entries_->Valid() && ExtractUserKey(entries_->key()) == key;
+    if (!entries_->Valid() || ExtractUserKey(entries_->key()) != key) return false;
+    return DecodeFixed64(entries_->key().data() + key.size()) >> 8 <= sequence_max;
   }
 
  private:
@@ -77,13 +79,20 @@ class Reclaimer::OverlappingTables {
  public:
   void Add(SortedRun run) { runs_.push_back(std::move(run)); }
 
-  bool Contains(const LookupKey& key, Status* status) {
-    return std::any_of(runs_.begin(), runs_.end(), [&](SortedRun& run) { return run.Contains(key, status); });
+  bool Contains(const LookupKey& key, Status* status, SequenceNumber sequence_max = kMaxSequenceNumber) {
+    return std::any_of(runs_.begin(), runs_.end(), [&](SortedRun& run) { return run.Contains(key, status, sequence_max); });
   }
 
  private:
   std::vector<SortedRun> runs_;
 };
+
+Reclaimer::Reclaimer(DBImpl* db, uint64_t free_bytes, int effort)
+    : db_(db),
+      free_bytes_(free_bytes),
+      effort_(effort),
+      oldest_snapshot_(db->snapshots_.empty() ? kMaxSequenceNumber : db->snapshots_.oldest()->sequence_number()),
+      compresses_(db->options_.compression == kLZ4Compression) {}
 
 Reclaimer::Step Reclaimer::Run() {
   MutexLock lock(&db_->mutex_);
@@ -95,11 +104,33 @@ Reclaimer::Step Reclaimer::Run() {
   if (!may_run || !(effort_ == 0 ? PickOldestTable() : PickMostOverdueTable())) return kIdle;
   version_->Ref();
   const Step step = ReclaimTable();
+  EndStep();
+  return step;
+}
+
+Reclaimer::Outcome Reclaimer::Compact(int level, FileMetaData* table) {
+  MutexLock lock(&db_->mutex_);
+  version_ = db_->versions_->current();
+  sequence_ = db_->versions_->LastSequence();
+  level_ = level;
+  table_ = table;
+  version_->Ref();
+  CorruptionCollector corruptions(&db_->skipped_corruptions_);
+  const bool converts = table->compressed != compresses_;
+  Estimate estimate;
+  Status status = converts ? Status::OK() : EstimateGarbage(&estimate);
+  Outcome outcome = kDone;
+  if (status.ok() && (converts || estimate.garbage > 0)) status = Rewrite(compresses_, &outcome);
+  if (!status.ok() && !status.IsCorruption()) db_->RecordBackgroundError(status);
+  EndStep();
+  return status.ok() ? outcome : kFailed;
+}
+
+void Reclaimer::EndStep() {
   version_->Unref();
   // Removes the rewritten table, or an abandoned output.
   if (rewrite_started_) db_->RemoveObsoleteFiles();
   db_->MaybeScheduleCompaction();
-  return step;
 }
 
 // Picks the oldest table that is due for sampling, starting at the deepest LSM level. Old tables come first, because a
@@ -149,9 +180,11 @@ Reclaimer::Step Reclaimer::ReclaimTable() {
   if (status.ok()) {
     const bool needs_memtable_write = estimate.shadowed_by_memtable > 0;
     if (needs_memtable_write && db_->mem_->ApproximateMemoryUsage() <= free_bytes_) return kNeedsMemtableWrite;
-    bool fits = estimate.garbage >= garbage_min && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
-    if (fits) status = Rewrite(&fits);
-    if (status.ok() && fits) return kRewritten;
+    const bool fits = estimate.garbage >= garbage_min && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
+    Outcome outcome = kNoSpace;
+    // A compressed table stays compressed, because it could otherwise grow.
+    if (fits) status = Rewrite(compresses_ || table_->compressed, &outcome);
+    if (status.ok() && outcome == kDone) return kRewritten;
     if (status.ok()) ScheduleNextSample(1, true);
   }
   if (status.IsCorruption()) ScheduleNextSample(kWritesAfterCorruption, false);
@@ -214,25 +247,26 @@ Status Reclaimer::EstimateGarbage(Estimate* estimate) {
   return status;
 }
 
-// Replaces the table with a copy that has no garbage. If the copy would exceed `free_bytes_`, it clears `*fits` and
-// leaves the table unchanged.
+// Replaces the table with a copy that has no garbage. It leaves the table unchanged unless `*outcome` is kDone.
 //
 // In level 0, reads prefer the table with the higher file number. The output may get a higher number than all existing
 // tables, because it shares no key with those that are newer than its input. The number is allocated first, so that
 // tables which are written from memtables in the meantime still count as newer.
-Status Reclaimer::Rewrite(bool* fits) {
+Status Reclaimer::Rewrite(bool compress, Outcome* outcome) {
+  Options options = db_->options_;
+  options.compression = compress ? kLZ4Compression : kNoCompression;
   rewrite_started_ = true;
   FileMetaData output;
   output.number = db_->versions_->NewFileNumber();
   db_->pending_outputs_.insert(output.number);
   db_->mutex_.Unlock();
-  Status status = CopyLiveEntries(&output, fits);
+  Status status = CopyLiveEntries(options, &output, outcome);
   db_->mutex_.Lock();
   if (status.ok()) status = db_->bg_error_;
-  if (status.ok() && *fits) {
+  if (status.ok() && *outcome == kDone) {
     VersionEdit edit;
     edit.RemoveFile(level_, table_->number);
-    if (output.file_size > 0) edit.AddFile(level_, output.number, output.file_size, output.smallest, output.largest);
+    if (output.file_size > 0) edit.AddFile(level_, output);
     status = db_->versions_->LogAndApply(&edit, &db_->mutex_);
     // Record the error before the output leaves `pending_outputs_`, so that it is not deleted. The manifest may refer
     // to it even though the write failed.
@@ -251,32 +285,38 @@ Status Reclaimer::Rewrite(bool* fits) {
 }
 
 // Writes the entries that are not garbage to a new table. Leaves `output->file_size` at 0 if there are none.
-Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
+Status Reclaimer::CopyLiveEntries(const Options& options, FileMetaData* output, Outcome* outcome) {
+  *outcome = kDone;
   OverlappingTables newer = FindOverlapping(true), older = FindOverlapping(false);
   const std::unique_ptr<Iterator> entries = OpenTable(db_->table_cache_, *table_);
   std::unique_ptr<WritableFile> file;
   std::unique_ptr<TableBuilder> builder;
   std::string previous;
-  bool is_first = true;
+  // All snapshots see the previous entry, so that none needs an older version of its key.
+  bool previous_hides = false;
   Status status;
   for (entries->SeekToFirst(); entries->Valid() && entries->status().ok(); entries->Next()) {
     WriteImmutableMemtable();
     ParsedInternalKey entry;
     if (!ParseInternalKey(entries->key(), &entry)) status = Status::Corruption("a table holds a malformed key");
     if (!status.ok()) break;
-    if (!is_first && entry.user_key == Slice(previous)) continue;
-    is_first = false;
+    if (previous_hides && entry.user_key == Slice(previous)) continue;
+    previous_hides = entry.sequence <= oldest_snapshot_;
     previous.assign(entry.user_key.data(), entry.user_key.size());
     const LookupKey key(entry.user_key, kMaxSequenceNumber);
-    if (newer.Contains(key, &status) || (entry.type == kTypeDeletion && !older.Contains(key, &status))) continue;
-    *fits = (builder == nullptr ? 0 : builder->FileSize()) + entries->key().size() + entries->value().size() <= free_bytes_;
-    if (!status.ok() || !*fits) break;
+    if (newer.Contains(key, &status, oldest_snapshot_)) continue;
+    if (entry.type == kTypeDeletion && entry.sequence <= oldest_snapshot_ && !older.Contains(key, &status)) continue;
+    // A snapshot needs this version, but in level 0 the output would take precedence over the newer one.
+    if (level_ == 0 && oldest_snapshot_ != kMaxSequenceNumber && newer.Contains(key, &status)) *outcome = kBlockedBySnapshot;
+    const uint64_t bytes = builder == nullptr ? 0 : builder->EstimatedFinalSize();
+    if (bytes + entries->key().size() + entries->value().size() > free_bytes_) *outcome = kNoSpace;
+    if (!status.ok() || *outcome != kDone) break;
     if (builder == nullptr) {
       WritableFile* created = nullptr;
       status = db_->env_->NewWritableFile(TableFileName(db_->dbname_, output->number), &created);
       if (!status.ok()) break;
       file.reset(created);
-      builder.reset(new TableBuilder(db_->options_, created));
+      builder.reset(new TableBuilder(options, created));
       output->smallest.DecodeFrom(entries->key());
     }
     output->largest.DecodeFrom(entries->key());
@@ -285,12 +325,12 @@ Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
   }
   if (status.ok()) status = entries->status();
   if (builder == nullptr) return status;
-  if (!status.ok() || !*fits) {
+  if (!status.ok() || *outcome != kDone) {
     builder->Abandon();
     return status;
   }
   status = builder->Finish();
-  output->file_size = builder->FileSize();
+  output->SetSizes(*builder);
   if (status.ok()) status = file->Sync();
   if (status.ok()) status = file->Close();
   if (!status.ok()) return status;

@@ -26,14 +26,24 @@ class Reclaimer {
     kNeedsMemtableWrite = 3,
   };
 
+  // How the rewrite of a table has ended. Only kDone may have changed it.
+  enum Outcome { kDone, kNoSpace, kBlockedBySnapshot, kFailed };
+
   // `free_bytes` is the most that the step may write to the disk. `effort` is 0, 1 or 2. The higher it is, the less
   // garbage a table needs in order to be rewritten. Each effort has its own schedule for sampling the tables.
-  Reclaimer(DBImpl* db, uint64_t free_bytes, int effort) : db_(db), free_bytes_(free_bytes), effort_(effort) {}
+  Reclaimer(DBImpl* db, uint64_t free_bytes, int effort);
 
   // Samples one table and rewrites it if that is worthwhile, yielding to reads and writes meanwhile. An I/O error
   // becomes the database's background error. A corrupt table is skipped, because reads and compactions report it.
   // REQUIRES: this is not a nested call (see port.h).
   Step Run();
+
+  // Like Run(), but for the given table, and also while snapshots are open. The table is rewritten if its compression
+  // is not the database's, or if any sample is garbage.
+  Outcome Compact(int level, FileMetaData* table);
+
+  // The sequence number of the oldest snapshot at construction, or kMaxSequenceNumber if there was none.
+  SequenceNumber oldest_snapshot() const { return oldest_snapshot_; }
 
  private:
   class OverlappingTables;
@@ -51,8 +61,9 @@ class Reclaimer {
   Step ReclaimTable();
   OverlappingTables FindOverlapping(bool newer) const;
   Status EstimateGarbage(Estimate* estimate);
-  Status Rewrite(bool* fits);
-  Status CopyLiveEntries(FileMetaData* output, bool* fits);
+  Status Rewrite(bool compress, Outcome* outcome);
+  Status CopyLiveEntries(const Options& options, FileMetaData* output, Outcome* outcome);
+  void EndStep();
   void WriteImmutableMemtable();
   // Makes the table due for sampling after `writes` more entries. With `resample_after_rewrite`, it is also due as soon
   // as another table has been rewritten.
@@ -61,6 +72,8 @@ class Reclaimer {
   DBImpl* const db_;
   const uint64_t free_bytes_;
   const int effort_;
+  const SequenceNumber oldest_snapshot_;
+  const bool compresses_;
   Version* version_ = nullptr;
   SequenceNumber sequence_ = 0;  // The last sequence number when the step began.
   FileMetaData* table_ = nullptr;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "compression.h"
 #include "leveldb/env.h"
 #include "table/format.h"
 #include "util/coding.h"
@@ -15,14 +16,13 @@ namespace {
 // key is very long.
 constexpr uint64_t kBlockStartBytes = 8 << 10;
 
-BlockHandle HandleAt(const Iterator& index) {
-  BlockHandle handle;
-  Slice value = index.value();
-  if (!handle.DecodeFrom(&value).ok()) {
-    handle.set_offset(0);
-    handle.set_size(0);
+IndexValue BlockAt(const Iterator& index) {
+  IndexValue block;
+  if (!block.DecodeFrom(index.value()).ok()) {
+    block.handle.set_offset(0);
+    block.handle.set_size(0);
   }
-  return handle;
+  return block;
 }
 
 // Finds the entry that contains byte `offset` of a block. `block_start` holds the first bytes of the block.
@@ -54,17 +54,29 @@ bool FindEntry(const Slice& block_start, uint64_t offset, std::string previous, 
   return found;
 }
 
-Status SampleBlock(const Table& table, const BlockHandle& block, uint64_t offset, const std::string& previous,
+Status SampleBlock(const Table& table, const IndexValue& block, uint64_t offset, const std::string& previous,
                    std::vector<Sample>* samples) {
-  for (uint64_t bytes = std::min(block.size(), kBlockStartBytes);; bytes = block.size()) {
+  const uint64_t size = block.uncompressed_size();
+  if (block.handle.size() == 0) return Status::OK();
+  const double expansion = static_cast<double>(size) / block.handle.size();
+  for (uint64_t wanted = std::min(size, kBlockStartBytes);; wanted = size) {
+    const uint64_t bytes = std::min(wanted, block.handle.size());
     const std::unique_ptr<char[]> scratch(new char[bytes]);
     Slice block_start;
-    const Status status = table.file()->Read(block.offset(), bytes, &block_start, scratch.get());
+    const Status status = table.file()->Read(block.handle.offset(), bytes, &block_start, scratch.get());
     if (!status.ok()) return status;
+    std::string decompressed;
+    if (block.saved > 0) {
+      decompressed = DecompressBlockStart(block_start, wanted);
+      block_start = decompressed;
+    }
     Sample sample;
-    const bool found = FindEntry(block_start, offset, previous, &sample);
-    if (found) samples->push_back(std::move(sample));
-    if (found || bytes == block.size()) return Status::OK();
+    const bool found = FindEntry(block_start, offset * expansion, previous, &sample);
+    if (found) {
+      sample.bytes /= expansion;
+      samples->push_back(std::move(sample));
+    }
+    if (found || wanted == size) return Status::OK();
   }
 }
 
@@ -74,21 +86,22 @@ Status SampleTable(const Table& table, int count, uint32_t seed, std::vector<Sam
   const std::unique_ptr<Iterator> index(table.NewIndexIterator());
   index->SeekToLast();
   if (!index->Valid()) return index->status();
-  const uint64_t data_bytes = HandleAt(*index).offset() + HandleAt(*index).size();
+  const BlockHandle last = BlockAt(*index).handle;
+  const uint64_t data_bytes = last.offset() + last.size();
   std::string previous;
   index->SeekToFirst();
   for (int part = 0; part < count; ++part) {
     // Sample a random offset in each part, so that a regular pattern of deleted keys cannot fall between the samples.
     const double within = Hash(reinterpret_cast<const char*>(&part), sizeof part, seed) / 4294967296.0;
     const uint64_t offset = static_cast<uint64_t>((part + within) / count * data_bytes);
-    BlockHandle block;
+    IndexValue block;
     for (; index->Valid(); index->Next()) {
-      block = HandleAt(*index);
-      if (offset < block.offset() + block.size() + kBlockTrailerSize) break;
+      block = BlockAt(*index);
+      if (offset < block.handle.offset() + block.handle.size() + kBlockTrailerSize) break;
       previous.assign(index->key().data(), index->key().size());
     }
     if (!index->Valid()) break;
-    const Status status = SampleBlock(table, block, offset - block.offset(), previous, samples);
+    const Status status = SampleBlock(table, block, offset - block.handle.offset(), previous, samples);
     if (!status.ok()) return status;
   }
   return index->status();

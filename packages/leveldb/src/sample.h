@@ -1,4 +1,4 @@
-// Samples the entries of a table with a probability proportional to their size, without reading their values.
+// Samples the entries of a table with a probability proportional to their size on disk, without reading their values.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -11,7 +11,7 @@ namespace leveldb {
 
 struct Sample {
   std::string user_key;
-  uint64_t bytes;   // The size of the whole entry.
+  uint64_t bytes;   // The size of the whole entry, or its share of a compressed block.
   bool tombstone;
   bool superseded;  // The entry before it in the table is a newer version of the same key.
 };

@@ -1,4 +1,4 @@
-// Estimates the size of a key range from the indexes of the tables, without reading their data.
+// Estimates the uncompressed size of a key range from the indexes of the tables, without reading their data.
 #pragma once
 #include <cstdint>
 

@@ -61,6 +61,7 @@ leveldb::Options* __wrap__ZN7leveldb7OptionsC1Ev(leveldb::Options* options) {
   options->tolerate_corruption = std::getenv("TOLERATE_CORRUPTION") != nullptr;
   options->prefix_bytes = options->tolerate_corruption ? 4 : 0;
   options->wide_filters = options->tolerate_corruption;
+  if (options->tolerate_corruption) options->compression = leveldb::kLZ4Compression;
   return options;
 }
 }

@@ -4,6 +4,7 @@ import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
 import { registerCreate } from "./cluster-create.ts";
 import { registerGrow } from "./cluster-grow.ts";
+import { registerCompact } from "./compact.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { registerMembers, sendClusterCommand } from "./members.ts";
 import { registerRecover } from "./recover.ts";
@@ -45,6 +46,7 @@ export function register(program: Command): void {
   registerRecover(cluster);
   registerResume(cluster);
   registerVerify(cluster);
+  registerCompact(cluster);
 }
 
 async function upgrade(options: UpgradeOptions): Promise<ExitCode> {

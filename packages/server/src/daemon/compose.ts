@@ -23,7 +23,7 @@ import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
 import { FileApplyMarker, openPlatformDisk } from "../platform/disk/index.ts";
 import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
-import { openLevelEngine } from "../platform/leveldb/index.ts";
+import { openLevelEngine, type ThreadEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
@@ -41,6 +41,7 @@ import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
 import { RescueWatch } from "./rescue.ts";
 import { delayStop } from "./stop-delay.ts";
+import { controlCompression } from "./table-compression.ts";
 import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
 import { ignoredUsers, SavedUsers } from "./users.ts";
@@ -59,6 +60,7 @@ interface Parts {
   readonly disk: Disk;
   readonly network: PlatformNetwork;
   readonly log: Log;
+  readonly engine: ThreadEngine;
   readonly store: Store;
   readonly raft: RaftCore;
   readonly peers: Peers;
@@ -74,8 +76,9 @@ export const startNode: StartNode = async (config) => {
   });
   try {
     const parts = await openParts(config, cleanup);
+    const compaction = controlCompression(parts.node, parts.config.levels, parts.store, parts.engine);
     const node = new ComposedNode(parts, cleanup);
-    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog);
+    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
     cleanup.add("the client ports", () => fronts.close());
     return node;
   } catch (error) {
@@ -168,7 +171,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   });
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft });
-  return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node, memory };
+  return { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
 }
 
 function openEventLog(env: Env, dataDirectory: string, cleanup: CleanupStack): EventLog {
@@ -212,7 +215,7 @@ function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> 
 }
 
 async function openNodeOn(
-  parts: Omit<Parts, "scheduler" | "peers" | "node" | "memory"> & {
+  parts: Omit<Parts, "scheduler" | "engine" | "peers" | "node" | "memory"> & {
     readonly events: EventForwarder;
     readonly bootstrapped: boolean;
     readonly cleanup: CleanupStack;

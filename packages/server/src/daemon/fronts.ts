@@ -1,4 +1,5 @@
 import type { BudgetUse } from "../core/base/index.ts";
+import type { FullCompactionControl } from "../core/env/index.ts";
 import type { Node } from "../core/node/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import { type EventLog } from "../core/service/event-log/index.ts";
@@ -50,6 +51,7 @@ export async function openFronts(
   tls: NodeTls,
   budgetUse: BudgetUse,
   eventLog: EventLog,
+  controlFullCompaction: FullCompactionControl,
 ): Promise<Fronts> {
   const { addresses, logger, budget } = config;
   const onError = (error: Error): void =>
@@ -68,6 +70,7 @@ export async function openFronts(
   const connections: Connections = new Connections(node, {
     ...facts,
     transfers,
+    controlFullCompaction,
     readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
     respPortMode: config.respPortMode,
     tls: tls.clients !== undefined,

@@ -45,6 +45,8 @@ const RECLAIM_PROBABILITY = 0.1;
 const POLICY_STEPS = 200;
 const ROOMY = { tables: 4, tablesMax: 12, lsmLevel1Bytes: 512 * 1024 };
 const SCARCE = { tables: 2, tablesMax: 3, lsmLevel1Bytes: 32 * 1024 };
+/** A full compaction starts after this many steps. Before every third one, compression is turned off. */
+const FULL_COMPACTION_STEPS = 25;
 /** The id of requests that the transport issues itself. */
 const OWN_ID = 0;
 
@@ -120,12 +122,17 @@ export class SimTransport implements Transport {
     this.#steps += 1;
     this.#database.setCompactionPolicy(Math.floor(this.#steps / POLICY_STEPS) % 2 === 0 ? ROOMY : SCARCE);
     this.#service.setFreeBytes(this.#options.freeBytes());
+    const round = this.#steps / FULL_COMPACTION_STEPS;
+    this.#database.setCompression(Math.floor(round) % 3 !== 2);
+    if (Number.isInteger(round)) this.#service.take({ id: OWN_ID, kind: "fullCompaction", action: "start" });
     this.#serveProbability = random.pick(SERVE_PROBABILITIES);
     if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? POSTPONE_PROBABILITY : 0.3)) {
       // Requests that are not served first can interleave with the background work.
       if (random.chance(0.3)) this.#serveAll();
       this.#options.count("background work");
       this.#during("background work", () => this.#service.work());
+    } else if (this.#service.isCompacting && !this.#service.hasWork) {
+      this.#during("a full compaction", () => this.#service.compact(this.#options.freeBytes()));
     } else if (this.#service.canReclaim && random.chance(RECLAIM_PROBABILITY)) this.#reclaim();
     this.#serveAll();
     if (this.#service.closing) return this.#service.close();
@@ -172,7 +179,7 @@ export class SimTransport implements Transport {
 
   /** Delivers replies in order, each some time after its step. */
   #reply(reply: Reply): void {
-    if (reply.kind === "done" && reply.id === OWN_ID) return;
+    if ((reply.kind === "done" || reply.kind === "fullCompaction") && reply.id === OWN_ID) return;
     if (reply.kind === "readNow") {
       this.#blockingReply = reply;
       return;

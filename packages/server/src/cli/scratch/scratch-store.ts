@@ -45,6 +45,8 @@ export async function openScratchStore(
   await fill?.(path);
   const startPauseMs = fill === undefined ? 0 : Number.POSITIVE_INFINITY;
   const engine = await openLevelEngine(env, { path, ...engineLimits(BUDGET), startPauseMs });
+  // No other release opens this directory.
+  engine.setCompression(true);
   cleanups.push(() => {
     scheduler.stop();
     return new Promise<void>((done) => engine.close(done));

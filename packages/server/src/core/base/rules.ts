@@ -141,6 +141,8 @@ const FIRST_LEVELS = {
   leavesSessionsToSlotOwner: 4,
   /** A leader whose disk is nearly full logs scripts with a flag, which makes them fail only if they add data. */
   runsScriptsOnFullDisk: 4,
+  /** SSTables may have compressed blocks, and SHERD.COMPACT and the setting `table-compression` exist. */
+  compressesTables: 4,
 
   // Level 4: cross-shard batches
   /** A batch may begin before the previous one has finished, and may leave all validation to its `prepare`. */

@@ -43,8 +43,8 @@ export interface Engine {
   /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
   /**
-   * Estimates the bytes in each key range without reading its rows. The result may include overwritten and deleted
-   * rows. Rows just before a bound may be counted for the range after it.
+   * Estimates the uncompressed bytes in each key range without reading its rows. The result may include overwritten
+   * and deleted rows. Rows just before a bound may be counted for the range after it.
    */
   rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void;
   /**

@@ -13,6 +13,7 @@ export const EVENT_LEVELS = {
   members: "info",
   shards: "info",
   upgrade: "info",
+  compaction: "info",
   expiry: "info",
   recovery: "warn",
   "replica-stopped": "error",

@@ -34,5 +34,11 @@ export {
   type NewEvent,
   recordEvent,
 } from "./event-log.ts";
+export {
+  type FullCompactionAction,
+  type FullCompactionControl,
+  type FullCompactionStatus,
+  isCompacting,
+} from "./full-compaction.ts";
 export type { PeerLinks, PeerLinksHandler } from "./links.ts";
 export type { CloseReason, Connection, ConnectionHandler, Network } from "./network.ts";

@@ -38,6 +38,7 @@ import type { NodeApi } from "./api.ts";
 import { ArchiveSource } from "./archive/source.ts";
 import {
   CANNOT_COMPARE,
+  CANNOT_COMPRESS,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
@@ -60,8 +61,8 @@ import { type NodeComponents, wireNode } from "./wiring.ts";
  */
 const NO_COORDINATOR = noEffectError("CLUSTERDOWN", "The cluster has no coordinator yet");
 
-const comparesReplicas = ({ upgrade: { levels } }: NodeComponents): boolean =>
-  rulesAt(Math.max(levels.minPeerLevel, levels.inForce)).comparesReplicas;
+const clusterRules = ({ upgrade: { levels } }: NodeComponents): Rules =>
+  rulesAt(Math.max(levels.minPeerLevel, levels.inForce));
 
 /**
  * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's
@@ -217,8 +218,10 @@ export class Node implements NodeApi {
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     const { map, mapChanges } = this.components;
+    if ("tableCompression" in settings && !clusterRules(this.components).compressesTables)
+      return complete(CANNOT_COMPRESS);
     const isOfChecks = "replicaCheckInterval" in settings || "replicaCheckRate" in settings;
-    if (isOfChecks && !comparesReplicas(this.components)) return complete(CANNOT_COMPARE);
+    if (isOfChecks && !clusterRules(this.components).comparesReplicas) return complete(CANNOT_COMPARE);
     mapChanges.changeSettings(settings, (reply) => {
       // Send the new map to all nodes before the client gets its reply. A link keeps its messages in order, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
@@ -228,7 +231,7 @@ export class Node implements NodeApi {
   }
 
   changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
-    if (comparesReplicas(this.components)) this.components.mapChanges.changeComparison(change, complete);
+    if (clusterRules(this.components).comparesReplicas) this.components.mapChanges.changeComparison(change, complete);
     else complete(CANNOT_COMPARE);
   }
 

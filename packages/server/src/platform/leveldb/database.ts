@@ -28,6 +28,10 @@ interface Exports {
   hasBackgroundWork(): number;
   runBackgroundWork(): number;
   reclaim(freeBytes: number, effort: number): number;
+  beginFullCompaction(): void;
+  stepFullCompaction(freeBytes: number): number;
+  fullCompactionProgress(): void;
+  setCompression(on: number): void;
   writeWouldWait(rotate: number): number;
   newBatch(bytes: number): number;
   write(asTable: number): number;
@@ -72,6 +76,9 @@ export interface CopiedPiece {
 const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsMemtableWrite"] as const;
 export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 
+/** `FullCompaction::Progress` in `packages/leveldb/src/full_compaction.h`. */
+type FullCompactionProgress = Readonly<Record<"tablesLeft" | "tablesWithoutSpace" | "corruptTables" | "bytes", number>>;
+
 const OK = 0;
 const CORRUPT = 1;
 
@@ -110,6 +117,7 @@ export class Database {
   #systemError: NodeJS.ErrnoException | undefined;
   /** The last system error that is not a sign of corruption, such as EMFILE. */
   #failure: NodeJS.ErrnoException | undefined;
+  #compresses = false;
 
   constructor(module: WebAssembly.Module, files: Files, onYield: () => void, serve: () => void) {
     const host = this.#imports(files, this.#keepingSystemError(onYield), this.#keepingSystemError(serve));
@@ -153,6 +161,34 @@ export class Database {
   reclaim(freeBytes: number, effort: ReclaimEffort = 0): ReclaimStep {
     this.#check(this.#exports.reclaim(freeBytes, effort));
     return RECLAIM_STEPS[this.#output()[0] as number] as ReclaimStep;
+  }
+
+  /** Takes on the tables that exist now. Like background work, it starts only outside of all calls. */
+  beginFullCompaction(): void {
+    this.#exports.beginFullCompaction();
+  }
+
+  /** Handles one of those tables, as background work like `reclaim`. Returns false if none can be handled now. */
+  stepFullCompaction(freeBytes: number): boolean {
+    this.#check(this.#exports.stepFullCompaction(freeBytes));
+    return this.#output()[0] !== 0;
+  }
+
+  fullCompactionProgress(): FullCompactionProgress {
+    this.#exports.fullCompactionProgress();
+    const view = new DataView(this.#output().buffer);
+    const field = (at: number): number => view.getFloat64(8 * at, true);
+    return { tablesLeft: field(0), tablesWithoutSpace: field(1), corruptTables: field(2), bytes: field(3) };
+  }
+
+  get compresses(): boolean {
+    return this.#compresses;
+  }
+
+  /** Applies to the tables that are begun from now on. A database opens with compression off. */
+  setCompression(on: boolean): void {
+    this.#compresses = on;
+    this.#exports.setCompression(on ? 1 : 0);
   }
 
   /**

@@ -6,6 +6,8 @@ import type {
   EngineSnapshot,
   EngineWatcher,
   Env,
+  FullCompactionAction,
+  FullCompactionStatus,
   KeyBounds,
   RangeOptions,
   RangeResult,
@@ -47,6 +49,7 @@ export class LevelEngine implements Engine {
   #lastId = 0;
   #batches = 0;
   #writing = false;
+  #compresses = false;
   /** The callbacks that wait for closing to finish. */
   readonly #closing: (() => void)[] = [];
   #closed = false;
@@ -155,6 +158,18 @@ export class LevelEngine implements Engine {
 
   writeMemtable(done: () => void): void {
     this.#request({ kind: "writeMemtable" }, () => done());
+  }
+
+  /** Applies to the SSTables that are begun from now on. An engine opens with compression off. */
+  setCompression(on: boolean): void {
+    if (on !== this.#compresses) this.#send({ kind: "setCompression", on });
+    this.#compresses = on;
+  }
+
+  controlFullCompaction(action: FullCompactionAction, done: (status: FullCompactionStatus) => void): void {
+    this.#request({ kind: "fullCompaction", action }, (reply) =>
+      done((reply as Extract<Reply, { kind: "fullCompaction" }>).status),
+    );
   }
 
   snapshot(): EngineSnapshot {

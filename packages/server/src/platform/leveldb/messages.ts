@@ -1,5 +1,5 @@
 import type { ErrorCode } from "../../core/base/index.ts";
-import type { Corruption } from "../../core/env/index.ts";
+import type { Corruption, FullCompactionAction, FullCompactionStatus } from "../../core/env/index.ts";
 
 /** A request to the engine's thread. A snapshot is identified by the id of the request that created it. */
 export type Request = { readonly id: number } & (
@@ -25,6 +25,8 @@ export type Request = { readonly id: number } & (
   | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
   | { readonly kind: "writeMemtable" }
   | { readonly kind: "resume" }
+  | { readonly kind: "setCompression"; readonly on: boolean }
+  | { readonly kind: "fullCompaction"; readonly action: FullCompactionAction }
   | { readonly kind: "close" }
 );
 
@@ -41,6 +43,7 @@ export type Reply =
   | { readonly kind: "written"; readonly id: number; readonly log: number }
   /** The reply to `writeMemtable` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
+  | { readonly kind: "fullCompaction"; readonly id: number; readonly status: FullCompactionStatus }
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
   /** A notification: all logs up to and including `log` are in SSTables. */
   | { readonly kind: "inTables"; readonly log: number }

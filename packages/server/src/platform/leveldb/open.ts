@@ -75,7 +75,7 @@ export function levelModule(): WebAssembly.Module {
   return module;
 }
 
-export interface ThreadEngine extends Engine {
+export interface ThreadEngine extends Engine, Pick<LevelEngine, "setCompression" | "controlFullCompaction"> {
   /** Returns the size of LevelDB's memory, which never shrinks. */
   memoryBytes(): number;
 }

@@ -1,5 +1,6 @@
 import { SherdError } from "../../core/base/index.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
+import { FullCompaction } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
 import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt } from "./reclaim-policy.ts";
 
@@ -14,11 +15,13 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
  * The service has no thread of its own. Its owner calls:
  * - `serve` whenever a request has arrived, even from inside a call of the database (see `Database`)
  * - `work` when it has time
+ * - `compact` if `isCompacting`, when there is no other work
  * - `reclaim` when writes have paused, or at once if `isReclaimUrgent`
  * - `setFreeBytes` periodically
  */
 export class Service {
   readonly #database: Database;
+  readonly #fullCompaction: FullCompaction;
   readonly #reply: (reply: Reply) => void;
   readonly #reads: Read[] = [];
   readonly #writes: Write[] = [];
@@ -40,6 +43,7 @@ export class Service {
 
   constructor(database: Database, { directTableBytesMin }: DatabaseOptions, reply: (reply: Reply) => void) {
     this.#database = database;
+    this.#fullCompaction = new FullCompaction(database);
     this.#directTableBytesMin = directTableBytesMin;
     this.#reply = reply;
   }
@@ -104,6 +108,19 @@ export class Service {
   work(): void {
     this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#database.work());
+    this.#fullCompaction.retry();
+    this.#reportProgress();
+  }
+
+  /** An operator has requested a full compaction, and it can continue. */
+  get isCompacting(): boolean {
+    return this.#fullCompaction.canStep;
+  }
+
+  /** Runs one step of it, on a disk with this much free space. A failure is reported like one of `work`. */
+  compact(freeBytes: number): void {
+    this.#mayHaveGarbage = true;
+    this.#attempt(0, () => this.#fullCompaction.step(freeBytes));
     this.#reportProgress();
   }
 
@@ -189,8 +206,13 @@ export class Service {
         database.release(this.#snapshots.get(request.snapshot) as number);
         this.#snapshots.delete(request.snapshot);
         this.#mayHaveGarbage = true;
-        return;
+        return this.#fullCompaction.retry();
+      case "setCompression":
+        return database.setCompression(request.on);
+      case "fullCompaction":
+        return this.#reply({ kind: "fullCompaction", id, status: this.#fullCompaction.control(request.action) });
       case "resume":
+        this.#fullCompaction.retry();
         this.#isCorruptionReported = false;
         this.#mayHaveGarbage = true;
         database.resumeCompactions();

@@ -8,6 +8,7 @@ import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles, freeBytesIn } from "./disk-files.ts";
 import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
+import { REWRITE_FREE_BYTES_MIN } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
 import { Service } from "./service.ts";
 import { publishMemoryBytes, type SharedState, Sleeper } from "./wake.ts";
@@ -31,8 +32,6 @@ const diskWorker = new DiskWorker(sleeper);
 const WORK_MS_MAX = 1;
 /** Background work does not yield before this time. */
 let busyUntilMs = 0;
-/** Reclamation runs only with this much free disk space, because a failed write of the manifest ends the node. */
-const RECLAIM_FREE_BYTES_MIN = 1 << 20;
 /** Reclamation waits until this time. Each write batch postpones it, unless it is urgent. */
 let reclaimAtMs = performance.now() + reclaimAfterMs;
 /** An idle thread checks the free space at this interval, because the WAL and other programs can fill the disk too. */
@@ -106,7 +105,8 @@ function run(running: Service): void {
     if (running.closing) return running.close();
     const { hasWork, canReclaim } = running;
     const leftMs = (hasWork ? pausedUntilMs : Math.max(pausedUntilMs, reclaimAtMs)) - performance.now();
-    if (hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
+    if (hasWork && (leftMs <= 0 || running.isWorkAwaited || running.isCompacting)) running.work();
+    else if (running.isCompacting) running.compact(freeBytesIn(options.path));
     else if (canReclaim && leftMs <= 0) reclaim(running);
     else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : IDLE_DISK_CHECK_MS);
   }
@@ -115,7 +115,7 @@ function run(running: Service): void {
 /** A step uses at most half of the free disk space, because the node's log and other programs keep writing. */
 function reclaim(running: Service): void {
   const freeBytes = freeBytesIn(options.path);
-  if (freeBytes >= RECLAIM_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);
+  if (freeBytes >= REWRITE_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);
   else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 

@@ -18,6 +18,7 @@ import { listCommands } from "./collections/list.ts";
 import { setCommands } from "./collections/set.ts";
 import { setCombineCommands } from "./collections/set-combine.ts";
 import { sortedSetCommands } from "./collections/sorted-set-commands.ts";
+import { compactCommands } from "./compact.ts";
 import { connectionCommands } from "./connection.ts";
 import { counterCommands } from "./counter.ts";
 import { databaseCommands } from "./databases.ts";
@@ -102,6 +103,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...operationsCommands,
   ...backupCommands,
   ...verifyCommands,
+  ...compactCommands,
   ...suspensionCommands,
   ...scriptingCommands,
   ...evalCommands,

@@ -25,6 +25,7 @@ const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
 /** The commands that release 0.3.0 lacks, each with the rule that introduces it. */
 const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
   ["sherd.archive", "hasArchive"],
+  ["sherd.compact", "compressesTables"],
   ["sherd.expiry", "suspendsExpiry"],
   ["sherd.events", "hasEventLog"],
   ["sherd.verify", "comparesReplicas"],

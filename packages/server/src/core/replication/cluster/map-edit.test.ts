@@ -84,6 +84,7 @@ test("an edit of settings keeps the other settings", () => {
     leadersFollowTraffic: false,
     readLeases: false,
     notifyKeyspaceEvents: "",
+    tableCompression: true,
     replicaCheckInterval: 86_400,
     replicaCheckRate: 4 * 1024 * 1024,
   };

@@ -10,6 +10,8 @@ export interface ClusterSettings {
   readonly leadersFollowTraffic: boolean;
   /** Leaders serve reads under a lease, without a ReadIndex round. This relies on the rates of the nodes' clocks. */
   readonly readLeases: boolean;
+  /** New SSTables are compressed. It needs format level 4. */
+  readonly tableCompression: boolean;
   /** The seconds between two background checks of a shard's replicas, or 0 for none. It needs format level 4. */
   readonly replicaCheckInterval: number;
   /** The bytes per second that a node reads for those checks. It needs format level 4. */
@@ -29,6 +31,7 @@ const DEFAULTS: ClusterSettings = {
   notifyKeyspaceEvents: "",
   leadersFollowTraffic: false,
   readLeases: false,
+  tableCompression: true,
   replicaCheckInterval: 86_400,
   replicaCheckRate: 4 * 1024 * 1024,
 };

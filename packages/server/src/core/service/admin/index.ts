@@ -17,6 +17,7 @@ import { backupHandlers } from "./backups.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { commandHandlers } from "./command.ts";
 import { commandLogHandlers } from "./command-log.ts";
+import { compactHandlers } from "./compact.ts";
 import { configHandlers } from "./config.ts";
 import { infoHandlers } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
@@ -42,6 +43,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...clusterHandlers(sources),
   ...commandHandlers,
   ...commandLogHandlers(sources),
+  ...compactHandlers(sources),
   ...configHandlers(sources),
   ...eventHandlers(sources.serverInfo.readEvents),
   ...infoHandlers(sources),

@@ -1,4 +1,5 @@
 import type { BudgetUse, MemoryBudget } from "../../base/index.ts";
+import type { FullCompactionControl } from "../../env/index.ts";
 import type { Access, Secrets, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type EventReader } from "../event-log/index.ts";
@@ -53,6 +54,8 @@ export interface ServerInfo {
   readonly transfers?: Transfers;
   /** Undefined where the node has no event log, as in the simulator. */
   readonly readEvents?: EventReader;
+  /** Undefined where the engine has no thread, as in the simulator. */
+  readonly controlFullCompaction?: FullCompactionControl;
   /** Blocks the whole process for this time, for DEBUG SLEEP. */
   stall(ms: number): void;
 }
